@@ -1,4 +1,4 @@
-"""Convert the bytes that passed a link into messages; pure.
+"""Convert the bytes that passed a link into messages.
 
 The proxy reports bytes, not messages: it locates fields only in a message that a toxic aims at,
 because doing so for all would slow down the link. So this module splits each stream again,
@@ -14,6 +14,7 @@ from typing import Literal
 
 import msgspec
 
+from straybit.capture.credentials import learn_credentials
 from straybit_faults.about import WholeMessage
 from straybit_faults.proxy.reader import Reader as WireReader
 from straybit_faults.proxy.reader import UnreadableError
@@ -75,6 +76,8 @@ class TrafficReader:
     `wires` names the protocols of links; others are recognised by their first bytes.
     With `brief`, only the first row of a set-up reply is sure to have fields. That saves time
     with dump programs, which read thousands of such rows.
+
+    The gate learns the credentials in every message that is read; see `credentials`.
     """
 
     def __init__(self, wires: Mapping[str, str] = {}, *, brief: bool = False) -> None:
@@ -320,6 +323,7 @@ class _Stream:
             error=message.error,
             offset=pending.start,
         )
+        learn_credentials(captured.wire, captured)
         if self._connection.brief and self._direction is Direction.DOWN and not skips_fields:
             self._setup_reply = name if message.identity and is_setup(captured) else None
         return captured

@@ -1,0 +1,113 @@
+"""Teach the gate the credentials that travel in captured messages.
+
+`TrafficReader` does this for every message that it reads, so a credential is masked wherever else
+it appears, such as in an error message. The messages themselves stay as they are.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator
+from contextlib import suppress
+
+from hpack import HPACKError
+from hpack.huffman_table import decode_huffman
+
+from straybit.quoting import gate
+from straybit.quoting.patterns import is_secret_name
+from straybit_faults.about import WholeMessage, whole
+from straybit_faults.values import LARGEST, values_in
+from straybit_faults.wire import Field
+
+_HINTS = (
+    b"pass",
+    b"pwd",
+    b"secret",
+    b"token",
+    b"credential",
+    b"key",
+    b"sess",
+    b"auth",
+    b"cookie",
+    b"://",
+)
+"""Every name of a secret contains one of these, and so does a URL with a password.
+
+Most messages contain none. Splitting all of them into values would slow down large dumps.
+"""
+
+_AMQP_PLAIN = re.compile(rb"\x05PLAIN(?P<size>.{4})", re.DOTALL)
+"""The mechanism in AMQP's `start-ok`, and the size of the response that follows it."""
+
+
+def learn_credentials(wire: str, message: WholeMessage) -> None:
+    """Pass the credentials in a message of that wire to the gate."""
+    for password in _login_passwords(wire, message):
+        gate.learn_secret(password)
+    for field in message.fields:
+        if field.name.startswith("header."):
+            _learn_header(wire, field.name, _content(message, field))
+        elif field.name == "target" or (wire, message.kind) == ("nats", "connect"):
+            gate.learn_from_text(_content(message, field))
+    _learn_values(wire, message)
+
+
+def _learn_header(wire: str, name: str, value: bytes) -> None:
+    spellings = [value]
+    if wire == "http2":
+        # A field doesn't say whether its sender compressed it, so both readings are tried.
+        with suppress(HPACKError):
+            spellings.append(decode_huffman(value))
+    for spelling in spellings:
+        if _has_hint(name.encode() + spelling) or b"?" in spelling:
+            gate.learn(name, spelling)
+
+
+def _learn_values(wire: str, message: WholeMessage) -> None:
+    """Learn the values that have the name of a secret, and the passwords in URLs."""
+    # Some protocols name a value in an earlier message, as databases do with columns.
+    field_names = " ".join(field.name for field in message.fields).encode()
+    if not message.fields or not _has_hint(field_names + message.data[:LARGEST]):
+        return
+    for value in values_in(wire, message):
+        content = message.data[value.at : value.at + min(value.length, LARGEST)]
+        if is_secret_name(value.name) or (b"://" in content and b"@" in content):
+            gate.learn(value.name, content)
+
+
+def _has_hint(text: bytes) -> bool:
+    lower_case = text.lower()
+    return any(hint in lower_case for hint in _HINTS)
+
+
+def _content(message: WholeMessage, field: Field) -> bytes:
+    value = whole(message, field, field.name)
+    return message.data[value.at : value.at + value.length]
+
+
+def _login_passwords(wire: str, message: WholeMessage) -> Iterator[bytes]:
+    """Yield the password of a login that sends it in clear text, and without a name."""
+    match wire, message.kind:
+        case "resp", "command" if message.identity.startswith(("AUTH ", "HELLO ")):
+            yield from _redis_password(message)
+        case "postgres", "password" if message.data.endswith(b"\0"):
+            # The steps of SASL have the same kind, but don't end in a zero byte.
+            yield _content(message, message.fields[-1]).rstrip(b"\0")
+        case "amqp", "connection" if plain := _AMQP_PLAIN.search(message.data):
+            response = message.data[plain.end() : plain.end() + int.from_bytes(plain["size"])]
+            yield response.rpartition(b"\0")[2]  # RFC 4616: two names, then the password
+        case "memcached", "login":
+            yield message.data.split()[-1]
+
+
+def _redis_password(command: WholeMessage) -> list[bytes]:
+    """Return the password of `AUTH [USER] PASSWORD` or `HELLO 3 AUTH USER PASSWORD`, if any."""
+    arguments = [
+        _content(command, field) for field in command.fields if field.name.startswith("arg")
+    ]
+    if command.identity.startswith("AUTH "):
+        return arguments[-1:]
+    for index, argument in enumerate(arguments):
+        if argument.upper() == b"AUTH":
+            return arguments[index + 2 : index + 3]
+    return []
