@@ -1,5 +1,4 @@
-"""The journal: one NDJSON line per event, flushed at once,
-with a checksum that covers all lines so far.
+"""The journal: one NDJSON line per event, flushed at once, with a running checksum.
 
 A line is
 `{"seq": N, "t": seconds since the run's start, "event": NAME, ..., "crc": "8 hex digits"}`.
@@ -39,7 +38,7 @@ from straybit.quoting import gate
 JOURNAL = "journal.ndjson"
 """The name of the journal in the folder of a run."""
 
-_NAMES = {record: name for name, record in EVENTS.items()}
+_EVENT_NAMES = {record: name for name, record in EVENTS.items()}
 _TAIL_LENGTH = len(b',"crc":"00000000"}\n')
 
 
@@ -85,14 +84,11 @@ class Journal(AbstractContextManager["Journal"]):
         Raises OSError, and ValueError if the journal is closed
         or the record is unreadable (a wrong type, a NaN).
         """
-        name = _NAMES[type(record)]
+        name = _EVENT_NAMES[type(record)]
         members = _encode(_mask(record))[1:-1]
         with self._lock:
-            head = b'{"seq":%d,"t":%.6f,"event":"%s"' % (
-                self._seq,
-                max(self.now(), 0.0),
-                name.encode(),
-            )
+            time_s = max(self.now(), 0.0)
+            head = b'{"seq":%d,"t":%.6f,"event":"%s"' % (self._seq, time_s, name.encode())
             body = head + (b"," + members if members else b"") + b"}"
             crc = google_crc32c.extend(self._crc, body)
             self._file.write(body[:-1] + b',"crc":"%08x"}\n' % crc)
@@ -136,9 +132,9 @@ def _encode(record: JournalRecord) -> bytes:
     try:
         encoded = msgspec.json.encode(record)
     except UnicodeEncodeError:
-        encoded = msgspec.json.encode(_printable(msgspec.to_builtins(record)))
+        encoded = msgspec.json.encode(_escape_surrogates(msgspec.to_builtins(record)))
     try:
-        READERS[_NAMES[type(record)]].decode(encoded)
+        READERS[_EVENT_NAMES[type(record)]].decode(encoded)
     except msgspec.ValidationError as error:
         raise ValueError(
             f"a {type(record).__name__} that could not be read back: {error}"
@@ -146,27 +142,29 @@ def _encode(record: JournalRecord) -> bytes:
     return encoded
 
 
-def _printable(value: object) -> object:
+def _escape_surrogates(value: object) -> object:
     match value:
         case str():
             return value.encode("utf-8", "backslashreplace").decode()
         case dict():
-            return {_printable(key): _printable(item) for key, item in value.items()}
+            return {
+                _escape_surrogates(key): _escape_surrogates(item) for key, item in value.items()
+            }
         case list() | tuple():
-            return [_printable(item) for item in value]
+            return [_escape_surrogates(item) for item in value]
     return value
 
 
-class _Head(msgspec.Struct):
+class _AnyLine(msgspec.Struct):
     event: str
 
 
-class _First(msgspec.Struct):
+class _FirstLine(msgspec.Struct):
     schema: int
 
 
-_HEAD = msgspec.json.Decoder(_Head)
-_FIRST = msgspec.json.Decoder(_First)
+_ANY_LINE = msgspec.json.Decoder(_AnyLine)
+_FIRST_LINE = msgspec.json.Decoder(_FirstLine)
 
 
 def read_journal(path: Path) -> Iterator[JournalRecord]:
@@ -200,10 +198,7 @@ def _records(lines: Iterable[bytes]) -> Iterator[JournalRecord]:
     for number, line in enumerate(lines, 1):
         crc = google_crc32c.extend(crc, line[:-_TAIL_LENGTH] + b"}")
         if not line.endswith(b',"crc":"%08x"}\n' % crc):
-            what = "its crc is wrong, so it was changed, or lines were removed, doubled or moved"
-            if not line.endswith(b"\n"):
-                what = "it is cut short; the writer died or the file was damaged"
-            raise JournalDamaged(f"line {number}: {what}")
+            raise JournalDamaged(f"line {number}: {_describe_damage(line)}")
         record = _decode(line, number)
         if ended:
             raise JournalDamaged(f"line {number}: it comes after the run's end")
@@ -215,9 +210,15 @@ def _records(lines: Iterable[bytes]) -> Iterator[JournalRecord]:
         )
 
 
+def _describe_damage(line: bytes) -> str:
+    if not line.endswith(b"\n"):
+        return "it is cut short; the writer died or the file was damaged"
+    return "its crc is wrong, so it was changed, or lines were removed, doubled or moved"
+
+
 def _decode(line: bytes, number: int) -> JournalRecord:
     try:
-        event = _HEAD.decode(line).event
+        event = _ANY_LINE.decode(line).event
         if number == 1:
             _check_schema(line, event)
         if event not in EVENTS:
@@ -232,7 +233,7 @@ def _decode(line: bytes, number: int) -> JournalRecord:
 def _check_schema(line: bytes, event: str) -> None:
     if EVENTS.get(event) is not RunStarted:
         raise JournalDamaged(f"line 1: it is {event!r}, where run-started belongs")
-    schema = _FIRST.decode(line).schema
+    schema = _FIRST_LINE.decode(line).schema
     if schema != SCHEMA:
         raise JournalRefused(
             f"schema {schema}, and this straybit reads {SCHEMA}; "

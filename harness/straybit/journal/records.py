@@ -114,9 +114,9 @@ class Sample(JournalRecord, frozen=True, kw_only=True):
 
 
 class Detection(msgspec.Struct, frozen=True, kw_only=True):
-    """One detection: what detected the flip (`by`, a name as in `detected_by`), where, when,
-    and its message.
+    """One detection of a flip: where and when it happened, and its message.
 
+    `by` is the name of the check, as in a trial's `detected_by`.
     `algorithm` names the checksum that did not match, such as `md5`; it is empty for other checks.
     """
 
@@ -299,8 +299,9 @@ class Interrupted(JournalRecord, frozen=True, kw_only=True):
 
 
 class Campaign(JournalRecord, frozen=True, kw_only=True):
-    """The plan of a campaign, a `straybit.campaign.space.Plan` as built-in types,
-    from which it can be resumed.
+    """The plan of a campaign, from which it can be resumed.
+
+    `plan` is a `straybit.campaign.space.Plan` as built-in types.
     """
 
     backend: str

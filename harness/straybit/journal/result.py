@@ -33,6 +33,9 @@ from straybit.outcome import Outcome
 
 R = TypeVar("R")
 
+MAX_NAMED_TRIALS = 5
+"""Number of invalid trials whose ids a reason lists."""
+
 
 class Series(msgspec.Struct, frozen=True):
     """Requests of one region over time: `total[i]` began in the bin that starts at `at_s[i]`.
@@ -70,9 +73,7 @@ class Controls(msgspec.Struct, frozen=True, kw_only=True):
 
     @property
     def none_valid(self) -> bool:
-        """Whether there were control trials, but only invalid ones,
-        which cannot show a false alarm.
-        """
+        """Whether all control trials were invalid, so that no false alarm could have shown."""
         return 0 < self.trials == self.invalid
 
 
@@ -138,24 +139,25 @@ def fold(
     `runs` are the results of the runs inside this one, in the order of its `SubRun` records.
     """
     events = list(records)
-    started = next((r for r in events if isinstance(r, RunStarted)), None)
-    trials = _of(events, Trial)
-    false_alarms = _of(events, FalseAlarm)
+    started = next(iter(_select(events, RunStarted)), None)
+    trials = _select(events, Trial)
+    false_alarms = _select(events, FalseAlarm)
     controls = _controls(trials, false_alarms)
     expectations = (
-        *_of(events, Expectation),
-        *(_expect_verdict(sub, result) for sub, result in runs),
+        *_select(events, Expectation),
+        *(_expect_verdict(sub_run, result) for sub_run, result in runs),
         *_expect_no_false_alarm(controls, false_alarms),
     )
     if all(expectation.met for expectation in expectations):
         expectations = (*expectations, *_expect_nothing_dangerous(trials, expectations))
     reasons = tuple(_reasons(events, controls, damage))
     # The reasons of an inner run count even if it failed as expected.
-    reasons += tuple(f"{sub.folder}: {reason}" for sub, result in runs for reason in result.reasons)
+    for sub_run, inner_result in runs:
+        reasons += tuple(f"{sub_run.folder}: {reason}" for reason in inner_result.reasons)
     if not (reasons or expectations or trials):
         reasons = ("nothing was tested: there is no trial and no expectation",)
     counts = Counter(trial.outcome for trial in trials if trial.kind is TrialKind.FAULT)
-    host_errors = [error.what for error in _of(events, Error) if error.host]
+    host_errors = [error.what for error in _select(events, Error) if error.host]
     host_reasons = [*host_errors, *(trial.why for trial in trials if trial.host)]
     proven = not (damage or host_errors or counts[Outcome.INVALID] or controls.none_valid)
     result = RunResult(
@@ -164,19 +166,21 @@ def fold(
         host=host_reasons[0] if host_reasons else "",
         expectations=expectations,
         outcomes={outcome.value: counts[outcome] for outcome in Outcome},
-        alarms=_of(events, Alarm),
+        alarms=_select(events, Alarm),
         false_alarms=false_alarms,
         controls=controls,
-        measurements=_measurements(_of(events, Sample), started),
-        timeline=_of(events, Phase),
-        restore=_of(events, RestoreStage),
-        recoveries=_of(events, Recovery),
+        measurements=_measurements(_select(events, Sample), started),
+        timeline=_select(events, Phase),
+        restore=_select(events, RestoreStage),
+        recoveries=_select(events, Recovery),
         trials=trials,
-        tables=_of(events, Table),
-        log=_of(events, LogLine),
+        tables=_select(events, Table),
+        log=_select(events, LogLine),
         runs=tuple(result for _, result in runs),
     )
-    return as_judged(_with_head(result, started), started, damage) if started else result
+    if started is None:
+        return result
+    return as_judged(_with_head(result, started), started, damage)
 
 
 def decide(
@@ -196,13 +200,11 @@ def decide(
 
 
 def exit_code(verdict: Verdict) -> int:
-    """Return the exit code: 0 if every expectation was met,
-    1 if one was not, 2 without a verdict.
-    """
+    """Return 0 if every expectation was met, 1 if one was not, and 2 without a verdict."""
     return {Verdict.MET: 0, Verdict.NOT_MET: 1, Verdict.NO_VERDICT: 2}[verdict]
 
 
-def _of(records: Iterable[object], kind: type[R]) -> tuple[R, ...]:
+def _select(records: Iterable[object], kind: type[R]) -> tuple[R, ...]:
     return tuple(record for record in records if isinstance(record, kind))
 
 
@@ -210,41 +212,51 @@ def _reasons(records: Sequence[JournalRecord], controls: Controls, damage: str) 
     """Yield the reasons for having no verdict, most important first."""
     if damage:
         yield damage
-    yield from (error.what for error in _of(records, Error))
-    if _of(records, Interrupted):
+    yield from (error.what for error in _select(records, Error))
+    if _select(records, Interrupted):
         yield "the run was interrupted"
-    if invalid := [
-        t for t in _of(records, Trial) if t.kind is TrialKind.FAULT and t.outcome is Outcome.INVALID
-    ]:
-        named = ", ".join(t.id for t in invalid[:5]) + (", ..." if len(invalid) > 5 else "")
-        why = next((f": {t.why}" for t in invalid if t.why), "")
-        yield f"{len(invalid)} trial{'s' * (len(invalid) > 1)} INVALID ({named}){why}"
+    faults = [trial for trial in _select(records, Trial) if trial.kind is TrialKind.FAULT]
+    if invalid := [trial for trial in faults if trial.outcome is Outcome.INVALID]:
+        yield _describe_invalid(invalid)
     if controls.none_valid:
         yield "every control trial is INVALID, so a false alarm would not have shown"
 
 
-_ENDS = {Verdict.MET: "passes", Verdict.NOT_MET: "fails", Verdict.NO_VERDICT: "has no verdict"}
+def _describe_invalid(trials: Sequence[Trial]) -> str:
+    ids = [trial.id for trial in trials[:MAX_NAMED_TRIALS]]
+    if len(trials) > MAX_NAMED_TRIALS:
+        ids.append("...")
+    noun = "trial" if len(trials) == 1 else "trials"
+    why = next((f": {trial.why}" for trial in trials if trial.why), "")
+    return f"{len(trials)} {noun} INVALID ({', '.join(ids)}){why}"
 
 
-def _expect_verdict(sub: SubRun, result: RunResult) -> Expectation:
+_VERDICT_WORDS = {
+    Verdict.MET: "passes",
+    Verdict.NOT_MET: "fails",
+    Verdict.NO_VERDICT: "has no verdict",
+}
+
+
+def _expect_verdict(sub_run: SubRun, result: RunResult) -> Expectation:
     """Return the expectation about an inner run's verdict.
 
     Without a verdict it is met, and the reasons apply.
     """
-    ends = result.verdict is sub.expect
+    is_as_expected = result.verdict is sub_run.expect
     return Expectation(
-        text=f"{sub.folder} {_ENDS[sub.expect]}",
-        met=ends or result.verdict is Verdict.NO_VERDICT,
-        detail="" if ends else f"it {_ENDS[result.verdict]}",
+        text=f"{sub_run.folder} {_VERDICT_WORDS[sub_run.expect]}",
+        met=is_as_expected or result.verdict is Verdict.NO_VERDICT,
+        detail="" if is_as_expected else f"it {_VERDICT_WORDS[result.verdict]}",
     )
 
 
 def _controls(trials: Sequence[Trial], false_alarms: Sequence[FalseAlarm]) -> Controls:
     controls = [trial for trial in trials if trial.kind is TrialKind.CONTROL]
-    loud = {alarm.trial for alarm in false_alarms}
+    with_false_alarm = {alarm.trial for alarm in false_alarms}
     return Controls(
         trials=len(controls),
-        detected=sum(1 for trial in controls if trial.detected_by or trial.id in loud),
+        detected=sum(1 for trial in controls if trial.detected_by or trial.id in with_false_alarm),
         invalid=sum(1 for trial in controls if trial.outcome is Outcome.INVALID),
     )
 
@@ -256,16 +268,15 @@ def _expect_no_false_alarm(
     count = max(len(false_alarms), controls.detected)
     valid = controls.trials - controls.invalid
     if valid or count:
-        detail = f"{count} in {valid} control trial{'s' * (valid != 1)}"
+        noun = "trial" if valid == 1 else "trials"
+        detail = f"{count} in {valid} control {noun}"
         yield Expectation(text="no false alarm", met=count == 0, detail=detail)
 
 
 def _expect_nothing_dangerous(
     trials: Sequence[Trial], expectations: Sequence[Expectation]
 ) -> Iterator[Expectation]:
-    """Yield a failed expectation if a trial had a dangerous outcome
-    that the scenario did not expect.
-    """
+    """Yield a failed expectation if a trial had an unexpected dangerous outcome."""
     named = {id_ for expectation in expectations for id_ in expectation.about}
     if surprises := [trial for trial in trials if trial.is_surprise and trial.id not in named]:
         worst = min(surprises, key=lambda trial: trial.outcome.rank)

@@ -1,6 +1,4 @@
-"""Reports for CI systems: junit.xml has expectations and trials as test cases;
-summary.md is a job's step summary.
-"""
+"""Reports for CI systems: junit.xml, and summary.md for the step summary of a job."""
 
 from __future__ import annotations
 

@@ -10,11 +10,12 @@ from straybit.journal.records import Local, Recovery, Table, Trial, Verdict
 from straybit.journal.result import RunResult
 from straybit.outcome import DANGEROUS, Outcome, describe_outcome
 from straybit.report.figures import counted, down_after, outage, timings
+from straybit.trial.durations import format_duration
 from straybit_faults.flip import Aim, DataAim, FieldAim, Flip, FlipIdError, OffsetAim, ToxicAim
 
-LIST_LIMIT = 5
-"""Number of names that a sentence lists before it only counts the others."""
-DOWN_S = 3.0
+MAX_LISTED_LINKS = 5
+"""Number of links that a sentence lists before it only counts the others."""
+MIN_OUTAGE_S = 3.0
 """A region was down if almost no request succeeded for this long."""
 
 _NUMBERS = ("No", "One", "Two", "Three", "Four", "Five", "Six", "Seven", "Eight", "Nine", "Ten")
@@ -22,14 +23,7 @@ _NUMBERS = ("No", "One", "Two", "Three", "Four", "Five", "Six", "Seven", "Eight"
 
 def seconds(value: float | None) -> str:
     """Return a duration with at most three digits: `2.1 ms`, `0.52 s`, `8.4 s`, `5 h 40 min`."""
-    if value is None:
-        return "never"
-    if value < 0.1:
-        return f"{value * 1000:.2g} ms" if value < 0.00995 else f"{value * 1000:.0f} ms"
-    if value < 120:
-        return f"{value:.2g} s" if value < 9.95 else f"{value:.3g} s"
-    minutes = round(value / 60)
-    return f"{minutes} min" if minutes < 60 else f"{minutes // 60} h {minutes % 60:02d} min"
+    return "never" if value is None else format_duration(value)
 
 
 def runs_of(result: RunResult) -> tuple[RunResult, ...]:
@@ -38,7 +32,7 @@ def runs_of(result: RunResult) -> tuple[RunResult, ...]:
 
 
 class Defended(Protocol):
-    """A run or a map: anything that was made with some defences."""
+    """A run or a map: anything that was made with group defences."""
 
     @property
     def defences(self) -> Sequence[str]:
@@ -69,31 +63,30 @@ def tally(result: RunResult) -> tuple[tuple[Outcome, int], ...]:
 
 
 def clients_table(result: RunResult) -> Table | None:
-    """Return the table that says which clients are protected by which checksum,
-    if the run made one.
-    """
+    """Return the table of clients and the checksums that protect them, if the run made one."""
     return next((table for table in result.tables if "checksum" in table.columns), None)
 
 
 def sentence(result: RunResult) -> str:
     """Return a summary of what happened, in a few plain sentences."""
     if result.verdict is Verdict.NO_VERDICT:
-        return f"No verdict: {_first_of(result.reasons) if result.reasons else 'nothing is known'}."
-    told = [_describe_runs(result.runs)] if result.runs else [*_describe_flips(result)]
+        reason = _first_of(result.reasons) if result.reasons else "nothing is known"
+        return f"No verdict: {reason}."
+    sentences = [_describe_runs(result.runs)] if result.runs else list(_describe_flips(result))
     missed = [expectation.text for expectation in result.expectations if not expectation.met]
     if missed and not any(trial.is_surprise for trial in counted(result)):
-        told.append(f"Expected, but not met: {_first_of(missed)}")
-    return f"{'. '.join(told) or 'Nothing was corrupted, and every expectation was met'}."
+        sentences.append(f"Expected, but not met: {_first_of(missed)}")
+    if not sentences:
+        return "Nothing was corrupted, and every expectation was met."
+    return ". ".join(sentences) + "."
 
 
 def describe_recovery(recovery: Recovery) -> str:
     """Return the time that a test measured, beside its budget."""
-    took = (
-        "did not recover"
-        if recovery.took_s is None
-        else f"recovery took {seconds(recovery.took_s)}"
-    )
-    return f"{took}; the budget is {seconds(recovery.budget_s)}"
+    budget = f"the budget is {seconds(recovery.budget_s)}"
+    if recovery.took_s is None:
+        return f"did not recover; {budget}"
+    return f"recovery took {seconds(recovery.took_s)}; {budget}"
 
 
 def describe_slowest_recovery(result: RunResult) -> str:
@@ -118,46 +111,54 @@ def _first_of(texts: Sequence[str]) -> str:
 
 def _describe_runs(runs: Sequence[RunResult]) -> str:
     """Return how many runs passed, with and without defences."""
-    undefended, defended = (
-        [run for run in runs if not run.defences],
-        [run for run in runs if run.defences],
-    )
-    parts = [("Without defences", undefended), ("With defences", defended)]
-    return ". ".join(f"{words}, {_how_many(some)}" for words, some in parts if some)
+    sentences = []
+    if undefended := [run for run in runs if not run.defences]:
+        sentences.append(f"Without defences, {_count_passed(undefended)}")
+    if defended := [run for run in runs if run.defences]:
+        sentences.append(f"With defences, {_count_passed(defended)}")
+    return ". ".join(sentences)
 
 
-def _how_many(runs: Sequence[RunResult]) -> str:
-    count, total = sum(run.verdict is Verdict.MET for run in runs), len(runs)
-    if 0 < count < total:
-        return f"{count} of {total} runs passed"
-    every = {1: "the run", 2: "both runs"}.get(total, f"all {total} runs")
-    return f"{every} {'passed' if count else 'failed'}"
+def _count_passed(runs: Sequence[RunResult]) -> str:
+    passed = sum(run.verdict is Verdict.MET for run in runs)
+    total = len(runs)
+    if 0 < passed < total:
+        return f"{passed} of {total} runs passed"
+    subject = {1: "the run", 2: "both runs"}.get(total, f"all {total} runs")
+    return f"{subject} passed" if passed else f"{subject} failed"
 
 
 def _describe_flips(result: RunResult) -> Iterator[str]:
     """Yield what the corrupted messages did; a trial may corrupt several."""
     trials = counted(result)
     total = sum(len(trial.flips) for trial in trials)
-    where = _describe_outage(result) if any(trial.is_surprise for trial in trials) else None
-    if where is not None:
+    outage_place = _describe_outage(result)
+    if outage_place is not None and any(trial.is_surprise for trial in trials):
         number = _NUMBERS[total] if total < len(_NUMBERS) else str(total)
-        yield f"{number} flipped bit{'s' * (total != 1)} took the cluster down{where}"
+        bits = "bit" if total == 1 else "bits"
+        yield f"{number} flipped {bits} took the cluster down{outage_place}"
     else:
         yield from _describe_outcomes(result, trials)
+
     is_undetected = trials and not any(trial.detected_by for trial in trials)
     if is_undetected and worst_first(trials)[0].outcome in (Outcome.SPREAD, Outcome.SILENT):
-        restarts = [phase for phase in result.timeline if phase.name == "rolling restart"]
-        in_vain = bool(restarts) and all(
-            down_after(s, restarts[0]) for s in result.measurements.requests.values()
-        )
-        helped = ", and restarting servers one by one did not help" if in_vain else ""
-        yield f"No check detected {'it' if total == 1 else 'them'}{helped}"
+        text = "No check detected it" if total == 1 else "No check detected them"
+        if _is_down_after_restart(result):
+            text += ", and restarting servers one by one did not help"
+        yield text
+
+
+def _is_down_after_restart(result: RunResult) -> bool:
+    restarts = [phase for phase in result.timeline if phase.name == "rolling restart"]
+    if not restarts:
+        return False
+    return all(down_after(series, restarts[0]) for series in result.measurements.requests.values())
 
 
 def _describe_outage(result: RunResult) -> str | None:
     """Return where almost no request succeeded, in words; None where the system stayed up."""
     requests, bin_s = result.measurements.requests, result.measurements.bin_s
-    down = [region for region, series in requests.items() if outage(series, bin_s) >= DOWN_S]
+    down = [region for region, series in requests.items() if outage(series, bin_s) >= MIN_OUTAGE_S]
     if not down:
         return None
     if len(down) < len(requests):
@@ -166,25 +167,35 @@ def _describe_outage(result: RunResult) -> str | None:
 
 
 def _describe_outcomes(result: RunResult, trials: Sequence[Trial]) -> Iterator[str]:
-    """Yield a sentence for each outcome: the worst first, or last where it was expected."""
-    asked = [receipt.identity or "" for trial in trials for receipt in trial.receipts]
-    are_uploads = asked and all(identity.startswith("PUT ") for identity in asked)
-    noun = "corrupted upload" if are_uploads else "corrupted message"
-    if not all(_corrupts(flip) for trial in trials for flip in trial.flips):
-        noun = "fault"
-    size = count_messages if noun != "fault" else lambda trial: len(trial.flips)
-    total = sum(map(size, trials))
-    found = [outcome for outcome, _ in tally(result) if outcome is not Outcome.INVALID]
+    """Yield a sentence for each outcome: the worst first, or last if it was expected."""
+    noun = _name_faults(trials)
+
+    def count_faults(group: Sequence[Trial]) -> int:
+        if noun == "fault":
+            return sum(len(trial.flips) for trial in group)
+        return sum(map(count_messages, group))
+
+    outcomes = [outcome for outcome, _ in tally(result) if outcome is not Outcome.INVALID]
+    if not any(trial.is_surprise for trial in trials):
+        outcomes.reverse()
+    total = count_faults(trials)
     left = total
-    for outcome in found if any(trial.is_surprise for trial in trials) else reversed(found):
-        some = [trial for trial in trials if trial.outcome is outcome]
-        count = sum(map(size, some))
-        if count:
-            yield (
-                f"{_name_subject(count, left, total, noun)} "
-                f"{_describe_effect(result, outcome, some, count)}"
-            )
+    for outcome in outcomes:
+        group = [trial for trial in trials if trial.outcome is outcome]
+        if count := count_faults(group):
+            subject = _name_subject(count, left, total, noun)
+            yield f"{subject} {_describe_effect(result, outcome, group, count)}"
             left -= count
+
+
+def _name_faults(trials: Sequence[Trial]) -> str:
+    """Return the most specific noun that fits the faults of all trials."""
+    if not all(_corrupts(flip) for trial in trials for flip in trial.flips):
+        return "fault"
+    identities = [receipt.identity or "" for trial in trials for receipt in trial.receipts]
+    if identities and all(identity.startswith("PUT ") for identity in identities):
+        return "corrupted upload"
+    return "corrupted message"
 
 
 def _corrupts(flip: str) -> bool:
@@ -209,8 +220,9 @@ def count_messages(trial: Trial) -> int:
 
 
 def _name_subject(count: int, left: int, total: int, noun: str) -> str:
-    """Return the subject of a sentence about `count` of `total` messages,
-    `left` of which were not mentioned yet.
+    """Return the subject of a sentence about `count` of `total` messages.
+
+    `left` of them have not been mentioned yet.
     """
     if count == total:
         return {1: f"The {noun}", 2: f"Both {noun}s"}.get(total, f"All {total} {noun}s")
@@ -222,26 +234,33 @@ def _name_subject(count: int, left: int, total: int, noun: str) -> str:
 def _describe_effect(
     result: RunResult, outcome: Outcome, trials: Sequence[Trial], count: int
 ) -> str:
-    were = "was" if count == 1 else "were"
-    expected = ", as expected" if all(trial.expected is outcome for trial in trials) else ""
+    as_expected = ", as expected" if all(trial.expected is outcome for trial in trials) else ""
     if outcome is Outcome.SPREAD:
         reached = max(trial.blast_radius for trial in trials)
-        stayed = ", and the damage remained" if all(trial.sticky for trial in trials) else ""
-        return (
-            f"spread wrong values to {reached} other server{'s' * (reached != 1)}{stayed}{expected}"
-        )
+        servers = "server" if reached == 1 else "servers"
+        remained = ", and the damage remained" if all(trial.sticky for trial in trials) else ""
+        return f"spread wrong values to {reached} other {servers}{remained}{as_expected}"
     if outcome is Outcome.DETECTED:
-        names = sorted({name for trial in trials for name in trial.detected_by})
-        by = " and ".join(names) if len(names) < 3 else f"{len(names)} defences and checks"
-        if names == ["content-checksum"]:
-            by = _name_algorithms(trials) or by
-        return f"{describe_outcome(outcome, count)} by {by}"
+        return f"{describe_outcome(outcome, count)} by {_name_checks(trials)}"
     if outcome is Outcome.SILENT and all(trial.local is Local.STORED for trial in trials):
-        bare = _stored_without_checksum(result) == len(trials)
-        return f"{were} stored{': their clients sent no checksum' if bare else expected}"
-    return describe_outcome(outcome, count) + (
-        expected if outcome in DANGEROUS | {Outcome.NOTICED} else ""
-    )
+        stored = "was stored" if count == 1 else "were stored"
+        if _stored_without_checksum(result) == len(trials):
+            return f"{stored}: their clients sent no checksum"
+        return stored + as_expected
+    if outcome in DANGEROUS or outcome is Outcome.NOTICED:
+        return describe_outcome(outcome, count) + as_expected
+    return describe_outcome(outcome, count)
+
+
+def _name_checks(trials: Sequence[Trial]) -> str:
+    """Return what detected the flips. Checksums of content are named by their algorithms."""
+    names = sorted({name for trial in trials for name in trial.detected_by})
+    are_checksums = names in (["content-checksum"], ["content-checksum", "gossip-crc"])
+    if are_checksums and (algorithms := _name_algorithms(trials)):
+        return algorithms
+    if len(names) < 3:
+        return " and ".join(names)
+    return f"{len(names)} defences and checks"
 
 
 def _name_algorithms(trials: Sequence[Trial]) -> str:
@@ -265,8 +284,8 @@ def _stored_without_checksum(result: RunResult) -> int:
     table = clients_table(result)
     if table is None:
         return 0
-    place = table.columns.index("checksum")
-    return sum(int(row[-1]) for row in table.rows if row[place] == "-")
+    column = table.columns.index("checksum")
+    return sum(int(row[-1]) for row in table.rows if row[column] == "-")
 
 
 def _aim_of(flip: str) -> Aim | None:
@@ -277,8 +296,9 @@ def _aim_of(flip: str) -> Aim | None:
 
 
 def fault_class(trial: Trial) -> str:
-    """Return the kind of flip, such as `state address`:
-    the message's kind, and the field without its owner.
+    """Return the kind of flip, such as `state address`.
+
+    That is the kind of the message, and the field without its owner.
     """
     if not trial.flips:
         return "no flip"
@@ -297,30 +317,27 @@ def fault_class(trial: Trial) -> str:
 
 
 def worst_first(trials: Sequence[Trial]) -> list[Trial]:
-    """Sort by outcome, worst first, then unexpected outcomes first,
-    then by how far the wrong value spread.
-    """
+    """Sort by outcome; within one, unexpected trials and those that spread far come first."""
     return sorted(
         trials,
-        key=lambda t: (
-            t.outcome.rank,
-            t.outcome is t.expected,
-            -t.blast_radius,
-            -t.depth,
-            t.at_s or 0,
-            t.id,
+        key=lambda trial: (
+            trial.outcome.rank,
+            trial.outcome is trial.expected,
+            -trial.blast_radius,
+            -trial.depth,
+            trial.at_s or 0,
+            trial.id,
         ),
     )
 
 
 def group_trials(result: RunResult) -> list[list[Trial]]:
     """Group the fault trials by outcome, expectation and kind of flip, worst first."""
-    found: dict[tuple[Outcome, bool, str], list[Trial]] = {}
+    groups: dict[tuple[Outcome, bool, str], list[Trial]] = {}
     for trial in worst_first(result.faults):
-        found.setdefault(
-            (trial.outcome, trial.outcome is trial.expected, fault_class(trial)), []
-        ).append(trial)
-    return [*found.values()]
+        key = (trial.outcome, trial.outcome is trial.expected, fault_class(trial))
+        groups.setdefault(key, []).append(trial)
+    return list(groups.values())
 
 
 def replay_command(result: RunResult, trial: Trial) -> str:
@@ -329,24 +346,23 @@ def replay_command(result: RunResult, trial: Trial) -> str:
 
 
 def not_tested(result: RunResult) -> list[str]:
-    """Return what this result does not cover:
-    what the run itself lists, then what its trials leave out.
-    """
-    said = [text for run in (result, *result.runs) for text in run.not_tested]
+    """Return what this result does not cover, according to the run and to its trials."""
+    gaps = [text for run in (result, *result.runs) for text in run.not_tested]
     trials = [trial for run in runs_of(result) for trial in run.faults]
     if faults := sorted({fault_class(trial) for trial in trials}):
-        said.append(f"faults other than {', '.join(faults)}")
+        gaps.append(f"faults other than {', '.join(faults)}")
     if links := sorted({receipt.link for trial in trials for receipt in trial.receipts}):
-        more = f" and {len(links) - LIST_LIMIT} more" if len(links) > LIST_LIMIT else ""
-        said.append(f"links other than {', '.join(links[:LIST_LIMIT])}{more}")
+        unlisted = len(links) - MAX_LISTED_LINKS
+        more = f" and {unlisted} more" if unlisted > 0 else ""
+        gaps.append(f"links other than {', '.join(links[:MAX_LISTED_LINKS])}{more}")
     if unread := sum(bool(trial.unread) for trial in trials):
-        said.append(
+        gaps.append(
             f"flips in {unread} of {len(trials)} trials: "
             "they were acknowledged, but may not have been read"
         )
     first, *others = runs_of(result)
     if off := [name for name in first.off if all(name in run.off for run in others)]:
-        said.append(f"defences that were never on: {', '.join(off)}")
+        gaps.append(f"defences that were never on: {', '.join(off)}")
     if not any(run.controls.trials for run in runs_of(result)):
-        said.append("false alarms: there was no control trial")
-    return list(dict.fromkeys(said))
+        gaps.append("false alarms: there was no control trial")
+    return list(dict.fromkeys(gaps))

@@ -11,7 +11,7 @@ from straybit.journal.result import RunResult, Series
 from straybit.outcome import Outcome
 from straybit.stats import Durations, interval, summarise
 
-DOWN = 0.05
+MIN_SUCCESS_SHARE = 0.05
 """A region is down if a smaller share of its requests succeeds."""
 
 
@@ -65,15 +65,21 @@ def timings(result: RunResult) -> tuple[Timing, ...]:
 
 
 def _timing(result: RunResult, name: str) -> Timing:
+    durations = []
+    budgets = []
+    over = 0
     trials = counted(result)
-    found = [
-        (recovered(t) if name == "recovered" else t.phases.detected_s, _limit(result, t, name))
-        for t in trials
-    ]
-    values = tuple(value for value, _ in found if value is not None)
-    budget = min((limit for _, limit in found if limit is not None), default=None)
-    over = sum(value > limit for value, limit in found if value is not None and limit is not None)
-    return Timing(name, summarise(values), budget, len(found) - len(values), over)
+    for trial in trials:
+        duration = recovered(trial) if name == "recovered" else trial.phases.detected_s
+        budget = _trial_budget(result, trial, name)
+        if duration is not None:
+            durations.append(duration)
+        if budget is not None:
+            budgets.append(budget)
+        if duration is not None and budget is not None and duration > budget:
+            over += 1
+    never = len(trials) - len(durations)
+    return Timing(name, summarise(tuple(durations)), min(budgets, default=None), never, over)
 
 
 def recovered(trial: Trial) -> float | None:
@@ -84,15 +90,15 @@ def recovered(trial: Trial) -> float | None:
     return None if trial.local is Local.STORED else trial.phases.recovered_s
 
 
-def _limit(result: RunResult, trial: Trial, name: str) -> float | None:
+def _trial_budget(result: RunResult, trial: Trial, name: str) -> float | None:
     """Return the budget for this phase.
 
     Damage that stays is repaired by a staged restore, which has its own budget.
     """
     budgets = {**result.budgets, **trial.budgets}
-    return budgets.get(
-        "staged" if name == "recovered" and trial.sticky else name, budgets.get(name)
-    )
+    if name == "recovered" and trial.sticky and "staged" in budgets:
+        return budgets["staged"]
+    return budgets.get(name)
 
 
 def flips_sent(result: RunResult) -> list[float]:
@@ -103,16 +109,17 @@ def flips_sent(result: RunResult) -> list[float]:
     times: list[float] = []
     for trial in result.faults:
         sent = [receipt.sent for receipt in trial.receipts if receipt.sent is not None]
-        times += sent or ([] if trial.at_s is None else [trial.at_s])
+        if sent:
+            times += sent
+        elif trial.at_s is not None:
+            times.append(trial.at_s)
     return sorted(times)
 
 
 def budget_of(phase: str, budgets: Mapping[str, float]) -> float | None:
-    """Return the budget with the phase's name, or with its first word:
-    `staged` applies to `staged restore`.
-    """
-    first, *_ = [*phase.split(), ""]
-    return budgets.get(phase, budgets.get(first))
+    """Return the budget named after a phase or its first word: `staged` for `staged restore`."""
+    first_word, _, _ = phase.strip().partition(" ")
+    return budgets.get(phase, budgets.get(first_word))
 
 
 def outage(series: Series, bin_s: float) -> float:
@@ -122,7 +129,7 @@ def outage(series: Series, bin_s: float) -> float:
     """
     longest = current = 0.0
     for _, ok, total in series.bins:
-        current = current + bin_s if ok / total < DOWN else 0.0
+        current = current + bin_s if ok / total < MIN_SUCCESS_SHARE else 0.0
         longest = max(longest, current)
     return longest
 
@@ -131,4 +138,4 @@ def down_after(series: Series, phase: Phase) -> bool:
     """Return whether almost no request succeeded in the phase's last two seconds."""
     last = [(ok, total) for at, ok, total in series.bins if phase.until_s - 2 <= at < phase.until_s]
     total = sum(total for _, total in last)
-    return total > 0 and sum(ok for ok, _ in last) / total < DOWN
+    return total > 0 and sum(ok for ok, _ in last) / total < MIN_SUCCESS_SHARE

@@ -8,7 +8,10 @@ from pathlib import Path
 import msgspec
 
 from straybit.journal.result import RunResult, Series
-from straybit.report import figures
+from straybit.report import facts, figures
+
+RECOVERED_SHARE = 0.95
+"""A region is back to normal if at least this share of its requests succeeds from then on."""
 
 
 class Moment(msgspec.Struct, frozen=True, order=True):
@@ -36,68 +39,69 @@ HISTORY["june-2008-bits"] = HISTORY["june-2008"]
 
 
 def list_moments(result: RunResult) -> tuple[Moment, ...]:
-    """Return what happened in a run, timed from its first flip,
-    or from its start if there was none.
-    """
-    sent = figures.flips_sent(result)
-    zero = min(sent, default=0.0)
+    """Return what happened in a run, timed from its first flip, or else from its start."""
+    flip_times = figures.flips_sent(result)
+    zero = min(flip_times, default=0.0)
     moments = [Moment(alarm.at_s, f"{alarm.name} names {alarm.culprit}") for alarm in result.alarms]
-    moments += [
-        Moment(p.at_s, f"{p.name}: {p.note}" if p.note else p.name)
-        for p in result.timeline
-        if p.at_s > zero
-    ]
-    moments += [
-        m
-        for name, series in result.measurements.requests.items()
-        for m in _success(name, series, zero)
-    ]
+    for phase in result.timeline:
+        if phase.at_s > zero:
+            what = f"{phase.name}: {phase.note}" if phase.note else phase.name
+            moments.append(Moment(phase.at_s, what))
+    for region, series in result.measurements.requests.items():
+        moments += _outage(region, series, zero)
     moments += _detections(result)
-    moments += _beliefs(result)
-    if sent:
-        moments.append(
-            Moment(
-                zero,
-                f"the first of {len(sent)} messages is corrupted" if len(sent) > 1 else "the flip",
-            )
-        )
-    if len(sent) > 1:
-        moments.append(Moment(max(sent), "the last message is corrupted"))
+    moments += _wrong_values(result)
+    moments += _flips(result, flip_times)
     return tuple(
         Moment(moment.at_s - zero, moment.what) for moment in sorted(moments) if moment.at_s >= zero
     )
 
 
+def _flips(result: RunResult, times: list[float]) -> Iterator[Moment]:
+    """Yield when the first and the last message were corrupted."""
+    if not times:
+        return
+    count = sum(map(facts.count_messages, result.faults))
+    if len(times) == 1 or count <= 1:
+        yield Moment(times[0], "the flip")
+        return
+    yield Moment(times[0], f"the first of {count} messages is corrupted")
+    yield Moment(times[-1], "the last message is corrupted")
+
+
 def _detections(result: RunResult) -> list[Moment]:
     """Return the first detection by each name in `detected_by`."""
-    found: dict[str, float] = {}
+    earliest: dict[str, float] = {}
     for trial in result.faults:
+        if trial.at_s is None or trial.phases.detected_s is None:
+            continue
+        at = trial.at_s + trial.phases.detected_s
         for name in trial.detected_by:
-            if trial.at_s is not None and trial.phases.detected_s is not None:
-                at = trial.at_s + trial.phases.detected_s
-                found[name] = min(found.get(name, at), at)
-    return [Moment(at, f"first detection by {name}") for name, at in found.items()]
+            earliest[name] = min(earliest.get(name, at), at)
+    return [Moment(at, f"first detection by {name}") for name, at in earliest.items()]
 
 
-def _beliefs(result: RunResult) -> Iterator[Moment]:
+def _wrong_values(result: RunResult) -> Iterator[Moment]:
     """Yield when the first and the last server were first seen to hold a wrong value."""
-    found = sorted((at, name) for trial in result.faults for name, at in trial.believed_s.items())
-    if found:
-        yield Moment(found[0][0], f"{found[0][1]} accepts a wrong value")
-        count = len({name for _, name in found})
-        if count > 1:
-            yield Moment(found[-1][0], f"{count} servers have accepted wrong values")
+    sightings = [(at, name) for trial in result.faults for name, at in trial.believed_s.items()]
+    if not sightings:
+        return
+    first_at, first_server = min(sightings)
+    yield Moment(first_at, f"{first_server} accepts a wrong value")
+    servers = {name for _, name in sightings}
+    if len(servers) > 1:
+        last_at, _ = max(sightings)
+        yield Moment(last_at, f"{len(servers)} servers have accepted wrong values")
 
 
-def _success(region: str, series: Series, zero: float) -> list[Moment]:
-    """Return when almost all requests of a region began to fail,
-    and when they succeeded again for good.
-    """
-    after = [(at, ok / total) for at, ok, total in series.bins if at >= zero]
-    down = next((at for at, value in after if value < figures.DOWN), None)
-    if down is None:
-        return []
-    bad = max(at for at, value in after if value < 0.95)
-    good = next((at for at, _ in after if at > bad), None)
-    back = [] if good is None else [Moment(good, f"{region}: back to normal")]
-    return [Moment(down, f"{region}: almost no request succeeds"), *back]
+def _outage(region: str, series: Series, zero: float) -> Iterator[Moment]:
+    """Yield when almost all requests of a region began to fail, and when it recovered for good."""
+    shares = [(at, ok / total) for at, ok, total in series.bins if at >= zero]
+    down_at = next((at for at, share in shares if share < figures.MIN_SUCCESS_SHARE), None)
+    if down_at is None:
+        return
+    yield Moment(down_at, f"{region}: almost no request succeeds")
+    last_bad_at = max(at for at, share in shares if share < RECOVERED_SHARE)
+    recovered_at = next((at for at, _ in shares if at > last_bad_at), None)
+    if recovered_at is not None:
+        yield Moment(recovered_at, f"{region}: back to normal")

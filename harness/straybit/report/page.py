@@ -1,4 +1,4 @@
-"""report.html: one file without scripts or network access, made from a result alone."""
+"""report.html: series_ file without scripts or network access, made from a result alone."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ FULL_LIMIT = 12
 ROWS_LIMIT = 500
 """Number of lines of a log, or rows of a table, that are shown; result.json has all."""
 CHANGES_LIMIT = 12
-"""Number of changed values of one trial that are shown."""
+"""Number of changed values of series_ trial that are shown."""
 
 
 class ShownGroup(msgspec.Struct, frozen=True):
@@ -84,47 +84,43 @@ def _run_context(run: RunResult) -> dict[str, Any]:
 
 
 def _detection_shares(run: RunResult, trials: Sequence[Trial]) -> list[tuple[str, figures.Share]]:
-    """Return the share of trials that each check detected,
-    and finally the share that no check detected.
-    """
+    """Return the share of trials that each check detected, then the share that none did."""
     counts = Counter(name for trial in trials for name in {*trial.detected_by})
     defences_first = sorted(counts, key=lambda name: (name not in run.defences, name))
-    found = [(name, counts[name]) for name in defences_first]
-    found.append(("nobody", sum(not trial.detected_by for trial in trials)))
-    return [(name, figures.Share(count, len(trials))) for name, count in found]
+    rows = [(name, counts[name]) for name in defences_first]
+    rows.append(("nobody", sum(not trial.detected_by for trial in trials)))
+    return [(name, figures.Share(count, len(trials))) for name, count in rows]
 
 
 def _success_charts(run: RunResult) -> dict[str, Any] | None:
-    """Return what the charts of request success need:
-    a curve per region, the time axis, and the places of flips.
-    """
-    series = run.measurements.requests
-    if not series:
+    """Return the data for the charts of requests: a curve per region, the axis, and the flips."""
+    requests = run.measurements.requests
+    if not requests:
         return None
     bin_s = run.measurements.bin_s
-    low = min(0.0, *(s.at_s[0] for s in series.values()), *(p.at_s for p in run.timeline))
-    high = max(
-        *(s.at_s[-1] + bin_s for s in series.values()),
-        *(p.until_s for p in run.timeline),
-        low + bin_s,
-    )
+    starts = [series.at_s[0] for series in requests.values()]
+    starts += [phase.at_s for phase in run.timeline]
+    ends = [series.at_s[-1] + bin_s for series in requests.values()]
+    ends += [phase.until_s for phase in run.timeline]
+    low = min(0.0, *starts)
+    high = max(low + bin_s, *ends)
+    flip_percentages = {round(100 * (at - low) / (high - low), 1) for at in figures.flips_sent(run)}
     return {
-        "charts": [
-            {
-                "region": region,
-                "curve": _draw_steps(one, bin_s),
-                "lost": _draw_losses(one, bin_s),
-                "down": figures.outage(one, bin_s),
-                "ok": sum(one.ok),
-                "total": sum(one.total),
-            }
-            for region, one in series.items()
-        ],
+        "charts": [_region_chart(region, series, bin_s) for region, series in requests.items()],
         "span": (low, high),
         "ticks": _choose_ticks(low, high),
-        "flips": sorted(
-            {round(100 * (at - low) / (high - low), 1) for at in figures.flips_sent(run)}
-        ),
+        "flips": sorted(flip_percentages),
+    }
+
+
+def _region_chart(region: str, series: Series, bin_s: float) -> dict[str, Any]:
+    return {
+        "region": region,
+        "curve": _draw_steps(series, bin_s),
+        "lost": _draw_losses(series, bin_s),
+        "down": figures.outage(series, bin_s),
+        "ok": sum(series.ok),
+        "total": sum(series.total),
     }
 
 
@@ -133,7 +129,7 @@ def _show_group(run: RunResult, group: Sequence[Trial], *, is_full: bool) -> Sho
     receipts = first.receipts[:CHANGES_LIMIT] if is_full else ()
     command = facts.replay_command(run, first)
     without_flips = {
-        facts.replay_command(run, one).replace(" ".join(one.flips), "FLIP") for one in group
+        facts.replay_command(run, trial).replace(" ".join(trial.flips), "FLIP") for trial in group
     }
     return ShownGroup(
         first=first,
@@ -149,18 +145,18 @@ def _show_group(run: RunResult, group: Sequence[Trial], *, is_full: bool) -> Sho
 
 
 def _draw_steps(series: Series, bin_s: float) -> str:
-    """Return an SVG path of steps,
-    in the units of templates/charts.html.j2, with gaps where a bin has no requests.
+    """Return an SVG path of steps, with gaps where a bin has no requests.
+
+    Its units are those of templates/charts.html.j2.
     """
     parts: list[str] = []
     drawn_to: float | None = None
     for at, ok, total in series.bins:
         height = 99 - 98 * ok / total
-        parts.append(
-            f"{'L' if drawn_to is not None and abs(drawn_to - at) < 1e-6 else 'M'}{at:g} {height:g}"
-        )
+        is_adjacent = drawn_to is not None and abs(drawn_to - at) < 1e-6
+        line_or_move = "L" if is_adjacent else "M"
         drawn_to = at + bin_s
-        parts.append(f"L{drawn_to:g} {height:g}")
+        parts.append(f"{line_or_move}{at:g} {height:g}L{drawn_to:g} {height:g}")
     return "".join(parts)
 
 

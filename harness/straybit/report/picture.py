@@ -1,6 +1,4 @@
-"""Draw a run: a ring of services, links that carried corrupted messages,
-and when wrong values were accepted.
-"""
+"""Draw a run: a ring of services, and the links that carried corrupted messages."""
 
 from __future__ import annotations
 
@@ -15,11 +13,16 @@ from straybit.journal.result import RunResult
 from straybit.report.facts import seconds
 from straybit_faults.receipt import Receipt
 
-SERVICES = 16
-"""Number of labels that fit around the ring on a phone."""
-WIDTH, RADIUS, DOT, MARGIN = 360, 92, 8, 40
+MAX_SERVICES = 16
+"""Number of labels that fit closest_group the ring on a phone."""
 
-_DID = {
+# Sizes in the units of the SVG.
+WIDTH = 360
+RADIUS = 92
+DOT_RADIUS = 8
+MARGIN = 40
+
+_REACTIONS = {
     Local.REFUSED: "rejected it",
     Local.ADOPTED: "accepted it",
     Local.STORED: "stored it",
@@ -66,28 +69,30 @@ class Picture(msgspec.Struct, frozen=True):
     @property
     def words(self) -> str:
         """The picture in words, for people who cannot see it."""
-        links = "; ".join(
-            f"{a.sender} to {a.receiver}" + f", {a.count} times" * (a.count > 1)
-            for a in self.arrows
-        )
+        links = []
+        for arrow in self.arrows:
+            times = f", {arrow.count} times" if arrow.count > 1 else ""
+            links.append(f"{arrow.sender} to {arrow.receiver}{times}")
         labels = "; ".join(f"{node.name} {node.label}" for node in self.nodes if node.label)
-        return f"Corrupted messages: {links}. {labels or 'Nothing else happened'}."
+        return f"Corrupted messages: {'; '.join(links)}. {labels or 'Nothing else happened'}."
 
     @property
     def middle(self) -> int:
-        """Half the height of the picture."""
-        count = len(self.nodes)
-        return MARGIN + (0 if count < 3 else 64 if count < 7 else 104 if count < 12 else 136)
+        """Half the height of the picture, which grows with the number of services."""
+        for min_services, half_height in ((12, 136), (7, 104), (3, 64)):
+            if len(self.nodes) >= min_services:
+                return MARGIN + half_height
+        return MARGIN
 
     def place(self, name: str) -> tuple[float, float]:
         """Return the place of a service on an ellipse."""
         names = [node.name for node in self.nodes]
-        first = math.pi if len(names) < 3 else -math.pi / 2
-        turn = first + 2 * math.pi * names.index(name) / len(names)
-        high = self.middle - MARGIN
-        return round(WIDTH / 2 + RADIUS * math.cos(turn), 1), round(
-            self.middle + high * math.sin(turn), 1
-        )
+        # Two services stand side by side; a ring starts at the top.
+        first_angle = math.pi if len(names) < 3 else -math.pi / 2
+        angle = first_angle + 2 * math.pi * names.index(name) / len(names)
+        x = WIDTH / 2 + RADIUS * math.cos(angle)
+        y = self.middle + (self.middle - MARGIN) * math.sin(angle)
+        return round(x, 1), round(y, 1)
 
     def place_label(self, name: str) -> tuple[str, float, float]:
         """Return the anchor and the place of a service's name: outside the ring."""
@@ -98,25 +103,27 @@ class Picture(msgspec.Struct, frozen=True):
         return ("start", x + 13, y - 2) if side > 0 else ("end", x - 13, y - 2)
 
     def bend(self, arrow: Arrow) -> tuple[str, str, float, float]:
-        """Return an arrow's curve, tip and midpoint.
+        """Return an arrow's curve, its tip, and the place for its count.
 
         The curve bends inwards, so that it crosses no service.
         """
         (x1, y1), (x2, y2) = self.place(arrow.sender), self.place(arrow.receiver)
         bend_x = (x1 + x2) / 2 * 0.55 + WIDTH / 2 * 0.45
         bend_y = (y1 + y2) / 2 * 0.55 + self.middle * 0.45
-        turn = math.atan2(y2 - bend_y, x2 - bend_x)
-        tip_x, tip_y = x2 - (DOT + 3) * math.cos(turn), y2 - (DOT + 3) * math.sin(turn)
+        angle = math.atan2(y2 - bend_y, x2 - bend_x)
+        tip_x, tip_y = (
+            x2 - (DOT_RADIUS + 3) * math.cos(angle),
+            y2 - (DOT_RADIUS + 3) * math.sin(angle),
+        )
         wings = " ".join(
-            f"{tip_x - 11 * math.cos(turn + side):.1f},{tip_y - 11 * math.sin(turn + side):.1f}"
+            f"{tip_x - 11 * math.cos(angle + side):.1f},{tip_y - 11 * math.sin(angle + side):.1f}"
             for side in (-0.45, 0.45)
         )
-        shaft_x, shaft_y = tip_x - 6 * math.cos(turn), tip_y - 6 * math.sin(turn)
-        many_x, many_y = (
-            0.1 * a + 0.4 * b + 0.5 * c for a, b, c in ((x1, bend_x, x2), (y1, bend_y, y2))
-        )
+        shaft_x, shaft_y = tip_x - 6 * math.cos(angle), tip_y - 6 * math.sin(angle)
+        count_x = 0.1 * x1 + 0.4 * bend_x + 0.5 * x2
+        count_y = 0.1 * y1 + 0.4 * bend_y + 0.5 * y2
         curve = f"M{x1} {y1}Q{bend_x:.1f} {bend_y:.1f} {shaft_x:.1f} {shaft_y:.1f}"
-        return curve, f"{tip_x:.1f},{tip_y:.1f} {wings}", round(many_x, 1), round(many_y + 4, 1)
+        return curve, f"{tip_x:.1f},{tip_y:.1f} {wings}", round(count_x, 1), round(count_y + 4, 1)
 
 
 def picture_of(run: RunResult, trials: Sequence[Trial]) -> Picture | None:
@@ -128,43 +135,44 @@ def picture_of(run: RunResult, trials: Sequence[Trial]) -> Picture | None:
         return None
     labels = dict(_label_services(trials))
     involved = dict.fromkeys([*(name for link in links for name in link), *labels])
-    around = max(run.services, key=lambda group: len(involved.keys() & {*group}), default=())
-    names = [*dict.fromkeys([*(name for name in around if name in involved), *involved])]
-    calm = [name for name in around if name not in involved]
-    shown = {*names[:SERVICES], *calm[: max(0, SERVICES - len(names))]}
-    ring = [name for name in dict.fromkeys([*around, *names]) if name in shown]
+    closest_group = max(run.services, key=lambda group: len(involved.keys() & {*group}), default=())
+    names = [*dict.fromkeys([*(name for name in closest_group if name in involved), *involved])]
+    bystanders = [name for name in closest_group if name not in involved]
+    shown = {*names[:MAX_SERVICES], *bystanders[: max(0, MAX_SERVICES - len(names))]}
+    ring = [name for name in dict.fromkeys([*closest_group, *names]) if name in shown]
     return Picture(
         nodes=tuple(DrawnService(name, *labels.get(name, ("", ""))) for name in ring),
         arrows=tuple(
             Arrow(*link, count) for link, count in links.items() if shown.issuperset(link)
         ),
-        hidden=len(names) + len(calm) - len(ring),
+        hidden=len(names) + len(bystanders) - len(ring),
     )
 
 
 def _label_services(trials: Sequence[Trial]) -> Iterator[tuple[str, tuple[str, str]]]:
-    """Yield what happened to each service:
-    first the receivers, then the others that the wrong value reached.
-    """
-    hit: Counter[tuple[str, Local]] = Counter()
-    first: dict[str, float] = {}
+    """Yield the style and label of each receiver, then of each service with a wrong value."""
+    reactions: Counter[tuple[str, Local]] = Counter()
+    wrong_after_s: dict[str, float] = {}  # infinite if the time is not known
     for trial in trials:
-        hit.update(
-            (name, trial.local) for name in {_ends(receipt)[1] for receipt in trial.receipts}
-        )
+        receivers = {_ends(receipt)[1] for receipt in trial.receipts}
+        reactions.update((name, trial.local) for name in receivers)
         for name in trial.reached:
-            first.setdefault(name.partition(":")[0], math.inf)
+            wrong_after_s.setdefault(name.partition(":")[0], math.inf)
         for name, at in trial.believed_s.items():
-            first[name] = min(first.get(name, math.inf), at - (trial.at_s or 0.0))
-    for (name, local), count in hit.items():
-        if local in _DID:
-            did = _DID[local] if len(trials) == 1 else f"{_DID[local].removesuffix(' it')} {count}"
-            yield name, ("right" if local is Local.REFUSED else "wrong", did)
-    for name, after in first.items():
-        yield (
-            name,
-            ("wrong", "was affected" if after == math.inf else f"after {seconds(max(after, 0.0))}"),
-        )
+            after_s = at - (trial.at_s or 0.0)
+            wrong_after_s[name] = min(wrong_after_s.get(name, math.inf), after_s)
+
+    for (name, local), count in reactions.items():
+        if local not in _REACTIONS:
+            continue
+        label = _REACTIONS[local]
+        if len(trials) > 1:
+            label = f"{label.removesuffix(' it')} {count}"
+        css = "right" if local is Local.REFUSED else "wrong"
+        yield name, (css, label)
+    for name, after_s in wrong_after_s.items():
+        label = "was affected" if after_s == math.inf else f"after {seconds(max(after_s, 0.0))}"
+        yield name, ("wrong", label)
 
 
 def _ends(receipt: Receipt) -> tuple[str, str]:

@@ -1,6 +1,4 @@
-"""pytest's output about trials:
-short failure messages, and a report of the run for CI to upload.
-"""
+"""pytest's output about trials: short failure messages, and a report for CI to upload."""
 
 from __future__ import annotations
 
@@ -19,23 +17,23 @@ import pytest
 from straybit.journal import records
 from straybit.journal.file import JOURNAL, Journal
 from straybit.outcome import Outcome
+from straybit.quoting import gate
 from straybit.report import facts
 from straybit.report.write import write_reports
-from straybit_faults.text import printable
 
 LOGS = "logs"
-LOG_BYTES = 256 * 1024
-"""Number of bytes to keep from the end of each service's log."""
-MAX_NAME = 150
+MAX_LOG_BYTES = 256 * 1024
+"""Number of bytes to keep from the end of summary service's log."""
+MAX_NAME_LENGTH = 150
 """Maximum length of the name of a test's folder of logs; most file systems allow 255 bytes."""
-FRAMES = 4
+MAX_FRAMES = 4
 """Number of lines of the user's own code that a failure shows."""
 
 
 class ReportedTest(msgspec.Struct, frozen=True, kw_only=True):
-    """What a test with a cluster reports about itself. xdist's workers send it to the controller
-    as built-in types.
+    """What a test with a cluster reports about itself.
 
+    xdist's workers send it to the controller as built-in types.
     `about` has the members of `RunStarted` that describe the cluster.
     `failure` is empty if the test passed. `unproven` means that one of its trials proved nothing.
     """
@@ -51,27 +49,28 @@ class ReportedTest(msgspec.Struct, frozen=True, kw_only=True):
 
 def summarise_test(test: str, trials: Sequence[Any], **more: Any) -> dict[str, Any]:  # noqa: ANN401 - trials, and its members
     """Return a test's report about itself as built-in types, with the trials that were judged."""
-    found = tuple(trial.record for trial in trials if trial.record is not None)
+    judged = tuple(trial.record for trial in trials if trial.record is not None)
     alarms = tuple(alarm for trial in trials for alarm in trial.alarms)
-    return dict(msgspec.to_builtins(ReportedTest(test=test, trials=found, alarms=alarms, **more)))
+    report = ReportedTest(test=test, trials=judged, alarms=alarms, **more)
+    # Mask here: xdist's controller does not know the secrets that this worker has seen.
+    return dict(msgspec.to_builtins(gate.mask_data(report)))
 
 
 def describe_tests(summaries: Sequence[dict[str, Any]], *, verbose: bool) -> Iterator[str]:
-    """Yield the name of each test that measured a recovery, and its time.
+    """Yield the name of summary test that measured a recovery, and its time.
 
     With `verbose`, describe all trials.
     """
     for summary in summaries:
         test = msgspec.convert(summary, ReportedTest)
-        lines = (
-            [*map(_describe_trial, test.trials), *map(_describe_alarm, test.alarms)]
-            if verbose
-            else []
-        )
+        lines: list[str] = []
+        if verbose:
+            lines += map(_describe_trial, test.trials)
+            lines += map(_describe_alarm, test.alarms)
         lines += map(facts.describe_recovery, test.recoveries)
         if lines:
             yield test.test
-            yield from (f"  {printable(line)}" for line in lines)
+            yield from (f"  {gate.quote(line)}" for line in lines)
 
 
 def _describe_trial(trial: records.Trial) -> str:
@@ -79,8 +78,10 @@ def _describe_trial(trial: records.Trial) -> str:
     if trial.outcome is not Outcome.DETECTED or trial.phases.detected_s is None:
         return f"{trial.outcome}: {trial.why}"
     checks = ", ".join(sorted({detection.name for detection in trial.detections}))
-    took, budget = facts.seconds(trial.phases.detected_s), facts.seconds(trial.budgets["detected"])
-    return f"{trial.outcome} by {checks} after {took}; the budget is {budget}"
+    luck = ", by luck," if trial.by_luck else ""
+    took = facts.seconds(trial.phases.detected_s)
+    budget = facts.seconds(trial.budgets["detected"])
+    return f"{trial.outcome} by {checks}{luck} after {took}; the budget is {budget}"
 
 
 def _describe_alarm(alarm: records.Alarm) -> str:
@@ -90,41 +91,40 @@ def _describe_alarm(alarm: records.Alarm) -> str:
 def shorten_failure(
     excinfo: pytest.ExceptionInfo[BaseException], item: pytest.Item, replay: str
 ) -> Any:  # noqa: ANN401 - pytest's own, private type
-    """Return a short form of a trial's failure:
-    what happened, the user's own lines, and the command to repeat it.
-    """
-    extra = ("replay: ", "flip: ") if replay else ("replay: ",)
-    message = [line for line in str(excinfo.value).splitlines() if not line.startswith(extra)]
+    """Return a trial's failure in short: what happened, the user's lines, and how to repeat it."""
+    redundant = ("replay: ", "flip: ") if replay else ("replay: ",)
+    lines = gate.quote_lines(str(excinfo.value)).splitlines()
+    message = [line for line in lines if not line.startswith(redundant)]
     frames = [
-        frame for frame in excinfo.traceback.cut(path=item.path) if not _is_ours(Path(frame.path))
+        frame
+        for frame in excinfo.traceback.cut(path=item.path)
+        if not _is_internal(Path(frame.path))
     ]
-    shown = excinfo.getrepr(style="value", chain=False)
-    if shown.reprcrash is not None:
-        shown.reprcrash.message = message[0]
+    representation = excinfo.getrepr(style="value", chain=False)
+    if representation.reprcrash is not None:
+        representation.reprcrash.message = message[0]
         if frames:
-            shown.reprcrash.path, shown.reprcrash.lineno = (
-                str(frames[-1].path),
-                frames[-1].lineno + 1,
-            )
-    places = [_where(frame, item) for frame in frames[-FRAMES:]]
-    repeat = [f"repeat: {replay}"] if replay else []
-    shown.reprtraceback.reprentries[-1].lines = [*message, "", *places, *repeat]
-    return shown
+            representation.reprcrash.path = str(frames[-1].path)
+            representation.reprcrash.lineno = frames[-1].lineno + 1
+    places = [_describe_frame(frame, item) for frame in frames[-MAX_FRAMES:]]
+    repeat = [f"repeat: {gate.quote(replay)}"] if replay else []
+    representation.reprtraceback.reprentries[-1].lines = [*message, "", *places, *repeat]
+    return representation
 
 
-def _is_ours(path: Path) -> bool:
-    packages = [
-        sys.modules[name].__file__
-        for name in ("straybit", "straybit_faults", "straybit_nodes", "contextlib")
-    ]
-    return any(
-        path.is_relative_to(Path(file).parent if file.endswith("__init__.py") else file)
-        for file in packages
-        if file
-    )
+def _is_internal(path: Path) -> bool:
+    """Return whether a file belongs to straybit, or to the plumbing of its context managers."""
+    for name in ("straybit", "straybit_faults", "straybit_nodes", "contextlib"):
+        file = sys.modules[name].__file__
+        if not file:
+            continue
+        is_package = file.endswith("__init__.py")
+        if path.is_relative_to(Path(file).parent if is_package else file):
+            return True
+    return False
 
 
-def _where(frame: Any, item: pytest.Item) -> str:  # noqa: ANN401 - pytest's TracebackEntry, which has no public name
+def _describe_frame(frame: Any, item: pytest.Item) -> str:  # noqa: ANN401 - pytest's TracebackEntry, which has no public name
     path = Path(frame.path)
     with suppress(ValueError):
         path = path.relative_to(item.config.rootpath)
@@ -144,9 +144,11 @@ def keep_logs(logs: Path, folder: Path, run: str, test: str) -> None:
     for log in logs.iterdir():
         with log.open("rb") as file:
             size = log.stat().st_size
-            file.seek(max(0, size - LOG_BYTES))
-            data = file.read(LOG_BYTES)
-        (place / log.name).write_bytes(data if size <= LOG_BYTES else data.partition(b"\n")[2])
+            file.seek(max(0, size - MAX_LOG_BYTES))
+            data = file.read(MAX_LOG_BYTES)
+        if size > MAX_LOG_BYTES:
+            _cut_line, _, data = data.partition(b"\n")
+        (place / log.name).write_bytes(gate.mask_bytes(data))
 
 
 def _folder_name(test: str) -> str:
@@ -156,9 +158,9 @@ def _folder_name(test: str) -> str:
     """
     values = test.partition("[")[2]
     name = re.sub(r"[^\w.-]+", "-", test, flags=re.ASCII)
-    if len(name) <= MAX_NAME and re.fullmatch(r"[\w.-]*]?", values, re.ASCII):
+    if len(name) <= MAX_NAME_LENGTH and re.fullmatch(r"[\w.-]*]?", values, re.ASCII):
         return name
-    return f"{name[:MAX_NAME]}-{zlib.crc32(test.encode()):08x}"
+    return f"{name[:MAX_NAME_LENGTH]}-{zlib.crc32(test.encode()):08x}"
 
 
 def write_run(folder: Path, head: records.RunStarted, summaries: Sequence[dict[str, Any]]) -> Path:
@@ -166,7 +168,7 @@ def write_run(folder: Path, head: records.RunStarted, summaries: Sequence[dict[s
 
     `summaries` are results of `summarise_test`.
     """
-    tests = [msgspec.convert(each, ReportedTest) for each in summaries]
+    tests = [msgspec.convert(summary, ReportedTest) for summary in summaries]
     folder.mkdir(parents=True, exist_ok=True)
     (folder / JOURNAL).unlink(missing_ok=True)
     about = _shared_conditions([test.about for test in tests if test.about])
@@ -182,25 +184,25 @@ def write_run(folder: Path, head: records.RunStarted, summaries: Sequence[dict[s
     return folder / "report.html"
 
 
-def _shared_conditions(abouts: Sequence[dict[str, Any]]) -> dict[str, Any]:
+def _shared_conditions(descriptions: Sequence[dict[str, Any]]) -> dict[str, Any]:
     """Return a description that is true of the clusters of all tests.
 
     A defence counts as on or off only if it was so in every test.
     Servers are those of the largest cluster.
     """
-    if not abouts:
+    if not descriptions:
         return {}
-    shared = max(abouts, key=_count_services).copy()
-    backends = dict.fromkeys(about["backend"] for about in abouts if about.get("backend"))
+    shared = max(descriptions, key=_count_services).copy()
+    backends = dict.fromkeys(about["backend"] for about in descriptions if about.get("backend"))
     if backends:
         shared["backend"] = ", ".join(backends)
-    if len({about.get("defended") for about in abouts}) > 1:
+    if len({about.get("defended") for about in descriptions}) > 1:
         shared["defended"] = "defences that differ between tests"
         for key in ("defences", "off"):
             shared[key] = [
                 name
                 for name in shared.get(key, ())
-                if all(name in about.get(key, ()) for about in abouts)
+                if all(name in about.get(key, ()) for about in descriptions)
             ]
     return shared
 
@@ -226,9 +228,8 @@ def _records(test: ReportedTest, shared: dict[str, Any]) -> Iterator[records.Jou
     """
     for number, trial in enumerate(test.trials, 1):
         name = test.test if len(test.trials) == 1 else f"{test.test} #{number}"
-        if (
-            trial.outcome is not Outcome.INVALID
-        ):  # the Error below gives the reason for an INVALID trial
+        # For an INVALID trial, the Error below gives the reason.
+        if trial.outcome is not Outcome.INVALID:
             expected = trial.expected if test.failure else trial.outcome
             title = _title(trial, test, shared)
             yield msgspec.structs.replace(trial, id=name, title=title, expected=expected)

@@ -12,8 +12,8 @@ from straybit.report.facts import seconds
 from straybit.report.markdown import code, plain
 from straybit_faults.text import printable
 
-_UNIT = re.compile(r"(?<=\d) (?=(?:%|s|ms|min|h)\b|%)")
-_LINE = re.compile("[^\n\t\u00a0]+")
+_SPACE_BEFORE_UNIT = re.compile(r"(?<=\d) (?=(?:%|s|ms|min|h)\b|%)")
+_BETWEEN_ALLOWED_SPACES = re.compile("[^\n\t\u00a0]+")
 
 
 @cache
@@ -31,7 +31,7 @@ def template(name: str, package: str = "straybit.report") -> Template:
     )
     environment.filters |= {
         "seconds": _seconds,
-        "bound": _bound,
+        "bound": _bind_units,
         "slug": str.lower,
         "plain": plain,
         "code": code,
@@ -49,13 +49,13 @@ def _finalize(value: object) -> object:
 def _escape_controls(value: object) -> object:
     if type(value) is not str or value.isprintable():
         return value
-    return _LINE.sub(lambda part: printable(part[0]), value)
+    return _BETWEEN_ALLOWED_SPACES.sub(lambda part: printable(part[0]), value)
 
 
 def _seconds(value: float | None) -> str:
-    return _bound(seconds(value))
+    return _bind_units(seconds(value))
 
 
-def _bound(text: str) -> str:
+def _bind_units(text: str) -> str:
     """Put non-breaking spaces between numbers and their units."""
-    return _UNIT.sub("\u00a0", text)
+    return _SPACE_BEFORE_UNIT.sub("\u00a0", text)

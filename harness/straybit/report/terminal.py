@@ -16,7 +16,7 @@ from straybit.outcome import DANGEROUS, Outcome
 from straybit.quoting.gate import quote
 from straybit.report import facts, figures
 
-NARROW = 48
+MIN_TABLE_WIDTH = 48
 """Minimum width of the terminal, in columns, for the table of phases."""
 _VERDICTS = {
     Verdict.MET: ("PASSED", "bold green"),
@@ -28,7 +28,7 @@ _VERDICTS = {
 def print_result(result: RunResult, console: Console, *, report: Path | None = None) -> None:
     """Print each run's phases and verdict, then the overall verdict, and the report's path last."""
     for run in (*result.runs, result):
-        if run.timeline and console.width >= NARROW:
+        if run.timeline and console.width >= MIN_TABLE_WIDTH:
             console.print(phases_table(run))
             console.print()
         print_verdict(run, console)
@@ -38,14 +38,11 @@ def print_result(result: RunResult, console: Console, *, report: Path | None = N
 
 
 def print_verdict(result: RunResult, console: Console) -> None:
-    """Print the verdict and which run it is about,
-    then a line for each sentence about what happened.
-    """
+    """Print the verdict and the title of the run, then what happened, a sentence per line."""
     word, style = _VERDICTS[result.verdict]
     console.print(_text((word, style), "  ", (facts.title(result), "bold")), soft_wrap=True)
-    _print_lines(
-        (_text(f"{line.rstrip('.')}.") for line in facts.sentence(result).split(". ")), console
-    )
+    sentences = facts.sentence(result).split(". ")
+    _print_lines([_text(sentence.rstrip(".") + ".") for sentence in sentences], console)
     if result.timeline and (recovery := facts.describe_slowest_recovery(result)):
         _print_lines([_text(f"{recovery}.")], console)
 
@@ -84,9 +81,7 @@ def _outcome_style(outcome: Outcome) -> str:
 
 
 def phases_table(result: RunResult) -> Table:
-    """Return a table of phases with their durations and budgets,
-    and then of the slowest trial's times.
-    """
+    """Return a table of durations and budgets: the run's phases, then the slowest trial's."""
     table = Table(
         title=_text(facts.title(result)),
         title_justify="left",
@@ -97,7 +92,8 @@ def phases_table(result: RunResult) -> Table:
     for name in ("phase", "from", "took", "budget"):
         table.add_column(name, justify="left" if name == "phase" else "right", no_wrap=True)
     for phase in result.timeline:
-        budget, took = figures.budget_of(phase.name, result.budgets), phase.until_s - phase.at_s
+        budget = figures.budget_of(phase.name, result.budgets)
+        took = phase.until_s - phase.at_s
         over = budget is not None and took > budget
         table.add_row(
             _text(phase.name), f"{phase.at_s:.1f} s", *_time_cells(took, budget, over=over)
@@ -112,15 +108,15 @@ def phases_table(result: RunResult) -> Table:
 
 
 def _time_cells(took: float, budget: float | None, *, over: bool) -> tuple[Text, str]:
-    return Text(
-        facts.seconds(took), "red" if over else ""
-    ), "" if budget is None else facts.seconds(budget)
+    took_cell = Text(facts.seconds(took), "red" if over else "")
+    budget_cell = "" if budget is None else facts.seconds(budget)
+    return took_cell, budget_cell
 
 
 def _text(*parts: str | tuple[str, str]) -> Text:
     """Return text, in parts with or without a style.
 
-    Control characters are escaped, since services may send any.
+    It passes the gate, since it may quote services.
     """
     pairs = [(part, "") if isinstance(part, str) else part for part in parts]
     return Text.assemble(*((quote(text), style) for text, style in pairs))

@@ -1,6 +1,4 @@
-"""What a flip changed: the value before and after, as a person would write it,
-and the bytes around it. Pure.
-"""
+"""What a flip changed: the value before and after, and the bytes around it."""
 
 from __future__ import annotations
 
@@ -9,18 +7,21 @@ from ipaddress import IPv4Address
 
 import msgspec
 
+from straybit.quoting import gate
 from straybit_faults.numbers import Form, format_number, read_number
 from straybit_faults.receipt import Receipt
 from straybit_faults.wire import FieldClass
 
-WIDTH = 8
+BYTES_PER_ROW = 8
 """Number of bytes in a row of the dump: few enough for a phone."""
-NEAR = 16
+EXCERPT_RADIUS = 16
 """Number of bytes of a long text that are shown on each side of the flip."""
+MASK_RADIUS = 500
+"""Number of bytes on each side of the flip that are searched for secrets."""
 
-_MARK = re.compile(rb"[\x00-\x1f\"'{}\[\](),;&=<>]")
+_VALUE_END = re.compile(rb"[\x00-\x1f\"'{}\[\](),;&=<>]")
 """Characters that end a value inside a larger text, such as a string in JSON."""
-_SPACE = re.compile(rb"[\x00-\x20\"'{}\[\](),;&=<>\\]|(?<=[\"']):")
+_NUMBER_END = re.compile(rb"[\x00-\x20\"'{}\[\](),;&=<>\\]|(?<=[\"']):")
 """Characters that end a number. A colon does only after a name in quotes: 12:30 is one value."""
 _DIGIT = re.compile(rb"\d")
 
@@ -56,34 +57,42 @@ class DumpRow(msgspec.Struct, frozen=True):
 
 def change_of(receipt: Receipt) -> ChangedValue | None:
     """Return what the flip changed; None if it changed nothing, or the receipt does not say."""
-    changed = _find_changes(receipt)
-    if not changed:
+    changes = _find_changes(receipt)
+    if not changes:
         return None
-    offset, was, now = changed[0]
-    data, start = _context(receipt)
-    at = offset - start
-    bits = ", ".join(str(bit) for bit in range(8) if (was ^ now) >> bit & 1)
-    place = f"byte {offset}, bit{'s' * (',' in bits)} {bits}, mask 0x{was ^ now:02x}"
-    before, after = f"0x{was:02x}", f"0x{now:02x}"
-    if 0 <= at < len(data):
-        sent = bytearray(data)
-        for each, old, _ in changed:
-            if 0 <= each - start < len(data):
-                sent[each - start] = old
-        begin = 0 if receipt.field_offset is None else receipt.field_offset - start
-        size = receipt.number_size or receipt.field_size
-        value = slice(max(0, begin), None if size is None else begin + size)
-        fields = bytes(sent[value]), data[value]
-        texts = _number(receipt, *fields) or readable(*fields, at - value.start)
-        if all(text.isascii() and text.isprintable() and "\\x" not in text for text in texts):
-            before, after = texts
+    offset, old, new = changes[0]
+    flipped_bits = old ^ new
+    bits = [str(bit) for bit in range(8) if flipped_bits >> bit & 1]
+    noun = "bit" if len(bits) == 1 else "bits"
+    place = f"byte {offset}, {noun} {', '.join(bits)}, mask 0x{flipped_bits:02x}"
+    before, after = _values_in_context(receipt, offset) or (f"0x{old:02x}", f"0x{new:02x}")
     return ChangedValue(about=receipt.field or "", before=before, after=after, place=place)
 
 
+def _values_in_context(receipt: Receipt, offset: int) -> tuple[str, str] | None:
+    """Return the value at a stream offset before and after the flip; None if it is not readable."""
+    flipped, context_at = _context(receipt)
+    if not 0 <= offset - context_at < len(flipped):
+        return None
+    original = bytearray(flipped)
+    for changed_offset, old, _ in _find_changes(receipt):
+        if 0 <= changed_offset - context_at < len(flipped):
+            original[changed_offset - context_at] = old
+
+    field_at = 0 if receipt.field_offset is None else receipt.field_offset - context_at
+    size = receipt.number_size or receipt.field_size
+    start = max(0, field_at)
+    stop = None if size is None else field_at + size
+    before = bytes(original[start:stop])
+    after = flipped[start:stop]
+    texts = _number(receipt, before, after) or readable(before, after, offset - context_at - start)
+    if all(text.isascii() and text.isprintable() and "\\x" not in text for text in texts):
+        return texts
+    return None
+
+
 def _number(receipt: Receipt, before: bytes, after: bytes) -> tuple[str, str] | None:
-    """Return the values of a field that is a number or an address,
-    if these are all of its bytes.
-    """
+    """Return the values of a number or an address, if these are all the bytes of one."""
     if receipt.field_bit is None or len(after) != receipt.number_size:
         return None
     if receipt.field_class == FieldClass.ADDRESS and len(after) == 4:
@@ -94,33 +103,49 @@ def _number(receipt: Receipt, before: bytes, after: bytes) -> tuple[str, str] | 
 def numbers_in(
     before: bytes, after: bytes, form: Form | None, *, little: bool
 ) -> tuple[str, str] | None:
-    """Return two numbers as people write them; None if one of them is no number in this form."""
+    """Return two numbers as people write them; None if either is not a number in this form."""
     try:
-        return format_number(read_number(before, form, little=little)), format_number(
-            read_number(after, form, little=little)
-        )
+        old = read_number(before, form, little=little)
+        new = read_number(after, form, little=little)
+        return format_number(old), format_number(new)
     except ValueError:
         return None
 
 
 def readable(before: bytes, after: bytes, at: int) -> tuple[str, str]:
-    """Return the smallest readable part of a value that holds its changed byte `at`,
-    before and after the flip.
-    """
-    start, end = _around(before, at, _SPACE)
+    """Return the smallest readable part around the changed byte `at`, before and after the flip."""
+    before, after = _mask_secrets(before, after, at)
+    start, end = _around(before, at, _NUMBER_END)
     if not _DIGIT.search(before, start, end):  # a single word needs more context
-        start, end = _around(before, at, _MARK)
-    window = slice(max(start, at - NEAR), min(end, at + NEAR))
-    marks = ("..." if window.start > start else "", "..." if window.stop < end else "")
-    one, other = (_text(text[window]).join(marks) for text in (before, after))
-    return one, other
+        start, end = _around(before, at, _VALUE_END)
+    window = slice(max(start, at - EXCERPT_RADIUS), min(end, at + EXCERPT_RADIUS))
+    prefix = "..." if window.start > start else ""
+    suffix = "..." if window.stop < end else ""
+    return prefix + _text(before[window]) + suffix, prefix + _text(after[window]) + suffix
 
 
-def _around(value: bytes, byte: int, ends: re.Pattern[bytes]) -> tuple[int, int]:
-    """Return where the part of `value` that holds `byte` starts and ends."""
-    first = max(0, byte - NEAR - 1)  # what precedes it is not shown
-    start = max((found.end() for found in ends.finditer(value, first, byte)), default=first)
-    return start, next((found.start() for found in ends.finditer(value, byte + 1)), len(value))
+def _mask_secrets(before: bytes, after: bytes, at: int) -> tuple[bytes, bytes]:
+    """Mask the secrets near `at` in both values, except for the changed bytes.
+
+    The gate could not do this later: it does not recognise every secret that is cut or flipped.
+    """
+    start = max(0, at - MASK_RADIUS)
+    masked = gate.mask_bytes(before[start : at + MASK_RADIUS])
+    masked_before = bytearray(before)
+    masked_after = bytearray(after)
+    for index, byte in enumerate(masked, start):
+        if index < len(after) and before[index] == after[index]:
+            masked_before[index] = masked_after[index] = byte
+    return bytes(masked_before), bytes(masked_after)
+
+
+def _around(value: bytes, at: int, separator: re.Pattern[bytes]) -> tuple[int, int]:
+    """Return where the part of `value` that holds the byte `at` starts and ends."""
+    earliest = max(0, at - EXCERPT_RADIUS - 1)  # what precedes it is not shown
+    separators_before = separator.finditer(value, earliest, at)
+    start = max((match.end() for match in separators_before), default=earliest)
+    separator_after = separator.search(value, at + 1)
+    return start, separator_after.start() if separator_after else len(value)
 
 
 def _text(value: bytes) -> str:
@@ -138,8 +163,8 @@ def rows_of(receipt: Receipt) -> tuple[DumpRow, ...]:
         for place, byte in enumerate(data)
     ]
     return tuple(
-        DumpRow(at + first, tuple(cells[first : first + WIDTH]))
-        for first in range(0, len(cells), WIDTH)
+        DumpRow(at + first, tuple(cells[first : first + BYTES_PER_ROW]))
+        for first in range(0, len(cells), BYTES_PER_ROW)
     )
 
 
@@ -152,4 +177,4 @@ def _context(receipt: Receipt) -> tuple[bytes, int]:
 
 def _find_changes(receipt: Receipt) -> tuple[tuple[int, int, int], ...]:
     """Return offset, old and new value of every byte that was changed."""
-    return tuple((at, was, now) for at, was, now in receipt.bytes if was != now)
+    return tuple((offset, old, new) for offset, old, new in receipt.bytes if old != new)

@@ -1,7 +1,7 @@
-"""The data that a system holds, for trials and checks alike:
-read it, learn what is usual, and find what differs.
+"""The data that a system stores: read it, and compare it with baseline runs.
 
-- `sources` reads it as facts, from a server, a folder or a command.
-- `lines` reads the output of a command line by line: by number, or in any order.
-- `facts` learns from unharmed runs what may vary, and compares the rest.
+- `sources` reads it as named facts, from a server, a folder or a command.
+- `facts` compares it for checks. It ignores whatever varied between baseline runs.
+- `lines` compares it for compose applications, as lines in any order. It ignores only ids and
+  times, and refuses data in which anything else varies.
 """

@@ -1,7 +1,7 @@
 """The state of a system as facts, and how two runs differ; pure.
 
 Theory of operation.
-Unharmed runs show what can be compared. Four things may vary between them:
+Baseline runs show what can be compared. Four things may vary between them:
 
 - a value, such as a time: the fact is ignored;
 - a part of a value, such as the time in a line or in a JSON object:
@@ -19,25 +19,29 @@ import re
 from collections import Counter, defaultdict
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from functools import reduce
-from itertools import islice, takewhile, zip_longest
-from operator import and_, or_
+from itertools import islice
+from operator import and_
+from typing import NamedTuple
 
 import msgspec
 
+from straybit.quoting import gate
+from straybit.quoting.patterns import MASK, is_secret_name
 from straybit.state.lines import split_lines
 
-SHOWN = 40
+MAX_EXCERPT_LENGTH = 40
 """Number of characters of a value that are shown."""
 
-MOST = 100
+MASK_MARGIN = 500
+"""Number of characters around an excerpt that are searched for a secret that reaches into it."""
+
+MAX_DIFFERENCES = 100
 """Maximum number of differences that are listed: a missing line moves all that follow."""
 
-NEAR_BYTES = 8
-"""Bytes around a varying one that are ignored as well:
-the first bytes of a time vary less often than the last.
-"""
+VARYING_MARGIN_BYTES = 8
+"""Bytes around a varying one that are ignored too: a time's first bytes seldom vary."""
 
-GAP = 64
+MAX_HARMLESS_GAP = 64
 """An ignored fact above this size is more than a time or an id, and may hide damage."""
 
 
@@ -64,7 +68,7 @@ class Template(msgspec.Struct, frozen=True):
     Parts that vary are templates themselves, or None.
     With `is_open`, the only None stands for any number of parts.
     If these are lines, they must include `always`, in any order.
-    `example` and `other` are the texts of two unharmed runs.
+    `example` and `other` are the texts of two baseline runs.
     """
 
     example: str
@@ -75,50 +79,47 @@ class Template(msgspec.Struct, frozen=True):
     always: tuple[str, ...] = ()
 
     def expected(self, found: str | bytes | None) -> str:
-        """Return the right text for a run that left `found`, with the varying parts from there."""
+        """Return the right text for a run that stored `found`, with its own varying parts."""
         if not isinstance(found, str):
             return self.example
         split = split_lines if self.by_line else _split_words
-        parts = split(found)
+        found_parts = split(found)
         if self.is_open:
-            place = self.parts.index(None)
-            after = self.parts[place + 1 :]
-            middle = parts[place : max(place, len(parts) - len(after))]
-            return "".join(
-                (*map(str, self.parts[:place]), *self._complete(middle), *map(str, after))
-            )
-        if len(parts) < len(self.parts):
-            parts += split(self.example)[len(parts) :]
-        return "".join(map(_expected, self.parts, parts))
+            start = self.parts.index(None)
+            head = [str(part) for part in self.parts[:start]]
+            tail = [str(part) for part in self.parts[start + 1 :]]
+            stop = max(start, len(found_parts) - len(tail))
+            middle = self._with_missing_line(found_parts[start:stop])
+            return "".join([*head, *middle, *tail])
+        if len(found_parts) < len(self.parts):
+            found_parts += split(self.example)[len(found_parts) :]
+        return "".join(map(_expected_part, self.parts, found_parts))
 
     @property
     def gap(self) -> int:
-        """Return the largest number of characters in a row that are ignored,
-        other than a single word.
-        """
+        """The length of the longest stretch that is ignored, apart from single words."""
         if self.is_open:
-            return len(self.example) - sum(
-                len(part) for part in (*self.parts, *self.always) if isinstance(part, str)
-            )
+            compared = [part for part in (*self.parts, *self.always) if isinstance(part, str)]
+            return len(self.example) - sum(map(len, compared))
         return max((part.gap for part in self.parts if isinstance(part, Template)), default=0)
 
     @property
     def has_other_lines(self) -> bool:
-        """Return whether lines come and go, rather than only change their order."""
+        """Whether lines come and go, rather than only change their order."""
         return self.is_open and sorted(split_lines(self.example)) != sorted(split_lines(self.other))
 
-    def _complete(self, lines: list[str]) -> list[str]:
-        """Return the lines as they are,
-        or with the first missing one in place of the new one that resembles it.
-        """
-        missing = next(iter(Counter(self.always) - Counter(lines)), None)
-        if missing is None:
+    def _with_missing_line(self, lines: list[str]) -> list[str]:
+        """Put the first missing line, if any, in place of the new line that resembles it most."""
+        missing_lines = Counter(self.always) - Counter(lines)
+        if not missing_lines:
             return lines
-        new = Counter(lines) - Counter(self.always)
-        if not new:
+        missing = next(iter(missing_lines))
+        new_lines = Counter(lines) - Counter(self.always)
+        if not new_lines:
             return [*lines, missing]
-        place = lines.index(max(new, key=lambda line: sum(map(str.__eq__, line, missing))))
-        return [*lines[:place], missing, *lines[place + 1 :]]
+        most_similar = max(new_lines, key=lambda line: sum(map(str.__eq__, line, missing)))
+        index = lines.index(most_similar)
+        return [*lines[:index], missing, *lines[index + 1 :]]
 
     def __str__(self) -> str:
         """Return the text with `...` for the words that vary, or only the lines that vary."""
@@ -128,16 +129,21 @@ class Template(msgspec.Struct, frozen=True):
             return "the order of lines, and lines that only some runs have"
         if len(self.parts) == 1:
             return str(self.parts[0]).rstrip()
-        lines = (
-            (number, part) for number, part in enumerate(self.parts, 1) if not isinstance(part, str)
-        )
-        return ", ".join(
-            f"line {number}{'' if part is None else f': {part}'.rstrip()}" for number, part in lines
-        )
+        varying_lines = []
+        for number, part in enumerate(self.parts, 1):
+            if part is None:
+                varying_lines.append(f"line {number}")
+            elif isinstance(part, Template):
+                varying_lines.append(f"line {number}: {part}".rstrip())
+        return ", ".join(varying_lines)
 
 
-def _expected(part: str | Template | None, found: str) -> str:
-    return found if part is None else part if isinstance(part, str) else part.expected(found)
+def _expected_part(part: str | Template | None, found: str) -> str:
+    if part is None:
+        return found
+    if isinstance(part, Template):
+        return part.expected(found)
+    return part
 
 
 class Bytes(msgspec.Struct, frozen=True):
@@ -147,9 +153,7 @@ class Bytes(msgspec.Struct, frozen=True):
     spans: tuple[tuple[int, int], ...]
 
     def expected(self, found: str | bytes | None) -> bytes:
-        """Return the right content for a run that left `found`,
-        with the varying parts from there.
-        """
+        """Return the right content for a run that stored `found`, with its own varying parts."""
         if not isinstance(found, bytes) or len(found) != len(self.example):
             return self.example
         right = bytearray(self.example)
@@ -159,7 +163,7 @@ class Bytes(msgspec.Struct, frozen=True):
 
     @property
     def gap(self) -> int:
-        """Return the largest number of bytes in a row that are ignored."""
+        """The length of the longest stretch that is ignored."""
         return max(stop - start for start, stop in self.spans)
 
     def __str__(self) -> str:
@@ -168,65 +172,87 @@ class Bytes(msgspec.Struct, frozen=True):
 
 
 def template_of(values: Sequence[str | bytes]) -> Template | Bytes | None:
-    """Return what the values have in common; None if that says nothing."""
+    """Return what different values have in common; None if that is too little to compare."""
     texts = [value for value in values if isinstance(value, str)]
     if len(texts) == len(values):
-        return _template(texts)
+        return _line_template(texts)
     contents = [value for value in values if isinstance(value, bytes)]
-    return _bytes(contents) if len(contents) == len(values) else None
+    if len(contents) == len(values):
+        return _binary_template(contents)
+    return None
 
 
-def _template(texts: Sequence[str], *, by_line: bool = True) -> Template | None:
-    other = next(text for text in texts if text != texts[0])
-    split = [(split_lines if by_line else _split_words)(text) for text in texts]
-    always = reduce(and_, map(Counter, split)) if by_line else Counter[str]()
-    is_even = len({len(parts) for parts in split}) == 1
-    if by_line and (
-        not is_even or always.total() > sum(len(set(one)) == 1 for one in zip(*split, strict=True))
-    ):
-        return Template(
-            texts[0], other, (None,), by_line=True, is_open=True, always=tuple(always.elements())
-        )
-    if is_even:
-        common = (
-            one[0] if len(set(one)) == 1 else _template(one, by_line=False) if by_line else None
-            for one in zip(*split, strict=True)
-        )
-        found = Template(texts[0], other, tuple(common), by_line=by_line)
-    else:
-        start = common_length(split)
-        stop = common_length([parts[start:][::-1] for parts in split])
-        parts = split[0]
-        ends = (*parts[:start], None, *parts[len(parts) - stop :])
-        found = Template(texts[0], other, ends, is_open=True)
-    says_something = any(
-        part is not None and any(map(str.isalnum, str(part))) for part in found.parts
-    )
-    return found if says_something else None
+def _line_template(texts: Sequence[str]) -> Template | None:
+    example, other = _two_different(texts)
+    lines_by_run = [split_lines(text) for text in texts]
+    shared_lines = reduce(and_, map(Counter, lines_by_run))
+    columns = list(zip(*lines_by_run, strict=False))
+    lines_in_place = sum(map(_all_equal, columns))
+    has_same_length = _all_equal([len(lines) for lines in lines_by_run])
+    if not has_same_length or shared_lines.total() > lines_in_place:
+        always = tuple(shared_lines.elements())
+        return Template(example, other, (None,), by_line=True, is_open=True, always=always)
+    parts = tuple(lines[0] if _all_equal(lines) else _word_template(lines) for lines in columns)
+    return _unless_empty(Template(example, other, parts, by_line=True))
 
 
-def common_length(split: Sequence[Sequence[object]]) -> int:
-    """Return the length of the beginning that all sequences have in common."""
-    return sum(1 for _ in takewhile(lambda one: len(set(one)) == 1, zip(*split, strict=False)))
+def _word_template(lines: Sequence[str]) -> Template | None:
+    example, other = _two_different(lines)
+    words_by_run = [_split_words(line) for line in lines]
+    if _all_equal([len(words) for words in words_by_run]):
+        columns = zip(*words_by_run, strict=True)
+        parts = tuple(words[0] if _all_equal(words) else None for words in columns)
+        return _unless_empty(Template(example, other, parts))
+    head_length = common_length(words_by_run)
+    tail_length = common_length([words[head_length:][::-1] for words in words_by_run])
+    words = words_by_run[0]
+    ends = (*words[:head_length], None, *words[len(words) - tail_length :])
+    return _unless_empty(Template(example, other, ends, is_open=True))
 
 
-def _bytes(contents: Sequence[bytes]) -> Bytes | None:
-    size = len(contents[-1])
-    if any(len(content) != size for content in contents):
+def _two_different(texts: Sequence[str]) -> tuple[str, str]:
+    return texts[0], next(text for text in texts if text != texts[0])
+
+
+def _all_equal(items: Sequence[object]) -> bool:
+    return len(set(items)) == 1
+
+
+def _unless_empty(template: Template) -> Template | None:
+    """Return the template, or None if it compares only spacing and punctuation."""
+    compared = (str(part) for part in template.parts if part is not None)
+    if any(character.isalnum() for text in compared for character in text):
+        return template
+    return None
+
+
+def common_length(sequences: Sequence[Sequence[object]]) -> int:
+    """Return the length of the prefix that all sequences have in common."""
+    for index, items in enumerate(zip(*sequences, strict=False)):
+        if not _all_equal(items):
+            return index
+    return min(map(len, sequences), default=0)
+
+
+def _binary_template(contents: Sequence[bytes]) -> Bytes | None:
+    *others, example = contents
+    size = len(example)
+    if any(len(content) != size for content in others):
         return None
-    last = int.from_bytes(contents[-1])
-    varies = reduce(or_, (last ^ int.from_bytes(content) for content in contents[:-1]), 0)
+    varying_bits = 0
+    for content in others:
+        varying_bits |= int.from_bytes(example) ^ int.from_bytes(content)
     spans: list[tuple[int, int]] = []
-    for found in re.finditer(rb"[^\0]+", varies.to_bytes(size)):
-        start, stop = max(0, found.start() - NEAR_BYTES), min(size, found.end() + NEAR_BYTES)
+    for match in re.finditer(rb"[^\0]+", varying_bits.to_bytes(size)):
+        start = max(0, match.start() - VARYING_MARGIN_BYTES)
+        stop = min(size, match.end() + VARYING_MARGIN_BYTES)
         if spans and start <= spans[-1][1]:
-            start = spans.pop()[0]
+            start, _ = spans.pop()
         spans.append((start, stop))
-    return (
-        Bytes(contents[-1], tuple(spans))
-        if sum(stop - start for start, stop in spans) < size / 2
-        else None
-    )
+    ignored_bytes = sum(stop - start for start, stop in spans)
+    if ignored_bytes >= size / 2:
+        return None
+    return Bytes(example, tuple(spans))
 
 
 # -- names that vary -------------------------------------------------------------------------------
@@ -237,36 +263,45 @@ _ID = re.compile(
 """A part of a name that may be another one in each run: a UUID, a digest, or a number."""
 
 
-def _same_names(state: StoredFacts, common: Collection[str]) -> dict[str, tuple[str, str | bytes]]:
-    """Return the facts with the names that they have in all runs, and with their own names.
+class _Fact(NamedTuple):
+    """A fact's value, and its name in one particular run."""
 
-    `common` are the names that do not vary.
-    Other facts are numbered in the order of their ids, or, if these are not
-    numbers, of their values.
+    name: str
+    value: str | bytes
+
+
+def _with_stable_names(state: StoredFacts, common: Collection[str]) -> dict[str, _Fact]:
+    """Return the facts by names that are the same in all runs.
+
+    `common` has the names that do not vary. The other facts are numbered in the order of their ids,
+    or of their values if the ids are not numbers.
     """
-    facts = {name: (name, value) for name, value in state.items() if name in common}
-    similar: dict[str, list[str]] = defaultdict(list)
+    facts = {name: _Fact(name, value) for name, value in state.items() if name in common}
+    names_by_pattern: dict[str, list[str]] = defaultdict(list)
     for name in state.keys() - facts.keys():
-        similar[_ID.sub("*", name)].append(name)
-    for general, names in similar.items():
-        ordered = sorted(names, key=lambda name: (*_order(name), str(state[name]), name))
-        for number, name in enumerate(ordered, 1):
-            facts[general if number == 1 else f"{general} ({number})"] = (name, state[name])
+        names_by_pattern[_ID.sub("*", name)].append(name)
+    for pattern, names in names_by_pattern.items():
+        names.sort(key=lambda name: (*_numeric_ids(name), str(state[name]), name))
+        for number, name in enumerate(names, 1):
+            stable_name = pattern if number == 1 else f"{pattern} ({number})"
+            facts[stable_name] = _Fact(name, state[name])
     return facts
 
 
-def _order(name: str) -> tuple[int, ...]:
+def _numeric_ids(name: str) -> tuple[int, ...]:
     ids = _ID.findall(name)
-    return tuple(map(int, ids)) if all(map(str.isdecimal, ids)) else ()
+    if not all(map(str.isdecimal, ids)):
+        return ()
+    return tuple(map(int, ids))
 
 
 # -- comparison ------------------------------------------------------------------------------------
 
 
 class UsualFacts(msgspec.Struct, frozen=True):
-    """Facts on which all unharmed runs agree.
+    """Facts on which all baseline runs agree.
 
-    `varying` names the facts that are ignored because they differ between unharmed runs.
+    `varying` names the facts that are ignored because they differ between baseline runs.
     `closed` means that all runs had facts with the same names, so that a new name is a difference.
     `partly` has the facts of which only a part is compared;
     `common` are the names that every run used.
@@ -289,93 +324,110 @@ class UsualFacts(msgspec.Struct, frozen=True):
 
     @property
     def has_content(self) -> bool:
-        """Return whether there is more to compare than that something is empty."""
+        """Whether there is more to compare than that something is empty."""
         return bool(self.partly) or any(value not in ("", "0") for value in self.facts.values())
 
 
 class Difference(msgspec.Struct, frozen=True):
-    """A fact that a run left behind unlike all unharmed runs; None stands for a missing one."""
+    """A fact that differs from all baseline runs; None stands for a missing fact."""
 
     name: str
     right: str | bytes | None
     found: str | bytes | None
 
     def __str__(self) -> str:
-        """Return the difference in words."""
-        if self.found is None:
-            return f"{self.name} is missing"
-        if self.right is None:
-            return f"{self.name} is new: {near(self.found, self.found)[0]}"
-        name, found, right = self.name, self.found, self.right
+        """Describe the difference, with secrets masked."""
+        name = self.name
+        found, right = self.found, self.right
+        if found is None:
+            return f"{name} is missing"
+        is_secret = is_secret_name(name)
+        if right is None:
+            excerpt, _ = near(found, found)
+            return f"{name} is new: {MASK if is_secret else excerpt}"
+        if is_secret:
+            return f"{name} has changed"
         if isinstance(found, str) and isinstance(right, str) and "\n" in right:
-            number, found, right = _first_line(found, right)
+            number, found, right = _first_different_line(found, right)
             name = f"{name}:{number}"
-        return "{} is {} instead of {}".format(name, *near(found, right))
+        found_excerpt, right_excerpt = near(found, right)
+        return f"{name} is {found_excerpt} instead of {right_excerpt}"
 
 
-def _first_line(found: str, right: str) -> tuple[int, str, str]:
-    """Return the number of the first line that differs, and the line in both texts."""
-    pairs = zip_longest(split_lines(found), split_lines(right), fillvalue="")
-    number, one, other = next(
-        (number, one, other) for number, (one, other) in enumerate(pairs, 1) if one != other
-    )
-    return (
-        (number, one[:-1], other[:-1]) if one[-1:] == other[-1:] == "\n" else (number, one, other)
-    )
+def _first_different_line(found: str, right: str) -> tuple[int, str, str]:
+    """Return the number of the first line that differs, and that line in both texts."""
+    found_lines = [*split_lines(found), ""]
+    right_lines = [*split_lines(right), ""]
+    index = common_length([found_lines, right_lines])
+    found_line, right_line = found_lines[index], right_lines[index]
+    if found_line.endswith("\n") and right_line.endswith("\n"):
+        return index + 1, found_line[:-1], right_line[:-1]
+    return index + 1, found_line, right_line
 
 
 def expect(states: Sequence[StoredFacts | None]) -> UsualFacts | None:
-    """Return what the states of unharmed runs have in common; None if they are not known."""
+    """Return what the states of baseline runs have in common; None if any is unknown."""
     known = [state for state in states if state is not None]
     if not known or len(known) < len(states):
         return None
-    common = frozenset(name for name in known[0] if all(name in state for state in known))
-    runs = [_same_names(state, common) for state in known]
+    common = frozenset(known[0]).intersection(*known)
+    runs = [_with_stable_names(state, common) for state in known]
+
     facts: dict[str, str | bytes] = {}
     partly: dict[str, Template | Bytes] = {}
     for name in runs[-1]:
-        values = [run[name][1] for run in runs if name in run]
+        values = [run[name].value for run in runs if name in run]
         if len(values) < len(runs):
             continue
-        if len(set(values)) == 1:
+        if _all_equal(values):
             facts[name] = values[0]
         elif (template := template_of(values)) is not None:
             partly[name] = template
+
     varying = frozenset[str]().union(*runs) - facts.keys() - partly.keys()
-    gaps = [len(value) for name, (_, value) in runs[-1].items() if name in varying]
+    gaps = [len(fact.value) for name, fact in runs[-1].items() if name in varying]
     gaps += [template.gap for template in partly.values()]
+    has_gaps = any(gap > MAX_HARMLESS_GAP for gap in gaps)
     closed = all(run.keys() == runs[0].keys() for run in runs)
-    return UsualFacts(
-        facts, varying, closed, partly, common, has_gaps=any(gap > GAP for gap in gaps)
-    )
+    return UsualFacts(facts, varying, closed, partly, common, has_gaps=has_gaps)
 
 
 def compare(expected: UsualFacts, found: StoredFacts) -> Iterator[Difference]:
-    """Yield what a run left behind that no unharmed run did."""
-    names = _same_names(found, expected.common or expected.facts.keys())
-    for name, usual in {**expected.facts, **expected.partly}.items():
-        own, value = names.get(name, (name, None))
-        right = usual if isinstance(usual, (str, bytes)) else usual.expected(value)
+    """Yield the ways in which a run's state differs from that of all baseline runs."""
+    facts = _with_stable_names(found, expected.common or expected.facts.keys())
+    for stable_name, baseline in {**expected.facts, **expected.partly}.items():
+        name, value = facts.get(stable_name, (stable_name, None))
+        right = baseline if isinstance(baseline, str | bytes) else baseline.expected(value)
         if value != right:
-            yield Difference(own, right, value)
-    if expected.closed:
-        known = expected.facts.keys() | expected.partly.keys() | expected.varying
-        yield from (
-            Difference(own, None, value)
-            for name, (own, value) in names.items()
-            if name not in known
-        )
+            yield Difference(name, right, value)
+    if not expected.closed:
+        return
+    known_names = expected.facts.keys() | expected.partly.keys() | expected.varying
+    for stable_name, fact in facts.items():
+        if stable_name not in known_names:
+            yield Difference(fact.name, None, fact.value)
 
 
 def differences(expected: UsualFacts | None, found: StoredFacts | None) -> tuple[str, ...]:
-    """Return what a run left behind that no unharmed run did, in words; at most `MOST`."""
+    """Describe how a run's state differs from baseline runs, up to `MAX_DIFFERENCES`."""
     if expected is None or found is None:
         return ()
-    return tuple(map(str, islice(compare(expected, found), MOST)))
+    return tuple(map(str, islice(compare(expected, found), MAX_DIFFERENCES)))
 
 
-def near(one: str | bytes, other: str | bytes) -> tuple[str, str]:
-    """Return the parts of two values around the first character in which they differ."""
-    start = 0 if one == other else max(0, common_length((one, other)) - SHOWN // 2)
-    shown = [repr(value[start : start + SHOWN]).removeprefix("b") for value in (one, other)]
-    return (f"...{shown[0]}", f"...{shown[1]}") if start else (shown[0], shown[1])
+def near(first: str | bytes, second: str | bytes) -> tuple[str, str]:
+    """Return excerpts of two values around their first difference, with secrets masked."""
+    position = 0 if first == second else common_length((first, second))
+    # Mask before cutting, since half a secret is not recognised. Values may have megabytes.
+    skipped = max(0, position - MASK_MARGIN)
+    first = gate.mask_data(first[skipped : position + MASK_MARGIN])
+    second = gate.mask_data(second[skipped : position + MASK_MARGIN])
+
+    position = position - skipped if first == second else common_length((first, second))
+    start = max(0, min(position, len(first)) - MAX_EXCERPT_LENGTH // 2)
+    ellipsis = "..." if skipped or start else ""
+    return ellipsis + _excerpt(first, start), ellipsis + _excerpt(second, start)
+
+
+def _excerpt(value: str | bytes, start: int) -> str:
+    return repr(value[start : start + MAX_EXCERPT_LENGTH]).removeprefix("b")

@@ -26,9 +26,9 @@ def number_lines(text: str) -> dict[str, str]:
 
 
 class UsualLines:
-    """The lines that two runs without a fault have printed, in any order.
+    """The lines that two baseline runs printed, in any order.
 
-    Raises TargetError if they differ in more than ids and times.
+    Raises TargetError if the runs differ in more than ids and times.
     Unless the service `is_reset` before each run, nothing may differ:
     a growing sum would look like an id.
     `lines` counts the lines, with `*` for what is not compared.
@@ -37,58 +37,64 @@ class UsualLines:
     def __init__(self, before: str, after: str, *, is_reset: bool) -> None:
         self._patterns: dict[str, str] = {}
         if is_reset:
-            first = (
-                after if self.count(before) == self.count(after) else before
-            )  # only the order may differ
-            pairs = map(_mask, _bare_lines(first), _bare_lines(after))
-            self._patterns = {
-                shown: pattern
-                for shown, pattern in pairs
-                if "*" in shown and re.search(r"\w", shown)
-            }
+            self._learn_patterns(before, after)
         self.lines = self.count(after)
         if self.count(before) != self.lines:
             advice = "leave out what varies" if is_reset else "add a `reset`"
             raise TargetError(f"`state` prints different output after each run; {advice}")
 
+    def _learn_patterns(self, before: str, after: str) -> None:
+        if self.count(before) == self.count(after):
+            # At most the order differs, so lines at the same position do not belong together.
+            before = after
+        for line_before, line_after in zip(_bare_lines(before), _bare_lines(after), strict=False):
+            general_line, pattern = _generalise(line_before, line_after)
+            if "*" in general_line and re.search(r"\w", general_line):
+                self._patterns[general_line] = pattern
+
     def count(self, text: str) -> Counter[str]:
         """Count the lines of another run in the same way."""
-        return Counter(
-            next(
-                (shown for shown, pattern in self._patterns.items() if re.fullmatch(pattern, line)),
-                line,
-            )
-            for line in filter(None, _bare_lines(text))
-        )
+        return Counter(self._general_form(line) for line in _bare_lines(text) if line)
+
+    def _general_form(self, line: str) -> str:
+        for general_line, pattern in self._patterns.items():
+            if re.fullmatch(pattern, line):
+                return general_line
+        return line
 
     def compare(self, found: Counter[str], *, is_exact: bool) -> dict[str, str]:
-        """Return an example of each way in which counted lines differ from the usual ones.
+        """Return an example of each way in which counted lines differ from the baseline.
 
-        Missing and repeated lines only count with `is_exact`, and if no line is wrong.
+        Missing and repeated lines count only with `is_exact`, and only if no line is wrong.
         """
-        if new := found.keys() - self.lines.keys():
-            return {"a wrong line": min(new)}
-        counts = (
-            {"a line too many": found - self.lines, "a line too few": self.lines - found}
-            if is_exact
-            else {}
-        )
-        return {fact: min(lines) for fact, lines in counts.items() if lines}
+        if wrong := found.keys() - self.lines.keys():
+            return {"a wrong line": min(wrong)}
+        examples = {}
+        if is_exact:
+            if repeated := found - self.lines:
+                examples["a line too many"] = min(repeated)
+            if missing := self.lines - found:
+                examples["a line too few"] = min(missing)
+        return examples
 
 
 def _bare_lines(text: str) -> list[str]:
     return [line.rstrip("\r\n") for line in split_lines(text)]
 
 
-def _mask(before: str, after: str) -> tuple[str, str]:
-    """Return a line with `*` for each time and each id that differs,
-    and the pattern of such lines.
-    """
-    pairs = enumerate(
-        zip(*(re.split(f"({_VARYING})", line) for line in (before, after)), strict=False)
-    )
-    parts = [
-        None if place % 2 and (one != other or ":" in one) else one for place, (one, other) in pairs
-    ]
-    pattern = "".join(f"(?:{_VARYING})" if part is None else re.escape(part) for part in parts)
-    return "".join("*" if part is None else part for part in parts), pattern
+def _generalise(before: str, after: str) -> tuple[str, str]:
+    """Return a line with `*` for times and for ids that differ, and the pattern of such lines."""
+    parts_before = re.split(f"({_VARYING})", before)
+    parts_after = re.split(f"({_VARYING})", after)
+    general_line = ""
+    pattern = ""
+    for index, (part, other_part) in enumerate(zip(parts_before, parts_after, strict=False)):
+        may_vary = index % 2 == 1  # `re.split` puts the matches at the odd positions
+        is_time = ":" in part  # two runs may have happened in the same second
+        if may_vary and (part != other_part or is_time):
+            general_line += "*"
+            pattern += f"(?:{_VARYING})"
+        else:
+            general_line += part
+            pattern += re.escape(part)
+    return general_line, pattern

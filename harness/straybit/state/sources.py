@@ -30,6 +30,7 @@ from urllib.parse import parse_qs, urlsplit
 import msgspec
 
 from straybit.quoting import gate
+from straybit.quoting.tracebacks import exception_in
 from straybit.state.facts import StateError, StoredFacts
 from straybit.state.lines import number_lines
 from straybit_faults.values import about_wire, known_schemes
@@ -45,13 +46,13 @@ MAX_FACTS = 200_000
 TIMEOUT_S = 30.0
 """Time limit for a command, and for each answer of a server."""
 
-MAX_CONTENT = 33_554_432
+MAX_CONTENT_BYTES = 33_554_432
 """Number of bytes in a folder whose content is compared.
 
 The rest is compared by the digests of its blocks.
 """
 
-BLOCK = 65_536
+BLOCK_BYTES = 65_536
 """Size of such a block."""
 
 
@@ -71,8 +72,8 @@ def source_of(where: str | Path | Callable[[], Mapping[Any, object]]) -> Source:
         try:
             facts = dict(islice(_read(where), MAX_FACTS))
         except Exception as error:  # of three client libraries
-            why = " ".join(str(error).split()) or type(error).__name__
-            raise StateError(f"cannot read the state from {shown}: {gate.quote(why)}") from error
+            reason = " ".join(str(error).split()) or type(error).__name__
+            raise StateError(f"cannot read the state from {shown}: {gate.quote(reason)}") from error
         if len(facts) == MAX_FACTS:
             raise StateError(f"{shown} has more than {MAX_FACTS} facts; name a smaller part of it")
         return facts
@@ -81,18 +82,18 @@ def source_of(where: str | Path | Callable[[], Mapping[Any, object]]) -> Source:
 
 
 def _read(where: str | Path) -> Iterator[tuple[str, str | bytes]]:
-    """Yield the facts of a folder, a server or a command.
-
-    A command may also end with a slash, as in `ls out/`.
-    """
+    """Yield the facts of a folder, a server or a command."""
     if isinstance(where, Path):
         return folder_state(where)
-    if url := re.fullmatch(
-        r"(\w+)(?:\+\w+)?(://\S+)", where
-    ):  # SQLAlchemy adds the name of a driver
-        return _reader_of(url[1].lower())(url[1] + url[2])
-    is_folder = where.endswith("/") and (" " not in where or os.path.isdir(where))  # noqa: PTH112 - never raises
-    return folder_state(Path(where)) if is_folder else command_state(where)
+    # SQLAlchemy adds the name of a driver to the scheme, as in postgresql+psycopg://.
+    if url := re.fullmatch(r"(\w+)(?:\+\w+)?(://\S+)", where):
+        scheme, rest = url.groups()
+        return _reader_of(scheme.lower())(scheme + rest)
+    # A command may also end with a slash, as in `ls out/`.
+    may_be_folder = " " not in where or os.path.isdir(where)  # noqa: PTH112 - never raises
+    if where.endswith("/") and may_be_folder:
+        return folder_state(Path(where))
+    return command_state(where)
 
 
 def _reader_of(scheme: str) -> Callable[[str], Iterator[tuple[str, str | bytes]]]:
@@ -110,7 +111,7 @@ def _reader_of(scheme: str) -> Callable[[str], Iterator[tuple[str, str | bytes]]
     return read
 
 
-def _library(*names: str) -> ModuleType:
+def _import_library(*names: str) -> ModuleType:
     """Import the first of those packages that is installed in the user's environment."""
     for name in names:
         with suppress(ImportError):
@@ -123,10 +124,9 @@ def _text(value: object) -> str:
 
 
 def _members(text: str | bytes) -> dict[str, str]:
-    """Return the members of a JSON object as they are written:
-    a float would round 0.1234567890123456789.
+    """Return the members of a JSON object as text. Raises MsgspecError for anything else.
 
-    Raises MsgspecError for anything else.
+    They are not parsed, because a float would round 0.1234567890123456789.
     """
     return {name: _text(bytes(value)).strip() for name, value in _MEMBERS.decode(text).items()}
 
@@ -138,7 +138,7 @@ def _dump(client: Any, key: bytes) -> object:  # noqa: ANN401 - the user's libra
     return client.dump(key)
 
 
-_VALUES: dict[bytes, Callable[[Any, bytes], object]] = {
+_READERS_BY_TYPE: dict[bytes, Callable[[Any, bytes], object]] = {
     b"string": lambda client, key: client.get(key),
     b"hash": lambda client, key: client.hgetall(key),
     b"list": lambda client, key: client.lrange(key, 0, -1),
@@ -149,25 +149,22 @@ _VALUES: dict[bytes, Callable[[Any, bytes], object]] = {
 
 
 def redis_state(url: str) -> Iterator[tuple[str, str]]:
-    """Yield every key of a Redis or Valkey database, by field and element,
-    and whether it expires.
-    """
-    library = _library("redis", "valkey")
-    with closing(
-        library.from_url(re.sub("^valkey", "redis", url), socket_timeout=TIMEOUT_S)
-    ) as client:
+    """Yield each field and element of each key in Redis or Valkey, and whether the key expires."""
+    library = _import_library("redis", "valkey")
+    redis_url = re.sub("^valkey", "redis", url)
+    with closing(library.from_url(redis_url, socket_timeout=TIMEOUT_S)) as client:
         keys = sorted(set(client.scan_iter(count=1_000)))
         pipeline = client.pipeline(transaction=False)
         for key in keys:
             pipeline.type(key)
-        kinds = pipeline.execute()
-        for key, kind in zip(keys, kinds, strict=True):
-            _VALUES.get(kind, _dump)(pipeline, key)
+        key_types = pipeline.execute()
+        for key, key_type in zip(keys, key_types, strict=True):
+            _READERS_BY_TYPE.get(key_type, _dump)(pipeline, key)
             pipeline.ttl(key)
-        answers = pipeline.execute()
-    for key, value, ttl in zip(keys, answers[::2], answers[1::2], strict=True):
-        for part, one in _elements(value):
-            yield f"{_text(key)} {part}".rstrip(), one
+        replies = pipeline.execute()
+    for key, value, ttl in zip(keys, replies[::2], replies[1::2], strict=True):
+        for name, element in _elements(value):
+            yield f"{_text(key)} {name}".rstrip(), element
         if ttl >= 0:
             yield f"{_text(key)} expires", "yes"
 
@@ -175,11 +172,11 @@ def redis_state(url: str) -> Iterator[tuple[str, str]]:
 def _elements(value: object) -> Iterator[tuple[str, str]]:
     match value:
         case dict():
-            yield from ((_text(name), _text(one)) for name, one in value.items())
+            yield from ((_text(name), _text(item)) for name, item in value.items())
         case set():
-            yield from ((_text(one), "member") for one in value)
+            yield from ((_text(member), "member") for member in value)
         case list():
-            yield from ((str(place), _text(one)) for place, one in enumerate(value))
+            yield from ((str(index), _text(item)) for index, item in enumerate(value))
         case _:
             yield "", _text(value)
 
@@ -188,10 +185,13 @@ def _elements(value: object) -> Iterator[tuple[str, str]]:
 
 _TABLES = """
 SELECT c.oid::regclass::text, ARRAY(
-    SELECT a.attname::text FROM pg_index i JOIN pg_attribute a ON a.attrelid = i.indrelid AND a.attnum = ANY(i.indkey)
+    SELECT a.attname::text
+    FROM pg_index i JOIN pg_attribute a ON a.attrelid = i.indrelid AND a.attnum = ANY(i.indkey)
     WHERE i.indrelid = c.oid AND i.indisprimary ORDER BY a.attnum)
 FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
-WHERE c.relkind IN ('r', 'p') AND NOT c.relispartition AND n.nspname !~ '^pg_|^information_schema$' ORDER BY 1
+WHERE c.relkind IN ('r', 'p') AND NOT c.relispartition
+    AND n.nspname !~ '^pg_|^information_schema$'
+ORDER BY 1
 """
 
 
@@ -204,9 +204,8 @@ def postgres_state(url: str) -> Iterator[tuple[str, str]]:
     with _postgres_cursor(url) as cursor:
         cursor.execute(_TABLES)
         for table, keys in cursor.fetchall():
-            cursor.execute(
-                f"SELECT to_jsonb(t.*)::text FROM {table} t ORDER BY 1"
-            )  # quoted by regclass
+            # The cast to regclass has quoted the table's name.
+            cursor.execute(f"SELECT to_jsonb(t.*)::text FROM {table} t ORDER BY 1")
             rows = [_members(text) for (text,) in cursor.fetchall()]
             yield f"{table}: rows", str(len(rows))
             for number, row in enumerate(rows, 1):
@@ -216,10 +215,8 @@ def postgres_state(url: str) -> Iterator[tuple[str, str]]:
 
 @contextmanager
 def _postgres_cursor(url: str) -> Iterator[Any]:
-    """Yield a cursor of the connection whose transaction is open in this process,
-    or of a new one.
-    """
-    library = _library("psycopg", "psycopg2")
+    """Yield a cursor of this process's open transaction, or else of a new connection."""
+    library = _import_library("psycopg", "psycopg2")
     connection = _open_transaction(library)
     if connection is None:
         with closing(library.connect(url)) as connection, connection.cursor() as cursor:
@@ -239,17 +236,15 @@ def _postgres_cursor(url: str) -> Iterator[Any]:
 
 
 def _open_transaction(library: ModuleType) -> Any:  # noqa: ANN401 - the user's library
-    """Return a connection of this process that is in a transaction, and idle.
-
-    None if there is none.
-    """
-    kind = library.Connection if library.__name__ == "psycopg" else library.extensions.connection
-    connections = (
-        one for one in gc.get_objects() if issubclass(type(one), kind) and not one.closed
-    )
-    return next(
-        (one for one in connections if one.info.transaction_status == _IN_TRANSACTION), None
-    )
+    """Return a connection of this process that is idle in a transaction; None if there is none."""
+    is_psycopg3 = library.__name__ == "psycopg"
+    connection_type = library.Connection if is_psycopg3 else library.extensions.connection
+    for candidate in gc.get_objects():
+        # `isinstance` would ask lazy proxies for their class, and so make them load.
+        is_open = issubclass(type(candidate), connection_type) and not candidate.closed
+        if is_open and candidate.info.transaction_status == _IN_TRANSACTION:
+            return candidate
+    return None
 
 
 _IN_TRANSACTION = 2
@@ -260,25 +255,22 @@ _IN_TRANSACTION = 2
 
 
 def s3_state(url: str) -> Iterator[tuple[str, str]]:
-    """Yield every object under `s3://BUCKET/PREFIX?endpoint=URL`:
-    its ETag, size, type and metadata.
-    """
+    """Yield ETag, size, type and metadata of the objects in `s3://BUCKET/PREFIX?endpoint=URL`."""
     parts = urlsplit(url)
+    bucket = parts.netloc
     endpoint = parse_qs(parts.query).get("endpoint", [None])[0]
-    client = _library("boto3").client("s3", endpoint_url=endpoint)
-    pages = client.get_paginator("list_objects_v2").paginate(
-        Bucket=parts.netloc, Prefix=parts.path.lstrip("/")
-    )
-    for one in (one for page in pages for one in page.get("Contents", [])):
-        head = client.head_object(Bucket=parts.netloc, Key=one["Key"])
-        metadata = {
-            name: head.get(name)
-            for name in ("ETag", "ContentLength", "ContentType", "ContentEncoding")
-        }
-        yield from (
-            (f"{one['Key']}: {name}", str(value))
-            for name, value in (metadata | head["Metadata"]).items()
-        )
+    client = _import_library("boto3").client("s3", endpoint_url=endpoint)
+    paginator = client.get_paginator("list_objects_v2")
+    for page in paginator.paginate(Bucket=bucket, Prefix=parts.path.lstrip("/")):
+        for listed in page.get("Contents", []):
+            key = listed["Key"]
+            head = client.head_object(Bucket=bucket, Key=key)
+            properties = {name: head.get(name) for name in _S3_PROPERTIES}
+            for name, value in (properties | head["Metadata"]).items():
+                yield f"{key}: {name}", str(value)
+
+
+_S3_PROPERTIES = ("ETag", "ContentLength", "ContentType", "ContentEncoding")
 
 
 # -- folders ---------------------------------------------------------------------------------------
@@ -286,36 +278,34 @@ def s3_state(url: str) -> Iterator[tuple[str, str]]:
 
 def folder_state(top: Path) -> Iterator[tuple[str, str | bytes]]:
     """Yield the content, mode and modification time of every file, and the target of every link."""
-    left = MAX_CONTENT
+    bytes_left = MAX_CONTENT_BYTES
     for path in sorted(top.rglob("*")):
-        name, status = str(path.relative_to(top)), path.lstat()
+        name = str(path.relative_to(top))
+        status = path.lstat()
         yield f"{name}: mode", stat.filemode(status.st_mode)
         if stat.S_ISREG(status.st_mode):
-            yield (
-                f"{name}: time",
-                str(status.st_mtime_ns),
-            )  # equal in all runs only if it is copied from a source
-            facts = _content(name, path, left)
+            # The time is compared only if it is equal in all runs, as when it is copied.
+            yield f"{name}: time", str(status.st_mtime_ns)
+            facts = _file_facts(name, path, bytes_left)
             yield from facts
-            left = max(0, left - sum(len(value) for _, value in facts))
+            bytes_left = max(0, bytes_left - sum(len(value) for _, value in facts))
         elif path.is_symlink():
             yield name, f"link to {path.readlink()}"
 
 
-def _content(name: str, path: Path, most: int) -> list[tuple[str, str | bytes]]:
-    """Return the facts about a file.
+def _file_facts(name: str, path: Path, max_bytes: int) -> list[tuple[str, str | bytes]]:
+    """Return the facts about a file's content.
 
     It is decompressed first, since one line that varies changes all later bytes.
     """
     with path.open("rb") as file:
         start = file.read(6)
-    for mark, unpack in _COMPRESSED.items():
-        if start.startswith(mark):
-            with suppress(
-                OSError, EOFError, zlib.error, lzma.LZMAError
-            ):  # a damaged file is compared as it is
-                return [*islice(_blocks(name, unpack(path), most), MAX_FACTS)]
-    return [*_blocks(name, path.open("rb"), most)]
+    for magic, open_compressed in _COMPRESSED.items():
+        if start.startswith(magic):
+            # A damaged file is compared as it is.
+            with suppress(OSError, EOFError, zlib.error, lzma.LZMAError):
+                return list(islice(_blocks(name, open_compressed(path), max_bytes), MAX_FACTS))
+    return list(_blocks(name, path.open("rb"), max_bytes))
 
 
 _COMPRESSED: dict[bytes, Callable[[Path], Any]] = {
@@ -325,39 +315,30 @@ _COMPRESSED: dict[bytes, Callable[[Path], Any]] = {
 }
 
 
-def _blocks(name: str, file: IO[bytes], most: int) -> Iterator[tuple[str, str | bytes]]:
-    """Yield the first `most` bytes of a file, as text if it is one,
-    and the digests of later blocks; then close it.
-    """
+def _blocks(name: str, file: IO[bytes], max_bytes: int) -> Iterator[tuple[str, str | bytes]]:
+    """Yield the first `max_bytes` of a file and the digests of later blocks, then close it."""
     with file:
-        content = file.read(most)
-        if most:
-            yield (
-                name,
-                content.decode("utf-8", "backslashreplace")
-                if _is_text(content)
-                else _strip_snapshot(content),
-            )
-        while block := file.read(BLOCK):
-            yield (
-                f"{name} after byte {file.tell() - len(block)}",
-                f"SHA-256 {hashlib.sha256(block).hexdigest()[:16]}",
-            )
+        if max_bytes:
+            content = file.read(max_bytes)
+            yield name, _text(content) if _is_text(content) else _strip_snapshot(content)
+        while block := file.read(BLOCK_BYTES):
+            offset = file.tell() - len(block)
+            digest = hashlib.sha256(block).hexdigest()[:16]
+            yield f"{name} after byte {offset}", f"SHA-256 {digest}"
 
 
 def _is_text(content: bytes) -> bool:
     """Return whether the content is text, even if a flip put a control character into it."""
-    start = content[:BLOCK]
-    return len(start.translate(None, _CONTROLS)) >= len(start) - 1 - len(start) // 1_000
+    start = content[:BLOCK_BYTES]
+    control_count = len(start) - len(start.translate(None, _CONTROLS))
+    return control_count <= 1 + len(start) // 1_000
 
 
 _CONTROLS = bytes({*range(32), 127} - {*b"\t\n\f\r\x1b"})
 
 
 def _strip_snapshot(content: bytes) -> bytes:
-    """Return binary content without what differs between all snapshots of Redis:
-    their header and their checksum.
-    """
+    """Remove the header and the checksum of a Redis snapshot, which differ in every run."""
     start = data_at(content)
     return content[start:-8] if start else content
 
@@ -367,13 +348,13 @@ def _strip_snapshot(content: bytes) -> bytes:
 
 def command_state(command: str) -> Iterator[tuple[str, str]]:
     """Yield what a shell command prints: the members of a JSON object, or else its lines."""
-    done = subprocess.run(command, shell=True, capture_output=True, timeout=TIMEOUT_S, check=False)
-    if done.returncode:
-        complaint = _text(done.stderr).strip().splitlines()
-        raise StateError(f"exit code {done.returncode}{f': {complaint[-1]}' if complaint else ''}")
+    run = subprocess.run(command, shell=True, capture_output=True, timeout=TIMEOUT_S, check=False)
+    if run.returncode:
+        errors = _text(run.stderr).strip().splitlines()
+        reason = f": {exception_in(errors) or errors[-1]}" if errors else ""
+        raise StateError(f"exit code {run.returncode}{reason}")
     try:
-        yield from _members(done.stdout).items()
+        yield from _members(run.stdout).items()
     except (msgspec.MsgspecError, UnicodeDecodeError):
-        yield from number_lines(
-            f"{_text(done.stdout)}\n"
-        ).items()  # one more line shows whether the last one ended
+        # The extra line shows whether the last one was complete.
+        yield from number_lines(f"{_text(run.stdout)}\n").items()

@@ -12,7 +12,9 @@ from straybit.journal.file import JOURNAL, Journal
 from straybit.journal.head import describe_run
 from straybit.outcome import Outcome
 from straybit.quoting import gate
+from straybit.report.values import readable
 from straybit.report.write import write_reports
+from straybit.state.facts import Difference, near
 from straybit_faults.receipt import Receipt
 from straybit_faults.wire import Direction
 
@@ -201,3 +203,13 @@ def test_masking_takes_linear_time(piece):
     began = time.process_time()
     gate.mask(piece * (200_000 // len(piece)))
     assert time.process_time() - began < 10
+
+
+def test_a_secret_is_masked_before_a_value_is_cut():
+    """Half a secret, or one with a flipped bit, would not be recognised afterwards."""
+    gate.learn_secret("correct-horse-battery-staple")
+    line = "correct-horse-battery-staple costs {}"
+    assert near(line.format(3), line.format(1)) == ("'*** costs 3'", "'*** costs 1'")
+    gate.learn_secret("sesame")
+    assert readable(b"sesame", b"sesamd", 5) == ("*****e", "*****d")
+    assert str(Difference("users 1: password", "abc", "abd")) == "users 1: password has changed"
