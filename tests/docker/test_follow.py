@@ -38,9 +38,7 @@ def compose(*words, env, folder=APPLICATION):
 
 
 def containers(env, folder=APPLICATION):
-    """The containers of an application, with their states and ports,
-    as `docker compose ps` shows them.
-    """
+    """The containers of an application with their states and ports, from `docker compose ps`."""
     rows = map(
         json.loads, compose("ps", "--all", "--format", "json", env=env, folder=folder).splitlines()
     )
@@ -140,8 +138,8 @@ def test_runs_without_a_changed_bit_report_nothing(application, monkeypatch):
     monkeypatch.chdir(APPLICATION)
     with through_containers(
         ORDER, (), Hints(state={"queue": "redis-cli get invoice"}), print, control=True
-    ) as search:
-        found = search.follow("19.99")
+    ) as tracer:
+        found = tracer.follow("19.99")
     assert {hop.verdict for hop in found} == {HopVerdict.HARMLESS}
     assert sum(hop.flips for hop in found) >= 20
 
@@ -210,7 +208,7 @@ def refusal(env, *options, **how):
 
 def test_an_application_that_would_come_back_changed_is_refused(shop):
     """An application is refused if its services would be recreated with different settings."""
-    assert "runs with another SEAL" in refusal({**os.environ, "SEAL": "no"}, folder=shop)
+    assert "is running with a different SEAL" in refusal({**os.environ, "SEAL": "no"}, folder=shop)
 
 
 SICK = {"test": ["CMD", "false"], "interval": "0.1s", "retries": 1}
@@ -223,10 +221,10 @@ SICK = {"test": ["CMD", "false"], "interval": "0.1s", "retries": 1}
         (None, [], "name it with --file"),
         ({"imag": 1}, [], "the compose file cannot be read"),
         ({"network_mode": "host"}, [], "bypasses the proxies"),
-        ({"healthcheck": SICK}, [], "web does not become healthy"),
+        ({"healthcheck": SICK}, [], "web did not become healthy"),
         ({"ports": ["127.0.0.1:${PORT}:80"]}, [], "stop what listens there"),
-        ({}, [], "no running service calls another one"),
-        ({}, ["--reset", "wbe=true"], "there is no service 'wbe'"),
+        ({}, [], "No running service calls another one"),
+        ({}, ["--reset", "wbe=true"], "There is no service 'wbe'"),
         ({}, ["--notices", "web=("], "is not a regular expression"),
     ],
 )
@@ -297,9 +295,9 @@ def test_tests_that_allow_no_answer_are_refused_and_the_application_stays(applic
         "web.urlopen(f'http://127.0.0.1:{os.environ[\"PORT\"]}/%s', %s)"
     )
     tests = {
-        "make it pass every time": ["sh", "-c", f"! rmdir {tmp_path}/odd && mkdir {tmp_path}/odd"],
-        "no traffic on ": [sys.executable, "-c", call % ("health", None)],
-        "name one with --follow": [
+        "Make it pass every time": ["sh", "-c", f"! rmdir {tmp_path}/odd && mkdir {tmp_path}/odd"],
+        "No traffic was seen on ": [sys.executable, "-c", call % ("health", None)],
+        "Choose one with --follow": [
             sys.executable,
             "-c",
             call % ("orders", "b'{\"price\": %d}' % os.getpid()"),
@@ -319,6 +317,6 @@ def test_an_application_that_somebody_else_uses_is_refused(application):
     )
     with subprocess.Popen(["sh", "-c", again]) as other:
         try:
-            assert "somebody else uses the application (GET /health)" in refusal(env)
+            assert "Another client is using the application (GET /health)" in refusal(env)
         finally:
             other.kill()

@@ -1,46 +1,60 @@
-"""`straybit follow`: repeat a test,
-and see on which hops a value could change without anybody noticing.
-"""
+"""`straybit follow`: find the hops on which a value could change without anybody noticing."""
 
 from __future__ import annotations
 
+import os
 import shlex
 import sys
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import contextmanager
-from itertools import takewhile
+from contextlib import AbstractContextManager, contextmanager
 from pathlib import Path
 
 import click
-import msgspec
 from rich.console import Console
 from rich.text import Text
 
+from straybit.backends.signals import interruption
 from straybit.capture.allowlist import HostAllowlist
 from straybit.cli._errors import one_line
-from straybit.cli._options import F, convert, emit_or_print
+from straybit.cli._options import F, convert, is_given, seed_option, time_option
 from straybit.experiment.command import require_program
-from straybit.follow.hops import HopVerdict, Route, format_way, headline, lost_protection, words_for
-from straybit.follow.page import way_html, way_svg
+from straybit.follow.errors import TraceError
+from straybit.follow.files import ALL_FILES, ROUTE_FILE, as_json, load_route, read_route, rewrite
+from straybit.follow.hops import Hop, Route
+from straybit.follow.options import FollowOptions
+from straybit.follow.recorder import Recorder
 from straybit.follow.subjects import through_containers, through_servers
-from straybit.follow.tracer import MOST, TraceError
+from straybit.follow.text import describe_verdict, format_route
+from straybit.follow.tracer import ValueTracer
+from straybit.journal.file import JOURNAL, Journal
+from straybit.journal.records import Error, Interrupted, Verdict
+from straybit.journal.result import RunResult, exit_code
+from straybit.quoting import gate
 from straybit.targets.compose.hints import Hints
 from straybit_faults.client import ProxyError
 
-_WAY = msgspec.json.Decoder(Route)
+DEFAULT_FOLDER = Path("straybit-out/follow")
+REPEAT_FOLDER = Path("straybit-out/follow-repeat")
+"""A repeated hop has a folder of its own, so that the report on the whole route stays."""
+
+MAX_SUGGESTED_VALUES = 3
 
 
-def _pair(text: str) -> tuple[str, str]:
-    service, _, rest = text.partition("=")
-    if not service or not rest:
-        raise ValueError(f"{text!r} is not SERVICE=TEXT")
-    return service, rest
+def _parse_pair(text: str) -> tuple[str, str]:
+    service, _, setting = text.partition("=")
+    if not service or not setting:
+        raise ValueError(f"Expected SERVICE=TEXT, not {gate.quote(text)!r}.")
+    return service, setting
 
 
-def _by_service(name: str, meaning: str, text: str) -> Callable[[F], F]:
-    """Return an option with a text for each service."""
+def _option_by_service(name: str, metavar: str, help_text: str) -> Callable[[F], F]:
+    """Return an option that takes a text for each service."""
     return click.option(
-        name, multiple=True, callback=convert(_pair), metavar=f"SERVICE={meaning}", help=text
+        name,
+        multiple=True,
+        callback=convert(_parse_pair),
+        metavar=f"SERVICE={metavar}",
+        help=help_text,
     )
 
 
@@ -58,13 +72,12 @@ def _by_service(name: str, meaning: str, text: str) -> Callable[[F], F]:
     "--through",
     multiple=True,
     metavar="VARIABLE",
-    help=(
-        "Environment variable with a server's address, instead of a compose file; can be repeated."
-    ),
+    help="Environment variable with a server's address, instead of a compose file; "
+    "can be repeated.",
 )
-@_by_service("--reset", "COMMAND", "Run this in a service before each test.")
-@_by_service("--state", "COMMAND", "This prints what the test leaves behind.")
-@_by_service("--notices", "REGEX", "Lines of its log that report damage.")
+@_option_by_service("--reset", "COMMAND", "Command to run in a service before each test.")
+@_option_by_service("--state", "COMMAND", "Command that prints what the test leaves behind.")
+@_option_by_service("--notices", "REGEX", "Lines of a service's log that report damage.")
 @click.option(
     "--may-damage", multiple=True, metavar="HOST", help="Allow flips to servers on this other host."
 )
@@ -72,19 +85,20 @@ def _by_service(name: str, meaning: str, text: str) -> Callable[[F], F]:
     "--baseline",
     type=click.Path(path_type=Path, exists=True, dir_okay=False),
     metavar="FILE",
-    help=(
-        "Earlier output of --json: fail if a hop on which damage was noticed is no "
-        "longer protected."
-    ),
+    help="Earlier output of --json. Fail if a hop that was protected no longer is.",
 )
-@click.option("--json", "as_json", is_flag=True, help="Print the hops as JSON.")
+@click.option("--repeat", metavar="HOP", help="Try only this hop; reports show the whole command.")
+@seed_option
+@time_option
+@click.option("--json", "prints_json", is_flag=True, help="Print only the content of way.json.")
 @click.option(
     "--out",
     type=click.Path(path_type=Path, file_okay=False),
-    default=Path("straybit-out/follow"),
+    default=DEFAULT_FOLDER,
     show_default=True,
+    help="Folder for the run's files.",
 )
-@click.argument("words", nargs=-1, required=True, metavar="-- COMMAND...")
+@click.argument("test", nargs=-1, required=True, metavar="-- COMMAND...")
 def command(
     files: tuple[str, ...],
     value: str | None,
@@ -94,100 +108,149 @@ def command(
     notices: tuple[tuple[str, str], ...],
     may_damage: tuple[str, ...],
     baseline: Path | None,
-    as_json: bool,
+    repeat: str | None,
+    seed: int,
+    time_s: float | None,
+    prints_json: bool,
     out: Path,
-    words: tuple[str, ...],
+    test: tuple[str, ...],
 ) -> None:
-    """Repeat the test COMMAND,
-    and flip one bit of a value on its way through a compose application.
+    """Repeat the test COMMAND, and flip one bit of a value on each hop between services.
 
     \b
     straybit follow -- npm run e2e
     straybit follow --follow 19.99 -- pytest tests/e2e
     straybit follow --through DATABASE_URL --through REDIS_URL -- npm test
 
-    The compose file stays as it is, and the application runs as before when this command has ended.
+    The compose file is not changed, and the application runs as before when this command has ended.
     """  # noqa: D301 - click looks for the character \b, after which it wraps no lines
-    with one_line(), _advise_on_proxy_errors():
-        for name in (
-            "way.json",
-            "way.svg",
-            "report.html",
-        ):  # old files could be mistaken for this run's result
-            if baseline is None or (out / name).resolve() != baseline.resolve():
-                (out / name).unlink(missing_ok=True)
-        require_program(words[0])
-        if through and (files or reset or state or notices):
-            raise ValueError(
-                "--file, --reset, --state and --notices are for containers; "
-                "leave them out with --through"
-            )
-        before = None if baseline is None else _read(baseline)
-        if through:
-            subject = through_servers(words, through, HostAllowlist(may_damage), _say)
-        else:
-            subject = through_containers(
-                words, files, Hints(dict(reset), dict(state), dict(notices), may_damage), _say
-            )
-        with subject as search, Console(stderr=True).status("") as status:
-            values = search.values(value)
-            if not values:
-                raise TraceError(
-                    "no value of the test is in more than one message; name one with --follow VALUE"
-                )
-            search.on_hop = lambda hop: status.update(
-                Text(f"{hop.sender} -> {hop.receiver}: {words_for(hop)}")
-            )
-            way = Route(str(values[0]), tuple(search.follow(values[0])))
-        if all(hop.verdict is HopVerdict.UNSEEN for hop in way.hops):
-            raise TraceError(headline(way))
-        out.mkdir(parents=True, exist_ok=True)
-    (out / "way.json").write_bytes(msgspec.json.format(msgspec.json.encode(way)))
-    (out / "way.svg").write_text(way_svg(way))
-    (out / "report.html").write_text(
-        way_html(way, search.secrets.mask(_without_options(words)), MOST)
+    gate.learn_environment(os.environ.items())
+    hints = Hints(dict(reset), dict(state), dict(notices), may_damage)
+    options = FollowOptions(
+        test=test, files=files, through=through, hints=hints, value=value, seed=seed, repeat=repeat
     )
-    emit_or_print(way, _describe(way, values[1:], out), as_json=as_json)
-    lost = [] if before is None else lost_protection(before, way)
-    for hop in lost:
-        _say(
-            f"FAILED: damage is no longer noticed from {hop.sender} to {hop.receiver}, "
-            f"in {hop.message}"
+    if repeat and not is_given("out"):
+        out = REPEAT_FOLDER
+    with one_line():
+        _remove_old_files(out, keep=baseline)
+        _check_options(options, baseline)
+        earlier = None if baseline is None else read_route(baseline)
+        out.mkdir(parents=True, exist_ok=True)
+        other_values: list[str] = []
+        try:
+            with _recording(out, options, earlier) as recorder:
+                other_values = _follow(options, recorder, time_s)
+        finally:  # a run that breaks off still reports the hops that it finished
+            result = _write_files(out, baseline)
+            _print_route(out, other_values, prints_json=prints_json)
+    for expectation in result.expectations:
+        if not expectation.met:
+            _say(f"FAILED: {expectation.detail}")
+    if result.verdict is Verdict.NO_VERDICT:
+        raise click.UsageError(" ".join(result.reasons))
+    sys.exit(exit_code(result.verdict))
+
+
+def _remove_old_files(folder: Path, *, keep: Path | None) -> None:
+    """Remove the files of an earlier run, which could be mistaken for this run's result."""
+    for name in ALL_FILES:
+        if not _is_same_file(folder / name, keep):
+            (folder / name).unlink(missing_ok=True)
+
+
+def _is_same_file(path: Path, other: Path | None) -> bool:
+    return other is not None and path.resolve() == other.resolve()
+
+
+def _check_options(options: FollowOptions, baseline: Path | None) -> None:
+    """Raise ValueError if the options contradict each other, or if the test cannot be run."""
+    require_program(options.test[0])
+    hints = options.hints
+    if options.through and (options.files or hints.reset or hints.state or hints.notices):
+        raise ValueError(
+            "--file, --reset, --state and --notices need containers. "
+            "They cannot be used with --through."
         )
-    sys.exit(bool(lost))
+    if options.repeat and baseline is not None:
+        raise ValueError("--baseline compares all hops. It cannot be used with --repeat.")
 
 
 @contextmanager
-def _advise_on_proxy_errors() -> Iterator[None]:
+def _recording(folder: Path, options: FollowOptions, baseline: Route | None) -> Iterator[Recorder]:
+    """Keep the journal of the run, including the reason if the block breaks off."""
+    with Journal(folder / JOURNAL) as journal:
+        recorder = Recorder(journal, options)
+        try:
+            yield recorder
+        except (KeyboardInterrupt, Exception) as error:
+            if interruption(error) is None:
+                journal.write(Error(what=str(error) or type(error).__name__))
+            else:
+                journal.write(Interrupted())
+            raise
+        finally:
+            recorder.end(baseline)
+
+
+def _follow(options: FollowOptions, recorder: Recorder, time_s: float | None) -> list[str]:
+    """Follow one value, and return the others that could be followed."""
     try:
-        yield
+        with _open_subject(options) as tracer, Console(stderr=True).status("") as status:
+
+            def show_progress(hop: Hop) -> None:
+                line = f"{hop.sender} -> {hop.receiver}: {describe_verdict(hop)}"
+                status.update(Text(gate.quote(line)))
+
+            recorder.on_flip = show_progress
+            values = tracer.values(options.value)
+            if not values:
+                raise TraceError(
+                    "No value of the test appears in more than one message. "
+                    "Choose one with --follow VALUE."
+                )
+            best, *others = values
+            tracer.follow(best, recorder, seed=options.seed, time_s=time_s, only=options.repeat)
+            return others
     except ProxyError as error:
-        raise TraceError(f"{error}; try again when the machine is less busy") from error
+        raise TraceError(f"{error}. Try again when the machine is less busy.") from error
 
 
-def _read(baseline: Path) -> Route:
-    try:
-        return _WAY.decode(baseline.read_bytes())
-    except msgspec.DecodeError as error:
-        raise ValueError(
-            f"{baseline} is not the output of `straybit follow --json`: {error}"
-        ) from error
+def _open_subject(options: FollowOptions) -> AbstractContextManager[ValueTracer]:
+    if options.through:
+        allowlist = HostAllowlist(options.hints.may_damage)
+        return through_servers(options.test, options.through, allowlist, _say)
+    return through_containers(options.test, options.files, options.hints, _say)
 
 
-def _without_options(words: tuple[str, ...]) -> str:
-    """Return a command up to its first option or script: any of these may have a password."""
-    plain = [*takewhile(lambda word: not word.startswith("-") and " " not in word, words)]
-    return shlex.join(plain if len(plain) == len(words) else [*plain, "..."])
+def _write_files(folder: Path, baseline: Path | None) -> RunResult:
+    """Write the reports. If way.json is the baseline, only a full answer may replace it."""
+    route_file = folder / ROUTE_FILE
+    if not _is_same_file(route_file, baseline):
+        return rewrite(folder)
+    saved = route_file.read_bytes()
+    result = rewrite(folder)
+    route = load_route(folder)
+    if route is None or not route.finished or not route.has_verdict:
+        route_file.write_bytes(saved)
+    return result
+
+
+def _print_route(folder: Path, other_values: Sequence[str], *, prints_json: bool) -> None:
+    route = load_route(folder)
+    if route is None:
+        return
+    if prints_json:
+        click.echo(as_json(route), nl=False)
+        return
+    lines = list(format_route(route))
+    if other_values:
+        suggested = other_values[:MAX_SUGGESTED_VALUES]
+        choices = ", ".join(f"--follow {shlex.quote(value)}" for value in suggested)
+        lines += ["", f"Other values: {choices}"]
+    lines += ["", f"Report: {folder / 'report.html'}"]
+    for line in lines:
+        click.echo(gate.quote(line))
 
 
 def _say(text: str) -> None:
-    click.echo(text, err=True)
-
-
-def _describe(way: Route, others: Sequence[str], out: Path) -> Iterator[str]:
-    yield from format_way(way)
-    if others:
-        yield "\nOther values: " + ", ".join(
-            f"--follow {shlex.quote(other)}" for other in others[:3]
-        )
-    yield f"\nReport: {out / 'report.html'}"
+    click.echo(gate.quote(text), err=True)

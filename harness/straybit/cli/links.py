@@ -1,6 +1,4 @@
-"""`straybit links`: list which service of a compose application calls which,
-and why straybit believes so.
-"""
+"""`straybit links`: list which service of a compose application calls which."""
 
 from __future__ import annotations
 
@@ -10,6 +8,7 @@ import click
 
 from straybit.backends.containers.engine import find_engine
 from straybit.cli._errors import one_line
+from straybit.quoting import gate
 from straybit.targets.compose.application import Application
 
 
@@ -19,20 +18,23 @@ from straybit.targets.compose.application import Application
 )
 @click.option("--watch", is_flag=True, help="List the connections of running containers instead.")
 def command(files: tuple[str, ...], watch: bool) -> None:
-    """List which service of a compose application calls which, and why straybit believes so."""
+    """List which service of a compose application calls which, with the evidence for each link."""
     with one_line(), closing(find_engine(any_clock=True)) as engine:
         application = Application(engine, files)
-        links = application.links()
         if watch:
             counts = application.connections()
-            links = {
-                link: f"{count} connection{'s' * (count > 1)}" for link, count in counts.items()
-            }
-    if not links:
-        click.echo(
-            "no service calls another one"
-            + (" now" if watch else "; try --watch while the application runs")
-        )
-    width = max((len(str(link)) for link in links), default=0)
-    for link, reason in sorted(links.items()):
-        click.echo(f"{link!s:<{width}}  {reason}")
+            reasons = {link: _count_connections(count) for link, count in counts.items()}
+        else:
+            reasons = application.links()
+
+    if not reasons and watch:
+        click.echo("No service is connected to another one.")
+    elif not reasons:
+        click.echo("No service calls another one. Try --watch while the application runs.")
+    width = max((len(str(link)) for link in reasons), default=0)
+    for link, reason in sorted(reasons.items()):
+        click.echo(gate.quote(f"{link!s:<{width}}  {reason}"))
+
+
+def _count_connections(count: int) -> str:
+    return "1 connection" if count == 1 else f"{count} connections"

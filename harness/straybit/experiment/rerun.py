@@ -2,19 +2,26 @@
 
 One run has these steps:
 
-    runner.prepare()     fixtures; nothing is flipped yet
-    network.arm()        one bit of one message
-    runner.call()        the test function, or the command
-    network.exchange()   what the links carried; messages that follow are not changed
-    runner.state()       what the subject left behind, if that can be read
-    runner.finish()      fixtures again
-    network.receipt()    proof that the flip was delivered
+  * services.revive()       start the services that an earlier fault made exit
+  * services.reset()        remove the data of the previous run
+    runner.prepare()        fixtures; nothing is flipped yet
+    network.arm()           one bit of one message
+    runner.call()           the test function, or the command
+  * linger                  wait for work that services do after the subject has ended
+    network.exchange()      what the links carried; messages that follow are not changed
+  * services.complaints()   exits and log lines
+    runner.state()          what the subject left behind, if that can be read
+    runner.finish()         fixtures again
+    network.receipt()       proof that the flip was delivered
+
+The steps with a star are for subjects that use an application whose services keep running.
 """
 
 from __future__ import annotations
 
 import time
-from collections.abc import Callable, Iterable
+from collections import Counter
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import Generic, Protocol, TypeVar
 
 import msgspec
@@ -22,7 +29,9 @@ import msgspec
 from straybit.capture.messages import Capture
 from straybit.experiment.model import F
 from straybit.experiment.runner import Failure, Runner
+from straybit.quoting.complaints import Complaint
 from straybit.state.facts import StateError, StoredFacts
+from straybit.target import Exit
 from straybit_faults.receipt import Receipt
 
 F_contra = TypeVar("F_contra", contravariant=True)
@@ -53,11 +62,38 @@ class ProxiedNetwork(Protocol[F_contra]):
         """Close every connection, so that a subject that hangs stops waiting."""
 
 
+ServiceStates = Mapping[str, Counter[str]]
+"""The lines that describe the data of each service."""
+
+
+class Services(Protocol):
+    """The services of an application that keep running between the runs of a subject."""
+
+    def revive(self) -> None:
+        """Start the services that have exited."""
+
+    def reset(self) -> None:
+        """Prepare the data for the next run."""
+
+    def exits(self) -> Sequence[Exit]:
+        """Return all exits so far, oldest first."""
+
+    def complaint_for(self, exit: Exit, /) -> Complaint:
+        """Return an exit as a complaint. Raises BackendError if the machine caused it."""
+
+    def complaints(self) -> Iterable[Complaint]:
+        """Return the complaints in the logs since the last call."""
+
+    def wrong_states(self) -> ServiceStates:
+        """Return the states that differ from those after baseline runs."""
+
+
 class Rerun(msgspec.Struct, frozen=True, kw_only=True):
     """What one run of a subject showed.
 
     `was_called` is False if its preparation failed. `receipt` proves that the fault was delivered.
     `began_clean` means that the subject had passed a run without a fault since the previous fault.
+    `complaints` has the exits of services, followed by the complaints in their logs.
     """
 
     failure: Failure | None = None
@@ -68,6 +104,7 @@ class Rerun(msgspec.Struct, frozen=True, kw_only=True):
     capture: Capture = Capture()
     state: StoredFacts | None = None
     receipt: Receipt | None = None
+    complaints: tuple[Complaint, ...] = ()
 
     @property
     def trouble(self) -> str:
@@ -78,11 +115,28 @@ class Rerun(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class RerunDriver(Generic[F]):
-    """Runs subjects through `runner`, with faults on `network`."""
+    """Runs subjects through `runner`, with faults on `network`.
 
-    def __init__(self, runner: Runner, network: ProxiedNetwork[F]) -> None:
+    `services` are those of the application that the subjects use, if straybit controls them.
+    With `drains`, each run waits until the links are quiet, and discards what they carried before.
+    """
+
+    def __init__(
+        self,
+        runner: Runner,
+        network: ProxiedNetwork[F],
+        services: Services | None = None,
+        *,
+        drains: bool = False,
+    ) -> None:
         self.runner = runner
         self.network = network
+        self.services = services
+        self._drains = drains
+        self.linger_s = 0.0
+        """How long services may go on working after the subject has ended."""
+        self.has_run_faults = False
+        """Whether any run had a fault."""
         self.is_clean = True
         """Whether a subject has passed without a fault since the last fault."""
 
@@ -98,7 +152,14 @@ class RerunDriver(Generic[F]):
 
         Raises StateError if the state of a baseline run cannot be read.
         """
-        return self._run(subject, limit_s, fault, on_prepared=on_prepared, is_observed=True)
+        return self._run(
+            subject,
+            limit_s,
+            fault,
+            on_prepared=on_prepared,
+            is_observed=True,
+            may_be_damaged=fault is not None,
+        )
 
     def restore(
         self,
@@ -107,15 +168,17 @@ class RerunDriver(Generic[F]):
         *,
         remedies: Iterable[Callable[[], None]],
         find_damage: Callable[[Rerun], str] = lambda _: "",
+        is_observed: bool = False,
     ) -> str:
         """Run a subject without a fault until it passes, and apply one remedy after each failure.
 
         `find_damage` says what is wrong with a run that passed.
+        That run only has its messages with `is_observed`.
         Return what is still wrong after the last remedy, or an empty string.
         """
         untried = iter(remedies)
         while True:
-            run = self._run(subject, limit_s, None, on_prepared=lambda: None, is_observed=False)
+            run = self._run(subject, limit_s, None, is_observed=is_observed, may_be_damaged=True)
             trouble = run.trouble or find_damage(run)
             self.is_clean = not trouble
             remedy = next(untried, None)
@@ -123,18 +186,30 @@ class RerunDriver(Generic[F]):
                 return trouble
             remedy()
 
+    def wrong_states(self) -> ServiceStates:
+        """Return the states of services that differ from those after baseline runs.
+
+        Runs do not include this, because it takes a command in each service.
+        """
+        if self.services is None:
+            return {}
+        return self.services.wrong_states()
+
     def _run(
         self,
         subject: str,
         limit_s: float,
         fault: F | None,
         *,
-        on_prepared: Callable[[], None],
+        on_prepared: Callable[[], None] = lambda: None,
         is_observed: bool,
+        may_be_damaged: bool,
     ) -> Rerun:
         began_clean = self.is_clean
         if fault is not None:
             self.is_clean = False
+            self.has_run_faults = True
+        earlier_exits = self._prepare_application()
         failure = self.runner.prepare(subject)
         if failure is not None:
             self.runner.finish(CLEANUP_LIMIT_S, self.network.cut)
@@ -145,8 +220,11 @@ class RerunDriver(Generic[F]):
         began = time.monotonic()
         failure, hung = self._call(limit_s)
         took_s = time.monotonic() - began
+        if self.linger_s:
+            time.sleep(self.linger_s)  # no event signals that the services have finished
         capture = self.network.exchange(began) if is_observed else Capture()
-        state = self._read_state(may_be_damaged=fault is not None or not is_observed)
+        complaints = self._collect_complaints(earlier_exits)
+        state = self._read_state(may_be_damaged=may_be_damaged)
         cleanup_s = BASELINE_LIMIT_S if fault is None else CLEANUP_LIMIT_S
         cleanup_failure = self.runner.finish(cleanup_s, self.network.cut)
         return Rerun(
@@ -157,7 +235,28 @@ class RerunDriver(Generic[F]):
             capture=capture,
             state=state,
             receipt=None if fault is None else self.network.receipt(),
+            complaints=complaints,
         )
+
+    def _prepare_application(self) -> int:
+        """Get the services and links ready for a run, and return the number of exits so far."""
+        if self.services is not None:
+            # Before the first fault, a service that has exited is a job that has finished.
+            if self.has_run_faults:
+                self.services.revive()
+            self.services.reset()
+        if self._drains:
+            self.network.exchange(time.monotonic())
+        if self.services is None:
+            return 0
+        return len(self.services.exits())
+
+    def _collect_complaints(self, earlier_exits: int) -> tuple[Complaint, ...]:
+        if self.services is None:
+            return ()
+        new_exits = self.services.exits()[earlier_exits:]
+        exit_complaints = [self.services.complaint_for(exit) for exit in new_exits]
+        return (*exit_complaints, *self.services.complaints())
 
     def _call(self, limit_s: float) -> tuple[Failure | None, bool]:
         """Return how the subject failed, and whether its connections had to be cut."""

@@ -1,3 +1,4 @@
-"""The way of a value through the services of an application,
-and where it could change without anybody noticing.
+"""`straybit follow`: find the hops between services on which a value could change unnoticed.
+
+`tracer.py` is the place to start.
 """

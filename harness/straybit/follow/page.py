@@ -1,4 +1,4 @@
-"""The way of a value as a picture and as a page, without scripts or network access; pure."""
+"""A route as a picture, a page and Markdown, without scripts or network access; pure."""
 
 from __future__ import annotations
 
@@ -7,68 +7,95 @@ from collections.abc import Iterator
 import msgspec
 from markupsafe import Markup
 
-from straybit.follow.hops import OPEN, Hop, HopVerdict, Route, headline, label_of, words_for
+from straybit.follow.bits import MAX_FLIPS_PER_PLACE
+from straybit.follow.hops import OPEN, Hop, HopVerdict, Route
+from straybit.follow.text import describe_verdict, headline, label_of
+from straybit.journal.records import Verdict
+from straybit.journal.result import RunResult
 from straybit.report.template import template
 
-STEP = 76
-"""Distance of two stations."""
-WIDEST = 52
+STATION_DISTANCE_PX = 76
+MARGIN_PX = STATION_DISTANCE_PX // 3
+MAX_CAPTION_LENGTH = 52
 """Number of characters that fit beside the line."""
 
 
-class _Stop(msgspec.Struct, frozen=True):
-    """A station, and the hop that leaves it."""
+class _Station(msgspec.Struct, frozen=True):
+    """A service in the picture, and the hop that leaves it, with its two captions."""
 
     name: str
     y: int
     hop: Hop | None = None
-    what: str = ""
-    said: str = ""
+    message: str = ""
+    verdict: str = ""
 
 
-def way_svg(way: Route) -> str:
-    """Return the picture: a line with a station for each service, and the verdict between them."""
-    words = f"{headline(way)} " + "; ".join(
-        f"{hop.sender} to {hop.receiver}: {words_for(hop)}" for hop in way.hops
-    )
-    stops = [*_stops(way)]
+def route_svg(route: Route) -> str:
+    """Return the picture: a line with a station for each service, and the verdicts between them."""
+    verdicts = [f"{hop.sender} to {hop.receiver}: {describe_verdict(hop)}" for hop in route.hops]
+    stations = list(_stations(route))
     return template("way.svg.j2", "straybit.follow").render(
-        stops=stops, step=STEP, height=stops[-1].y + STEP // 3, words=words
+        stations=stations,
+        step=STATION_DISTANCE_PX,
+        height=stations[-1].y + MARGIN_PX,
+        description=f"{headline(route)} {'; '.join(verdicts)}",
     )
 
 
-def way_html(way: Route, command: str, most: int) -> str:
-    """Return the page.
-
-    `command` is the test, and `most` is the number of flips that protect a hop.
-    """
-    verdicts = {hop.verdict for hop in way.hops}
+def route_html(route: Route | None, result: RunResult) -> str:
+    """Return the page. `route` is None if the run ended before it found one."""
     return template("follow.html.j2", "straybit.follow").render(
-        way=way,
-        command=command,
-        most=most,
-        headline=headline(way),
-        verdict="not-met"
-        if verdicts & {*OPEN}
-        else "no-verdict"
-        if HopVerdict.UNSEEN in verdicts
-        else "met",
-        picture=Markup(way_svg(way)),
-        words_for=words_for,
+        route=route,
+        result=result,
+        max_flips=MAX_FLIPS_PER_PLACE,
+        headline=_headline(route),
+        colour=_colour(route, result),
+        picture="" if route is None else Markup(route_svg(route)),
+        describe_verdict=describe_verdict,
     )
 
 
-def _stops(way: Route) -> Iterator[_Stop]:
-    """Yield the stations; a hop that does not begin where the last one ended gets one more."""
-    y, last = STEP // 3, ""
-    for hop in way.hops:
-        if last not in ("", hop.sender):
-            yield _Stop(last, y)
-            y += STEP // 2
-        yield _Stop(hop.sender, y, hop, _cut(label_of(hop)), _cut(words_for(hop)))
-        y, last = y + STEP, hop.receiver
-    yield _Stop(last, y)
+def route_markdown(route: Route | None, result: RunResult) -> str:
+    """Return the summary for a CI job."""
+    return template("follow.md.j2", "straybit.follow").render(
+        hops=() if route is None else route.hops,
+        result=result,
+        headline=_headline(route),
+        describe_verdict=describe_verdict,
+    )
 
 
-def _cut(text: str) -> str:
-    return text if len(text) <= WIDEST else f"{text[: WIDEST - 1]}…"
+def _headline(route: Route | None) -> str:
+    return "No verdict: no value was followed." if route is None else headline(route)
+
+
+def _colour(route: Route | None, result: RunResult) -> Verdict:
+    """Return the verdict in whose colour the header is shown. Unlike the exit code, holes count."""
+    if route is None:
+        return Verdict.NO_VERDICT
+    verdicts = {hop.verdict for hop in route.hops}
+    if verdicts.intersection(OPEN):
+        return Verdict.NOT_MET
+    if HopVerdict.UNSEEN in verdicts and result.verdict is Verdict.MET:
+        return Verdict.NO_VERDICT
+    return result.verdict
+
+
+def _stations(route: Route) -> Iterator[_Station]:
+    """Yield the stations. A hop that does not begin where the last one ended gets an extra one."""
+    y = MARGIN_PX
+    last_receiver = ""
+    for hop in route.hops:
+        if last_receiver not in ("", hop.sender):
+            yield _Station(last_receiver, y)
+            y += STATION_DISTANCE_PX // 2
+        yield _Station(hop.sender, y, hop, _shorten(label_of(hop)), _shorten(describe_verdict(hop)))
+        y += STATION_DISTANCE_PX
+        last_receiver = hop.receiver
+    yield _Station(last_receiver, y)
+
+
+def _shorten(caption: str) -> str:
+    if len(caption) <= MAX_CAPTION_LENGTH:
+        return caption
+    return f"{caption[: MAX_CAPTION_LENGTH - 1]}…"

@@ -1,11 +1,10 @@
-"""The way of a value: the messages that carry it from service to service; pure.
+"""The route of a value: the messages that carry it from service to service; pure.
 
 Theory of operation.
-Unharmed runs of the test show which values it sends or gets back.
-The way of a value has all messages that contain it,
-in any spelling. If it takes a form that nobody can read,
-such as compressed text, flips show the way:
-whatever differs later, but never differs between unharmed runs, carries the value.
+Baseline runs of the test show which values it sends or gets back.
+The route of a value has all messages that contain it, in any spelling.
+If it takes a form that straybit cannot read, such as compressed text, flips show the route:
+whatever differs later, but never differs between baseline runs, carries the value.
 """
 
 from __future__ import annotations
@@ -36,10 +35,11 @@ Spot = tuple[Kind, str]
 Contents = Mapping[Spot, frozenset[bytes]]
 """What each field, and each value, held in one run."""
 
-SHORTEST, LONGEST = 2, 200
+MIN_VALUE_LENGTH = 2
+MAX_VALUE_LENGTH = 200
 """Numbers of characters of a value that is followed by default."""
 
-MOST_PLACES = 3
+MAX_PLACES_PER_KIND = 3
 """Number of places of the value that are flipped in one kind of message."""
 
 UNKNOWN = "in another form"
@@ -55,9 +55,9 @@ _SECRET = re.compile(r"pass|secret|token|auth|cookie|session|credential|api.?key
 
 
 class Place(msgspec.Struct, frozen=True, kw_only=True):
-    """The value in one message,
-    and the bits whose flip leaves another plausible value, each with that value.
+    """The value in one message.
 
+    `flips` has the bits whose flip leaves another plausible value, each with that value.
     `ordinal` is the number of earlier places with the same bytes,
     in the same direction of the link.
     """
@@ -126,9 +126,7 @@ def common_contents(runs: Sequence[Contents]) -> Contents:
 def find_changes(
     usual: Contents, messages: Iterable[CapturedMessage], earlier: Iterable[CapturedMessage] = ()
 ) -> dict[Spot, bytes]:
-    """Return new contents of the fields in `usual`:
-    those that are neither there nor in the `earlier` messages.
-    """
+    """Return contents of the fields in `usual` that are neither there nor in `earlier`."""
     now, old = contents_of(messages), contents_of(earlier)
     return {
         key: min(new)
@@ -138,8 +136,7 @@ def find_changes(
 
 
 def values_of(runs: Sequence[Capture]) -> list[str]:
-    """Return the values that the test sends or gets back in every run
-    and that also are in other messages.
+    """Return the values that the test sends or gets back in every run, and that travel on.
 
     The best one to follow comes first:
     one that travels on to other services and looks like an amount.
@@ -164,9 +161,9 @@ def _texts(run: Capture) -> Iterator[str]:
     for data in (
         data for sent in messages for name, data in read_values(sent) if not _SECRET.search(name)
     ):
-        if len(data) > LONGEST:
+        if len(data) > MAX_VALUE_LENGTH:
             yield Excerpt.of(data)
-        elif len(data) >= SHORTEST and is_text(data):
+        elif len(data) >= MIN_VALUE_LENGTH and is_text(data):
             yield data.decode()
 
 
@@ -192,7 +189,7 @@ def find_places(
             continue
         for at, spelling in find_value(value, sent.data):
             same = places[kind_of(sent)]
-            is_wanted = len(same) < MOST_PLACES and all(
+            is_wanted = len(same) < MAX_PLACES_PER_KIND and all(
                 one.spelling.data == spelling.data for one in same
             )
             if (

@@ -23,19 +23,17 @@ _NUMBER = re.compile(r"-?\d{1,18}(\.\d{1,9})?")
 _BINARY = {"d": "64-bit float", "f": "32-bit float", "q": "64-bit integer", "i": "32-bit integer"}
 """Codes of `struct` for numbers in messages."""
 
-EXCERPT = 16
+EXCERPT_BYTES = 16
 """Number of bytes by which a long value is recognised."""
-RECORDED = 32_768
+RECORDED_BYTES = 32_768
 """Number of bytes of a long value that are certainly recorded."""
 
-LEAST = 256
+MIN_BINARY_INTEGER = 256
 """Smaller integers are not searched for in binary form: too many bytes look like them."""
 
 
 class Spelling(msgspec.Struct, frozen=True):
-    """A value as it is written in a message:
-    `data`, and the function that returns the value for changed data.
-    """
+    """A value as it is written in a message. `read` returns the value for changed `data`."""
 
     name: str
     data: bytes
@@ -52,12 +50,10 @@ class Excerpt(str):
 
     @classmethod
     def of(cls, whole: bytes) -> Excerpt:
-        """Return the name of a value, and some bytes from its middle,
-        or from the part that is recorded.
-        """
+        """Return the name of a value, with some bytes from the middle of its recorded part."""
         found = cls(f"the upload of {len(whole):,} bytes")
-        middle = min(len(whole), RECORDED) // 2
-        found.data = whole[middle : middle + EXCERPT]
+        middle = min(len(whole), RECORDED_BYTES) // 2
+        found.data = whole[middle : middle + EXCERPT_BYTES]
         return found
 
 
@@ -75,7 +71,7 @@ def spellings_of(value: str) -> Iterator[Spelling]:
     number = Decimal(value)
     places = max(0, -int(number.as_tuple().exponent))
     whole = int(number.scaleb(places))
-    if places and abs(whole) >= LEAST:
+    if places and abs(whole) >= MIN_BINARY_INTEGER:
         yield Spelling(
             "text without the point",
             b"%d" % whole,
@@ -83,7 +79,7 @@ def spellings_of(value: str) -> Iterator[Spelling]:
         )
     for code, name in _BINARY.items():
         is_float = code in "df"
-        if abs(whole) < LEAST and not (is_float and places):
+        if abs(whole) < MIN_BINARY_INTEGER and not (is_float and places):
             continue
         for order in "><":
             with suppress(struct.error):  # it is too large
@@ -139,8 +135,9 @@ def _in_base64(text: bytes, data: bytes) -> Iterator[tuple[int, Spelling]]:
 
 
 def plausible_flips(value: str, spelling: Spelling) -> list[tuple[int, str]]:
-    """Return the bits whose flip leaves another plausible value, with that value;
-    very different values come first.
+    """Return the bits whose flip leaves another plausible value, with that value.
+
+    The largest changes come first.
     """
     if isinstance(value, Excerpt):
         return [(bit, spelling.read(b"")) for bit in range(0, 8 * len(value.data), 9)]
@@ -158,8 +155,9 @@ def plausible_flips(value: str, spelling: Spelling) -> list[tuple[int, str]]:
 
 
 def is_like(value: str, other: str) -> bool:
-    """Return whether `other` looks as plausible as `value`:
-    digits stay digits, and letters stay letters.
+    """Return whether `other` looks as plausible as `value`.
+
+    Digits stay digits, and letters stay letters.
     """
     if _NUMBER.fullmatch(value):
         with suppress(InvalidOperation):

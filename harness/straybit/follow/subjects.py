@@ -12,15 +12,21 @@ from straybit.capture.addresses import addresses_of, with_address
 from straybit.capture.allowlist import HostAllowlist
 from straybit.capture.proxy_links import ProxyProcess
 from straybit.experiment.command import CommandRunner
-from straybit.follow.tracer import TraceError, ValueTracer
+from straybit.follow.baseline import Baseline
+from straybit.follow.errors import TraceError
+from straybit.follow.tracer import ValueTracer
 from straybit.targets.compose.application import Application
 from straybit.targets.compose.hints import Hints, hints_in
+from straybit.targets.compose.proxying import behind_proxies
+from straybit.targets.compose.refusals import check_connections
 from straybit.targets.compose.services import ComposeServices
 from straybit.targets.compose.traffic import TEST, ComposeTraffic, link_ends
 from straybit_faults.client import ProxyServer
 
-_ADDRESS = ("url", "uri", "dsn", "host", "addr", "address")
+_ADDRESS_SUFFIXES = ("url", "uri", "dsn", "host", "addr", "address")
 """Endings of variables that do not belong to the name of a server."""
+
+_ANONYMOUS_VOLUME = re.compile("[0-9a-f]{64}")
 
 
 @contextmanager
@@ -32,89 +38,93 @@ def through_containers(
     *,
     control: bool = False,
 ) -> Iterator[ValueTracer]:
-    """Follow values through a compose application, which is put back afterwards.
+    """Follow values through a compose application, which is restored afterwards.
 
     Raises EngineError, TraceError and TargetError.
     """
     with closing(find_engine(any_clock=True)) as engine:
         application = Application(engine, files)
         hints = hints_in(application.model, hints)
+        allowlist = HostAllowlist(hints.may_damage)
         with (
-            application.behind_proxies(hints.may_damage, say) as proxies,
+            behind_proxies(application, allowlist, say) as proxies,
             closing(ComposeServices(application, hints)) as services,
         ):
-            search = ValueTracer(
-                CommandRunner(test, is_test=True),
-                ComposeTraffic(proxies),
-                services,
-                control=control,
-            )
-            search.record()
-            search.bypasses = application.check_connections()
-            links = {
-                (link.caller, link.callee)
-                for link in application.links()
-                if link.caller in services.names
-            }
-            used = {link_ends(sent.link) for run in search.runs for sent in run.messages}
-            if silent := ", ".join(map(" -> ".join, sorted(links - used))):
-                if all(caller == TEST for caller, _ in used):
-                    raise TraceError(
-                        f"no traffic on {silent}; "
-                        "use a test that needs them, and names for addresses"
-                    )
-                say(f"no traffic on {silent}")
-            say(_warning(application.volumes()))
-            yield search
+            runner = CommandRunner(test, is_test=True)
+            tracer = ValueTracer(runner, ComposeTraffic(proxies), services, control=control)
+            tracer.record()
+            tracer.bypasses = check_connections(application, allowlist)
+            _report_unused_links(services, tracer.baseline, say)
+            say(_damage_warning(application.volumes()))
+            yield tracer
 
 
-def _warning(running: Mapping[str, Sequence[str]]) -> str:
-    """Say whose data may be damaged; `running` has the volumes of each service."""
-    services = ", ".join(sorted(running))
-    volumes = sorted(
-        {
-            name
-            for names in running.values()
-            for name in names
-            if not re.fullmatch("[0-9a-f]{64}", name)
-        }
-    )
-    kept = f", and of the volume{'s' * (len(volumes) > 1)} {', '.join(volumes)}" if volumes else ""
-    return f"flipped bits may damage the data of {services}{kept}"
+def _report_unused_links(
+    services: ComposeServices, baseline: Baseline, say: Callable[[str], None]
+) -> None:
+    """Name the links that the test does not use. Raises TraceError if it uses none of them."""
+    links = services.application.links()
+    expected = {(link.caller, link.callee) for link in links if link.caller in services.names}
+    used = {link_ends(message.link) for run in baseline.runs for message in run.messages}
+    unused = ", ".join(f"{caller} -> {callee}" for caller, callee in sorted(expected - used))
+    if not unused:
+        return
+    if all(caller == TEST for caller, _ in used):
+        raise TraceError(
+            f"No traffic was seen on {unused}. Use a test that exercises these links, "
+            "and let services call each other by name, not by IP address."
+        )
+    say(f"No traffic was seen on {unused}.")
+
+
+def _damage_warning(volumes_by_service: Mapping[str, Sequence[str]]) -> str:
+    """Return a line that says whose data may be damaged."""
+    warning = f"Flipped bits may damage the data of {', '.join(sorted(volumes_by_service))}"
+    volumes = {name for names in volumes_by_service.values() for name in names}
+    named = sorted(name for name in volumes if not _ANONYMOUS_VOLUME.fullmatch(name))
+    if named:
+        noun = "volume" if len(named) == 1 else "volumes"
+        warning += f", and of the {noun} {', '.join(named)}"
+    return f"{warning}."
 
 
 @contextmanager
 def through_servers(
-    test: Sequence[str], variables: Sequence[str], permit: HostAllowlist, say: Callable[[str], None]
+    test: Sequence[str],
+    variables: Sequence[str],
+    allowlist: HostAllowlist,
+    say: Callable[[str], None],
 ) -> Iterator[ValueTracer]:
     """Follow values between a command and the servers whose addresses it reads from `variables`.
 
     Raises ValueError.
     """
     servers = addresses_of(variables, os.environ)
-    permit.require(host for host, _ in servers.values())
-    say(
-        "flipped bits may damage the data of "
-        f"{', '.join(f'{host}:{port}' for host, port in servers.values())}"
-    )
+    allowlist.require(host for host, _ in servers.values())
+    addresses = dict.fromkeys(f"{host}:{port}" for host, port in servers.values())
+    say(f"Flipped bits may damage the data of {', '.join(addresses)}.")
+
+    # If host and port have a variable each, the one with the host gives the server its name.
+    names = {
+        server: _server_name(variable)
+        for variable, server in servers.items()
+        if not os.environ[variable].isdecimal()
+    }
     with closing(ProxyProcess()) as proxy:
         traffic = ComposeTraffic(ProxyServer(*proxy.address))
-        names = {
-            server: _name(name)
-            for name, server in servers.items()
-            if not os.environ[name].isdecimal()
-        }
-        listens = {server: traffic.through(server, name) for server, name in names.items()}
+        proxied = {server: traffic.through(server, name) for server, name in names.items()}
         environment = {
-            name: with_address(os.environ[name], listens[server])
-            for name, server in servers.items()
+            variable: with_address(os.environ[variable], proxied[server])
+            for variable, server in servers.items()
         }
-        search = ValueTracer(CommandRunner(test, environment=environment, is_test=True), traffic)
-        search.record()
-        yield search
+        tracer = ValueTracer(CommandRunner(test, environment=environment, is_test=True), traffic)
+        tracer.record()
+        yield tracer
 
 
-def _name(variable: str) -> str:
+def _server_name(variable: str) -> str:
     """Return `database` for `DATABASE_URL`, but never the name of the test."""
-    name, _, kind = variable.lower().rpartition("_")
-    return name if kind in _ADDRESS and name not in ("", TEST) else variable.lower()
+    name, _, suffix = variable.lower().rpartition("_")
+    if suffix in _ADDRESS_SUFFIXES and name not in ("", TEST):
+        return name
+    return variable.lower()

@@ -2,11 +2,13 @@
 
 import json
 import os
+import shlex
+import signal
 import subprocess
 import sys
 import threading
 import zlib
-from contextlib import contextmanager, nullcontext
+from contextlib import contextmanager
 from functools import partial
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from unittest.mock import Mock, patch
@@ -16,11 +18,9 @@ from click.testing import CliRunner
 
 from straybit.capture.allowlist import HostAllowlist
 from straybit.cli.follow import command as follow_command
-from straybit.follow.hops import Hop, HopVerdict
+from straybit.follow.files import ALL_FILES, rewrite
 from straybit.follow.subjects import through_servers
 from straybit.follow.tracer import ValueTracer
-from straybit.passwords import Secrets
-from straybit.targets.compose.traffic import link_ends
 
 from ..faults.conftest import LocalProxy
 
@@ -98,7 +98,7 @@ def in_this_process(arguments, environment):
     without watching for messages that the servers here never send on their own.
     """
     with (
-        patch("straybit.follow.subjects.Search", partial(ValueTracer, idle_s=0.0)),
+        patch("straybit.follow.subjects.ValueTracer", partial(ValueTracer, idle_s=0.0)),
         patch("straybit.follow.subjects.ProxyProcess", LocalProxy),
     ):
         done = CliRunner().invoke(
@@ -177,7 +177,8 @@ def test_a_server_checksum_protects_a_hop_and_a_test_does_not(shop, tmp_path):
     [
         (["--", "no-such-program"], "there is no command 'no-such-program'"),
         (["--", "true"], "the environment variable NOWHERE is not set"),
-        (["--reset", "db", "--", "true"], "'db' is not SERVICE=TEXT"),
+        (["--reset", "db", "--", "true"], "Expected SERVICE=TEXT, not 'db'"),
+        (["--repeat", "x", "--baseline", os.devnull, "--", "true"], "cannot be used with --repeat"),
     ],
 )
 def test_wrong_arguments_are_reported_in_one_line(tmp_path, arguments, message):
@@ -189,8 +190,9 @@ def test_wrong_arguments_are_reported_in_one_line(tmp_path, arguments, message):
 @pytest.mark.parametrize(
     ("options", "script", "message"),
     [
-        ([], "raise SystemExit('broken')", "the test does not pass without a flip"),
-        ([], "", "no message of the test or of a service passed a proxy"),
+        ([], "raise SystemExit('broken')", "The test does not pass without a flip"),
+        ([], "raise SystemExit('error \\x1b]0;title')", r"error \x1b]0;title"),
+        ([], "", "No message passed through a proxy"),
         (["--follow", "20.01"], TEST, "20.01 was not found in any message"),
     ],
 )
@@ -204,7 +206,7 @@ def test_what_cannot_be_followed_is_reported_in_one_line(shop, options, script, 
 
 def test_servers_elsewhere_need_a_permission(monkeypatch, tmp_path):
     """A non-loopback address needs permission (0.0.0.0 reaches this test's server),
-    and old reports are removed.
+    and old reports are replaced.
     """
     (tmp_path / "report.html").write_text("all is well")
     monkeypatch.setattr("docker.from_env", Mock(side_effect=OSError("no engine")))
@@ -218,7 +220,7 @@ def test_servers_elsewhere_need_a_permission(monkeypatch, tmp_path):
             URL=url.replace("127.0.0.1", "0.0.0.0"),
         )
     assert "allow it with --may-damage 0.0.0.0" in message
-    assert not (tmp_path / "report.html").exists()
+    assert "<h1>No verdict" in (tmp_path / "report.html").read_text()
 
 
 @pytest.mark.slow
@@ -235,18 +237,20 @@ def test_a_check_of_the_range_protects_nothing_and_secrets_stay_out(shop, tmp_pa
     with shop(do_POST=post) as run:
         done = run("--json", script=test, EXACT="yes", API_TOKEN="opensesame")
     assert verdicts(done) == [("catalogue", "test", "test"), ("test", "ledger", "unnoticed")]
-    assert ["opensesame" in path.read_text() for path in (tmp_path / "out").iterdir()] == [
-        False
-    ] * 3
+    assert not any("opensesame" in path.read_text() for path in (tmp_path / "out").iterdir())
 
 
 @pytest.mark.parametrize(
     ("variables", "names"),
     [
-        ({"DB_HOST": "127.0.0.1", "DB_PORT": "1"}, ["db"]),
-        ({"DB_PORT": "1", "DB_HOST": "127.0.0.1"}, ["db"]),
-        ({"DB_URL": "127.0.0.1:1", "DB_DSN": "127.0.0.1:2"}, ["db", "db"]),
-        ({"TEST_URL": "127.0.0.1:1"}, ["test_url"]),
+        ({"DB_HOST": "127.0.0.1", "DB_PORT": "1"}, ["db..1"]),
+        ({"DB_PORT": "1", "DB_HOST": "127.0.0.1"}, ["db..1"]),
+        (
+            {"DB_HOST": "127.0.0.1", "MQ_PORT": "2", "MQ_HOST": "127.0.0.2", "DB_PORT": "1"},
+            ["db..1", "mq..2"],
+        ),
+        ({"DB_URL": "127.0.0.1:1", "DB_DSN": "127.0.0.1:2"}, ["db..1", "db..2"]),
+        ({"TEST_URL": "127.0.0.1:1"}, ["test_url..1"]),
     ],
 )
 def test_a_server_is_named_after_the_variable_with_its_host(monkeypatch, variables, names):
@@ -256,33 +260,105 @@ def test_a_server_is_named_after_the_variable_with_its_host(monkeypatch, variabl
     monkeypatch.setattr(
         "straybit.follow.subjects.ProxyProcess", lambda: Mock(address=("127.0.0.1", 3))
     )
-    monkeypatch.setattr("straybit.follow.subjects.Search", Mock())
+    monkeypatch.setattr("straybit.follow.subjects.ValueTracer", Mock())
     for name, value in variables.items():
         monkeypatch.setenv(name, value)
     with through_servers(["true"], [*variables], HostAllowlist(()), print):
         created = {call.args[0] for call in server.create.call_args_list}
-    assert [link_ends(link)[1] for link in created] == names
+    assert sorted(created) == [f"test:{name}" for name in names]
 
 
+def test_no_file_shows_the_passwords_in_a_command(tmp_path, monkeypatch):
+    """They are masked in the test's command, and in the options of straybit."""
+    monkeypatch.setattr("straybit.cli.follow.through_containers", Mock(side_effect=OSError("no")))
+    test = ["true", "curl", "-u", "me:sesame1", "http://me:sesame2@web", "--password", "sesame3"]
+    refusal("--reset", "db=mysql -psesame4", "--out", str(tmp_path), "--", *test)
+    assert "http://me:***@web" in (tmp_path / "report.html").read_text()
+    assert [path.name for path in tmp_path.iterdir() if "sesame" in path.read_text()] == []
+
+
+@pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16"])
+def test_a_baseline_may_have_a_byte_order_mark(tmp_path, encoding):
+    """The run gets past the files that PowerShell writes, to the next mistake."""
+    baseline = tmp_path / "before.json"
+    baseline.write_text('{"value": "19.99", "hops": []}', encoding)
+    options = ["--baseline", str(baseline), "--through", "NOWHERE", "--out", str(tmp_path)]
+    assert "NOWHERE is not set" in refusal(*options, "--", "true")
+
+
+@pytest.mark.slow
+def test_all_files_are_made_from_the_journal_and_a_hop_is_repeated_on_other_ports(shop, tmp_path):
+    """`--json` prints way.json, and the command of a hop is in the trials and on the page."""
+    out = tmp_path / "out"
+    (tmp_path / "order.py").write_text(TEST)
+    with shop() as run:
+        done = run("--json", script=f"exec(open('{tmp_path}/order.py').read())")
+    written = {path.name: path.read_text() for path in out.iterdir()}
+    assert (set(written), written["way.json"]) == (set(ALL_FILES), done.stdout)
+    for name in set(ALL_FILES) - {"journal.ndjson"}:
+        (out / name).unlink()
+    result = rewrite(out)
+    assert {path.name: path.read_text() for path in out.iterdir()} == written
+    assert (result.verdict, result.outcomes["SILENT"]) == ("met", 2)
+
+    trial = result.trials[1]
+    assert trial.receipts
+    assert f"--repeat {trial.flips[0]} " in written["report.html"]
+    with served() as catalogue, served() as ledger:
+        arguments = ["--out", str(out), *shlex.split(trial.replay)[2:]]
+        again = in_this_process(arguments, {"CATALOGUE_URL": catalogue, "LEDGER_URL": ledger})
+    assert again.stdout.startswith("19.99 could change on at least 1 hop"), again.stderr
+    assert f"  2  straybit follow --repeat {trial.id} " in again.stdout
+    assert [(new.flips, new.outcome) for new in rewrite(out).trials] == [(trial.flips, "SILENT")]
+
+
+BREAKS_ON_THE_SECOND_HOP = TEST.replace('call("LEDGER_URL"', 'reply = call("LEDGER_URL"').replace(
+    "sys.exit(", "if reply: exec(os.environ['THEN'])\nsys.exit("
+)
+"""Runs the code in THEN as soon as the ledger's reply is not empty."""
+
+
+def ledger_that_stays_broken():
+    """Return a handler whose replies are not empty once it has seen a wrong checksum."""
+    damage = {}
+
+    def post(self):
+        body = self.rfile.read(int(self.headers["Content-Length"]))
+        if str(zlib.crc32(body)) != self.headers["X-Sum"]:
+            damage["broken"] = True
+        self.answer(200, json.dumps(damage).encode())
+
+    return post
+
+
+@pytest.mark.slow
 @pytest.mark.parametrize(
-    ("words", "shown"),
+    ("then", "how", "code", "reason"),
     [
-        (["true", "run", "e2e"], "true run e2e"),
-        (["true", "-u", "me:sesame"], "true ..."),
-        (["true", "mysql -psesame"], "true ..."),
-        (["true", "http://me:sesame@web"], "true http://me:***@web"),
+        ("sys.exit(1)", in_this_process, 2, "ever since a flip from test to ledger"),
+        (f"os.kill(os.getppid(), {signal.SIGINT})", in_a_new_process, 130, "interrupted"),
     ],
 )
-def test_the_report_leaves_out_options_since_they_may_be_passwords(
-    monkeypatch, tmp_path, words, shown
-):
-    """The report names the test, but shows neither its options nor those of straybit."""
-    ends = {"caller": "test", "callee": "web", "sender": "test", "receiver": "web"}
-    hop = Hop(**ends, message="POST /orders", value="19.99", verdict=HopVerdict.UNNOTICED)
-    search = Mock(secrets=Secrets(), values=lambda _: ["19.99"], follow=lambda _: [hop])
-    arguments = ["--reset", "db=mysql -psesame", "--out", str(tmp_path), "--", *words]
-    monkeypatch.setattr("straybit.cli.follow.through_containers", lambda *_: nullcontext(search))
-    monkeypatch.setattr("sys.argv", ["straybit", "follow", *arguments])
-    assert CliRunner().invoke(follow_command, arguments).exit_code == 0
-    report = (tmp_path / "report.html").read_text()
-    assert ("sesame" in report, f">{shown}</code>" in report) == (False, True)
+def test_finished_hops_are_reported_when_a_run_breaks_off(shop, tmp_path, then, how, code, reason):
+    """The first hop has its verdict, and the baseline in the folder is not overwritten."""
+    baseline = tmp_path / "out" / "way.json"
+    baseline.parent.mkdir()
+    baseline.write_text('{"value": "19.99", "hops": []}')
+    with shop(do_POST=ledger_that_stays_broken()) as run:
+        done = run("--baseline", str(baseline), script=BREAKS_ON_THE_SECOND_HOP, how=how, THEN=then)
+    assert (done.returncode, reason in done.stderr) == (code, True), done.stderr
+    assert "nobody noticed 99.99" in done.stdout
+    assert "no verdict: the run ended early" in done.stdout
+    result = json.loads((tmp_path / "out" / "result.json").read_text())
+    assert (result["verdict"], len(result["trials"])) == ("no-verdict", 1)
+    assert reason in result["reasons"][0]
+    assert json.loads(baseline.read_text())["hops"] == []
+
+
+@pytest.mark.slow
+def test_a_run_without_time_for_any_hop_has_no_verdict(shop):
+    """`--time` takes a unit, and the hops are listed without a verdict."""
+    with shop() as run:
+        done = run("--time", "0.001ms", "--json")
+    assert (done.returncode, "the time limit was reached" in done.stderr) == (2, True)
+    assert [hop["verdict"] for hop in json.loads(done.stdout)["hops"]] == ["unseen", "unseen"]

@@ -7,16 +7,17 @@ from pathlib import Path
 import msgspec
 import pytest
 
+from straybit.follow.bits import choose_flips
 from straybit.follow.hops import (
     Hop,
     HopVerdict,
     Route,
-    format_way,
-    headline,
     lost_protection,
     weigh_flips,
 )
-from straybit.follow.page import way_html, way_svg
+from straybit.follow.page import route_html, route_svg
+from straybit.follow.text import format_route, headline
+from straybit.journal.result import RunResult
 
 DOCS = Path(__file__).parents[3] / "docs"
 UNNOTICED, TEST, NOTICED, HARMLESS, UNSEEN = HopVerdict
@@ -118,7 +119,7 @@ def test_protection_must_be_seen_again(now, is_lost):
 def test_a_way_without_a_verdict_has_its_own_reason():
     """A way without a verdict reports its actual reason, which need not be encryption."""
     way = Route("19.99", (hop(UNSEEN, noticed_by="the message was not sent again"),))
-    assert headline(way) == "No verdict on the way of 19.99: the message was not sent again."
+    assert headline(way) == "No verdict on the route of 19.99: the message was not sent again."
 
 
 def test_text_of_the_application_stays_text():
@@ -126,7 +127,7 @@ def test_text_of_the_application_stays_text():
     way = Route(
         "<b>&", (hop(NOTICED, "a<i>", message="GET /<script>", noticed_by="web: <img src=x>"),)
     )
-    for page in (way_svg(way), way_html(way, "straybit follow -- '<u>'", 12)):
+    for page in (route_svg(way), route_html(way, RunResult(command="straybit follow -- '<u>'"))):
         assert re.findall("<(b|i|u|img|script)>", page) == []
         assert "&lt;script&gt;" in page
 
@@ -134,5 +135,34 @@ def test_text_of_the_application_stays_text():
 def test_the_picture_in_the_documentation_is_what_straybit_draws():
     """The documentation's picture is what straybit draws from the way it found in examples/shop."""
     way = msgspec.json.decode((Path(__file__).parent / "shop.json").read_bytes(), type=Route)
-    assert way_svg(way) == (DOCS / "follow.svg").read_text()
-    assert "4 of its 6 hops" in next(format_way(way))
+    assert route_svg(way) == (DOCS / "follow.svg").read_text()
+    assert "4 of its 6 hops" in next(format_route(way))
+
+
+@pytest.mark.parametrize(
+    ("verdict", "answer"),
+    [
+        (UNNOTICED, "19.99 could change on at least 2 hops without anybody noticing."),
+        (NOTICED, "No hole was found on the hops of 19.99: 2 protected."),
+    ],
+)
+def test_an_unfinished_run_never_speaks_of_all_hops(verdict, answer):
+    """Even if every known hop has a verdict, flips might have revealed more."""
+    route = Route("19.99", (hop(verdict), hop(verdict)), finished=False)
+    assert headline(route) == f"{answer} Not every hop was tried."
+
+
+@pytest.mark.parametrize("count", [0, 1, 6, 9, 12, 13, 40])
+def test_the_default_seed_flips_the_largest_and_the_smallest_changes(count):
+    """Six of each are tried, and none twice."""
+    plausible = [(bit, str(bit)) for bit in range(count)]
+    assert choose_flips(plausible) == plausible[:6] + plausible[6:][-6:]
+
+
+def test_another_seed_flips_other_bits_but_keeps_the_smallest_changes():
+    """A seed always gives the same bits, and a range check cannot notice all of them."""
+    plausible = [(bit, str(bit)) for bit in range(40)]
+    chosen = choose_flips(plausible, 1)
+    assert chosen == choose_flips(plausible, 1)
+    assert set(choose_flips(plausible)) != set(chosen) != set(choose_flips(plausible, 2))
+    assert (len(set(chosen)), chosen[-2:]) == (12, plausible[-2:])

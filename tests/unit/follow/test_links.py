@@ -2,7 +2,6 @@
 
 import pytest
 
-from straybit.passwords import Secrets
 from straybit.targets.compose.links import ComposeLink, connections_in, find_links, outside_hosts
 
 
@@ -155,28 +154,3 @@ def test_a_reason_shows_only_the_address_in_a_command():
     """A reason quotes only the address from a command, since any option may be a password."""
     application = model(web={"command": ["run", "-a", "hunter2", "db:6379"]}, db={})
     assert [*find_links(application).values()] == ["command: db:6379"]
-
-
-@pytest.mark.parametrize(
-    ("line", "shown"),
-    [
-        ("login with hunter2 failed", "login with *** failed"),
-        ("tried p@ss", "tried ***"),
-        ("error: redis://:other@db/0", "error: redis://:***@db/0"),
-        ('{"api_key": "a b", "price": 1}', '{"api_key": ***, "price": 1}'),
-        ("Authorization: Bearer abc.def", "Authorization: Bearer ***"),
-        ("Authorization: Token abc", "Authorization: Token ***"),
-        (
-            r'{"msg": "bad body {\"password\":\"abc\", 1}"}',
-            r'{"msg": "bad body {\"password\":***, 1}"}',
-        ),
-        ("cannot open me:other@tcp(db:3306)/shop", "cannot open me:***@tcp(db:3306)/shop"),
-        ("3 passed: wrong checksum in /home", "3 passed: wrong checksum in /home"),
-    ],
-)
-def test_secrets_are_masked(line, shown):
-    """Secrets are masked, both those from the settings and those that a line itself names."""
-    secrets = Secrets(
-        {"DB_PASSWORD": "hunter2", "URL": "mysql://me:p%40ss@db", "PWD": "/home"}.items()
-    )
-    assert secrets.mask(line) == shown

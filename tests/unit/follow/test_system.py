@@ -6,7 +6,6 @@ from unittest.mock import Mock
 import pytest
 
 from straybit import BitFlip, Kill
-from straybit.passwords import Secrets
 from straybit.target import Answer
 from straybit.targets.compose.hints import Hints
 from straybit.targets.compose.services import ComposeServices
@@ -26,7 +25,7 @@ class Shop(ComposeServices):
     """
 
     def __init__(self):
-        self.application = SimpleNamespace(secrets=Secrets(), model={"services": {}})
+        self.application = SimpleNamespace(model={"services": {}})
         self.hints = Hints(reset={"db": "reset"}, state={"db": "state"})
         self.names, self.rows, self.waiting, self.answers = [], [], [], []
 

@@ -1,17 +1,21 @@
 """Verdicts on the hops of applications that are only functions, without sockets or processes."""
 
 import itertools
+import zlib
 from collections import Counter
-from types import SimpleNamespace
 
 import pytest
 
 from straybit.capture.messages import TrafficReader
-from straybit.follow.tracer import IDLE_S, TraceError, ValueTracer
-from straybit.passwords import Secrets
+from straybit.experiment.runner import Failure
+from straybit.follow.baseline import IDLE_S
+from straybit.follow.errors import TraceError
+from straybit.follow.tracer import ValueTracer
+from straybit.quoting.complaints import Complaint
+from straybit.target import Exit
 from straybit.targets.compose.hints import Hints
 from straybit.targets.compose.links import ComposeLink
-from straybit.targets.compose.services import Complaint, ComposeServices
+from straybit.targets.compose.services import ComposeServices
 from straybit_faults.aim import places_of
 from straybit_faults.receipt import Receipt
 from straybit_faults.traffic import TrafficEvent
@@ -22,7 +26,7 @@ ENCRYPTED = b"\x16\x03\x01\x00\x01\x01" + b"\x17\x03\x03\x00\x04abcd"
 
 
 class Network:
-    """The proxies and the test command of a search.
+    """The proxies and the test command of a tracer.
 
     `play` is one run of the application, and gets this object.
     """
@@ -94,7 +98,13 @@ class Network:
         pass
 
     def call(self, limit_s, cut):
-        self.play(self)
+        return self.play(self)
+
+    def state(self):
+        pass
+
+    def finish(self, limit_s, cut):
+        pass
 
 
 class Services(ComposeServices):
@@ -104,14 +114,18 @@ class Services(ComposeServices):
     """
 
     def __init__(self):
-        self.application, self.hints = (
-            SimpleNamespace(secrets=Secrets()),
-            Hints(state={"db": "print"}),
-        )
-        self.names, self.lines, self.rows = [], [], set()
+        self.hints = Hints(state={"db": "print"})
+        self.names = []
+        self.lines = []
+        self.rows = set()
+        self.exited = []
+        self.restarted = []
 
     def exits(self):
-        return ()
+        return tuple(self.exited)
+
+    def revive(self, restart=()):
+        self.restarted += restart
 
     def complaints(self):
         while self.lines:
@@ -121,15 +135,19 @@ class Services(ComposeServices):
         return b"\n".join(self.rows).decode()
 
 
+def _only_failure(returned):
+    return returned if isinstance(returned, Failure) else None
+
+
 def recorded(play, services=None, *, idle_s=0.0, **limits):
-    """A search that has run its test without a flip.
+    """A tracer that has run its test without a flip.
 
     By default it does not wait for traffic before the test.
     """
-    network = Network(play)
-    search = ValueTracer(network, network, services, idle_s=idle_s, **limits)
-    search.record()
-    return search
+    network = Network(lambda network: _only_failure(play(network)))
+    tracer = ValueTracer(network, network, services, idle_s=idle_s, **limits)
+    tracer.record()
+    return tracer
 
 
 def verdicts(play, services=None, **limits):
@@ -165,17 +183,17 @@ def test_a_changed_upload_that_goes_on_beside_an_id_is_not_harmless():
         file = network.post("test:web", bytes(range(256)))
         network.post("web:store", b"--%d\r\n%s" % (next(network.ids), file))
 
-    search = recorded(play)
-    assert [hop.verdict for hop in search.follow(search.values()[0])] == ["unseen", "unnoticed"]
+    tracer = recorded(play)
+    assert [hop.verdict for hop in tracer.follow(tracer.values()[0])] == ["unseen", "unnoticed"]
 
 
 def test_an_upload_can_be_chosen_by_the_name_that_is_offered():
     """`--follow` accepts the name under which an upload is listed among the other values."""
-    search = recorded(
+    tracer = recorded(
         lambda network: network.post("web:store", network.post("test:web", bytes(range(256))))
     )
-    (upload,) = search.values("the upload of 256 bytes")
-    assert [hop.verdict for hop in search.follow(upload)] == ["unnoticed", "unnoticed"]
+    (upload,) = tracer.values("the upload of 256 bytes")
+    assert [hop.verdict for hop in tracer.follow(upload)] == ["unnoticed", "unnoticed"]
 
 
 def test_a_value_that_the_receiver_replaces_is_harmless():
@@ -235,10 +253,10 @@ def test_the_request_of_somebody_else_is_quoted_without_its_token(monkeypatch):
     """The error about another user of the application masks secrets."""
     network = Network(None)
     monkeypatch.setattr(
-        "straybit.follow.tracer.time.sleep",
+        "time.sleep",
         lambda _: network.post("test:web", b"", b"/?token=sesame"),
     )
-    with pytest.raises(TraceError, match=r"somebody else .*\(POST /\?token=\*\*\*\)"):
+    with pytest.raises(TraceError, match=r"Another client .*\(POST /\?token=\*\*\*\)"):
         ValueTracer(network, network).record()
 
 
@@ -246,7 +264,7 @@ def test_the_request_of_somebody_else_is_quoted_without_its_token(monkeypatch):
     ("times", "verdict", "words"),
     [
         (1, "noticed", "worker: wrong checksum"),
-        (2, "unseen", 'worker also said "wrong checksum" without a flip'),
+        (2, "unseen", 'worker also reported "wrong checksum" without a flip'),
     ],
 )
 def test_a_complaint_that_comes_again_without_a_flip_is_no_hole(times, verdict, words):
@@ -304,7 +322,7 @@ def test_damage_that_stays_in_messages_is_not_blamed_on_later_hops(show, verdict
         network.post("web:bank", b"19.99")
         network.get("test:db", show(sorted(rows)))
 
-    assert verdicts(play, enough=2)[:2] == ["test db unnoticed", f"test web {verdict}"]
+    assert verdicts(play, max_unprotected=2)[:2] == ["test db unnoticed", f"test web {verdict}"]
 
 
 def test_work_that_starts_after_the_test_is_followed(monkeypatch):
@@ -315,9 +333,7 @@ def test_work_that_starts_after_the_test_is_followed(monkeypatch):
         price = network.post("test:worker", b"19.99")
         jobs[:] = [lambda: network.post("worker:db", price)]
 
-    monkeypatch.setattr(
-        "straybit.follow.tracer.time.sleep", lambda seconds: seconds > 0.5 and jobs and jobs.pop()()
-    )
+    monkeypatch.setattr("time.sleep", lambda seconds: seconds > 0.5 and jobs and jobs.pop()())
     assert verdicts(play, idle_s=IDLE_S) == ["test worker unnoticed", "worker db unnoticed"]
 
 
@@ -340,9 +356,9 @@ def test_a_link_without_a_proxy_is_listed():
     """A link that bypasses the proxies is a hop that cannot be seen,
     if its caller gets the value.
     """
-    search = recorded(lambda network: network.post("test:web", b"19.99"))
-    search.bypasses = [ComposeLink("web", "db", 5432), ComposeLink("cron", "db", 5432)]
-    _, hop = search.follow("19.99")
+    tracer = recorded(lambda network: network.post("test:web", b"19.99"))
+    tracer.bypasses = [ComposeLink("web", "db", 5432), ComposeLink("cron", "db", 5432)]
+    _, hop = tracer.follow("19.99")
     assert (hop.sender, hop.receiver, hop.message, hop.verdict) == (
         "web",
         "db",
@@ -350,3 +366,70 @@ def test_a_link_without_a_proxy_is_listed():
         "unseen",
     )
     assert (hop.flips, hop.noticed_by) == (0, "no proxy is on this link")
+
+
+def test_an_exit_counts_as_a_complaint():
+    """A service that exits whenever the value is wrong has noticed."""
+    services = Services()
+
+    def play(network):
+        if network.post("test:worker", b"19.99") != b"19.99":
+            services.exited.append(Exit(service="worker", status=1, t=0.0))
+
+    (hop,) = recorded(play, services).follow("19.99")
+    assert (hop.verdict, hop.noticed_by) == ("noticed", "worker: exited")
+
+
+def test_both_ends_of_a_hop_are_restarted_in_turn_before_the_run_gives_up():
+    """The error names the hop after which the test stayed broken."""
+    services, prices = Services(), set()
+
+    def play(network):
+        prices.add(network.post("web:db", b"19.99"))
+        return Failure(what="no invoice") if len(prices) > 1 else None
+
+    with pytest.raises(TraceError, match="ever since a flip from web to db: no invoice"):
+        recorded(play, services).follow("19.99")
+    assert services.restarted == ["web", "db", "web", "db"]
+
+
+def two_hops(network):
+    """The price goes to web, and from there to db in a form that straybit cannot read."""
+    price = network.post("test:web", b"19.99")
+    network.post("web:db", b"sum=%08x" % zlib.crc32(price))
+
+
+def test_the_seed_chooses_the_bits():
+    """The default seed begins with the largest change, and others do not."""
+    became = [recorded(two_hops).follow("19.99", seed=seed)[0].became for seed in range(4)]
+    assert became[0] == "99.99"
+    assert len(set(became)) > 1
+
+
+@pytest.mark.parametrize("number", [0, 1])
+def test_one_hop_can_be_repeated_even_if_only_flips_reveal_it(number):
+    """The repeated hop gets its verdict again, and the others get none."""
+    wanted = recorded(two_hops).follow("19.99")[number]
+    hops = recorded(two_hops).follow("19.99", only=wanted.id)
+    assert [hop for hop in hops if hop.finished] == [wanted]
+
+
+def test_an_unknown_hop_cannot_be_repeated():
+    """The error lists the hops that there are."""
+    with pytest.raises(TraceError, match="The hop x was not seen. Hops seen: test-web-.*, web-db-"):
+        recorded(two_hops).follow("19.99", only="x")
+
+
+def test_a_hop_whose_time_runs_out_is_not_called_protected(monkeypatch):
+    """Three noticed flips of nine are no verdict: a range check may have noticed them."""
+    services, clock = Services(), [0.0]
+    monkeypatch.setattr("time.monotonic", lambda: clock[0])
+
+    def play(network):
+        if network.post("test:worker", b"19.99") != b"19.99":
+            services.lines.append("wrong checksum")
+            clock[0] += 1
+
+    (hop,) = recorded(play, services).follow("19.99", time_s=4)
+    assert (hop.verdict, hop.noticed_by) == ("unseen", "the time limit was reached")
+    assert clock == [4]

@@ -1,4 +1,4 @@
-"""What a program can't know about a compose application: the key `x-straybit` of its file; pure."""
+"""The key `x-straybit` of a compose file: what straybit cannot find out by itself; pure."""
 
 from __future__ import annotations
 
@@ -17,8 +17,8 @@ KEY = "x-straybit"
 class Hints(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """Commands and patterns, by service.
 
-    `reset` has commands that prepare each run of the test,
-    and `state` has commands that print what it leaves behind.
+    `reset` has commands that prepare each run of the test.
+    `state` has commands that print what the test leaves behind.
     `notices` has patterns for the lines of a log that report damage.
     `may_damage` names servers outside the application that may get wrong values.
     `traffic` is the command that uses the application in trials.
@@ -31,32 +31,38 @@ class Hints(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     traffic: str = ""
 
 
-def hints_in(model: Model, more: Hints) -> Hints:
-    """Return the hints in a compose file, extended and replaced by `more`. Raises TargetError."""
-    try:
-        own = msgspec.convert(
-            json.loads(json.dumps(model.get(KEY) or {}).replace("$$", "$")), Hints
-        )
-        reset, state, notices = (
-            own.reset | more.reset,
-            own.state | more.state,
-            own.notices | more.notices,
-        )
-        for pattern in notices.values():
-            re.compile(pattern)
-    except msgspec.ValidationError as error:
-        raise TargetError(
-            f"{KEY}: {error}; it takes {', '.join(Hints.__struct_fields__)}"
-        ) from error
-    except re.error as error:
-        raise TargetError(
-            f"notices: {error.pattern!r} is not a regular expression: {error}"
-        ) from error
-    for name in {*reset, *state, *notices} - model["services"].keys():
-        raise TargetError(
-            f"there is no service {name!r}; "
-            f"{suggest_alternatives(name, model['services'], 'there are')}"
-        )
-    return Hints(
-        reset, state, notices, own.may_damage + more.may_damage, more.traffic or own.traffic
+def hints_in(model: Model, overrides: Hints) -> Hints:
+    """Return the hints in a compose file, combined with `overrides`. Raises TargetError."""
+    in_file = _read_hints(model)
+    hints = Hints(
+        reset=in_file.reset | overrides.reset,
+        state=in_file.state | overrides.state,
+        notices=in_file.notices | overrides.notices,
+        may_damage=in_file.may_damage + overrides.may_damage,
+        traffic=overrides.traffic or in_file.traffic,
     )
+    _validate(hints, model)
+    return hints
+
+
+def _read_hints(model: Model) -> Hints:
+    # Compose prints each dollar sign twice, so that its output is a compose file again.
+    unescaped = json.dumps(model.get(KEY) or {}).replace("$$", "$")
+    try:
+        return msgspec.convert(json.loads(unescaped), Hints)
+    except msgspec.ValidationError as error:
+        keys = ", ".join(Hints.__struct_fields__)
+        raise TargetError(f"{KEY}: {error}. Its keys are {keys}.") from error
+
+
+def _validate(hints: Hints, model: Model) -> None:
+    for pattern in hints.notices.values():
+        try:
+            re.compile(pattern)
+        except re.error as error:
+            message = f"notices: {pattern!r} is not a regular expression: {error}"
+            raise TargetError(message) from error
+    for name in (*hints.reset, *hints.state, *hints.notices):
+        if name not in model["services"]:
+            suggestion = suggest_alternatives(name, model["services"], "there are")
+            raise TargetError(f"There is no service {name!r}; {suggestion}")

@@ -1,6 +1,4 @@
-"""A compose application as the backend of trials:
-its links, its exits, and faults of its services.
-"""
+"""A compose application as the backend of trials: its links, exits and faults of services."""
 
 from __future__ import annotations
 
@@ -41,30 +39,25 @@ class ComposeHost:
         self._exits: list[Exit] = []
 
     def recognise(self) -> None:
-        """Find the protocol of each link by its traffic so far,
-        or else by its port, and stop recording.
-        """
-        seen = {
-            sent.link: sent.wire
-            for sent in TrafficReader().read(self.proxy.traffic().passages).messages
-        }
-        usual = {str(port): wire for wire, port in reversed([*known_schemes().values()])}
+        """Find the protocol of each link by its traffic or else by its port, and stop recording."""
+        messages = TrafficReader().read(self.proxy.traffic().passages).messages
+        wires_by_link = {message.link: message.wire for message in messages}
+        wires_by_port: dict[str, str] = {}
+        for wire, default_port in known_schemes().values():
+            wires_by_port.setdefault(str(default_port), wire)
         for link, proxy in self.proxy.proxies().items():
-            self._wires[link] = (
-                seen.get(link) or usual.get(proxy.upstream.rpartition(":")[2]) or UNKNOWN
-            )
+            port = proxy.upstream.rpartition(":")[2]
+            self._wires[link] = wires_by_link.get(link) or wires_by_port.get(port) or UNKNOWN
         self.proxy.reset()
 
     def wires(self, caller: str | None = None) -> Mapping[str, str]:
         """See Links."""
-        return {
-            name: wire
-            for name, wire in self._wires.items()
-            if caller in (None, name.partition(":")[0])
-        }
+        if caller is None:
+            return dict(self._wires)
+        return {link: wire for link, wire in self._wires.items() if link.startswith(f"{caller}:")}
 
     def owners(self) -> Sequence[str]:
-        """See Links: messages can be about anybody."""
+        """See Links: messages can be about any service."""
         return ()
 
     def server(self, service: str) -> str:
@@ -87,10 +80,8 @@ class ComposeHost:
 
     def doubts(self) -> tuple[str, ...]:
         """See Backend. Toxics that only record do not count."""
-        return (
-            *(line for line in self.proxy.doubts() if " toxic observe-" not in line),
-            *self.away(),
-        )
+        doubts = [line for line in self.proxy.doubts() if " toxic observe-" not in line]
+        return (*doubts, *self.away())
 
     def watch_host(self) -> HostWatch:
         """See Backend."""
@@ -98,37 +89,34 @@ class ComposeHost:
 
     def kill(self, name: str) -> None:
         """See Host."""
-        for one in self._containers(name):
-            if self.services.ended(one) is not None:
-                raise FlipIdError(f"{one} cannot be killed: it has ended already")
-            self.services.kill(one)
+        for container in self._containers(name):
+            if self.services.ended(container) is not None:
+                raise FlipIdError(f"{container} cannot be killed: it has already exited")
+            self.services.kill(container)
 
     def pause(self, name: str) -> None:
         """See Host."""
-        for one in self._containers(name):
-            self.services.pause(one)
+        for container in self._containers(name):
+            self.services.pause(container)
 
     def unpause(self, name: str) -> None:
         """See Host."""
-        for one in self._containers(name):
-            self.services.unpause(one)
+        for container in self._containers(name):
+            self.services.unpause(container)
 
     def restart(self, name: str) -> None:
         """See Host."""
         self.services.restart(self._containers(name))
 
     def control(self, name: str) -> NoReturn:
-        """Refuse faults of disks and clocks,
-        which nodes of the reference cluster simulate themselves.
-        """
+        """Refuse faults of disks and clocks, which only the reference cluster can simulate."""
         raise FlipIdError(
-            f"straybit cannot reach the disk or clock of {name}; use Kill, Pause or Restart"
+            f"straybit cannot reach the disk or clock of {name}. Use Kill, Pause or Restart."
         )
 
     def _containers(self, service: str) -> list[str]:
         names = self.services.names
         if service not in names:
-            raise FlipIdError(
-                f"no service {service!r} runs; {suggest_alternatives(service, names, 'there are')}"
-            )
+            suggestion = suggest_alternatives(service, names, "there are")
+            raise FlipIdError(f"no service {service!r} is running; {suggestion}")
         return [name for name in names if service in (name, service_of(name))]

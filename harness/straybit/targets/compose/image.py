@@ -16,13 +16,12 @@ from straybit.backends.containers.building import (
 )
 from straybit.backends.containers.engine import Engine
 
-BASE = "python:3.12-slim"
-NEEDED = ("aiohttp", "google-crc32c", "hpack", "msgspec", "prometheus-client")
-"""What the proxy imports."""
+BASE_IMAGE = "python:3.12-slim"
+PROXY_DEPENDENCIES = ("aiohttp", "google-crc32c", "hpack", "msgspec", "prometheus-client")
 
 DOCKERFILE = """\
 FROM {base}
-RUN pip install --no-cache-dir --root-user-action=ignore {needed}
+RUN pip install --no-cache-dir --root-user-action=ignore {dependencies}
 COPY straybit /opt/straybit
 RUN python3 -m compileall -q /opt/straybit
 ENV PYTHONPATH=/opt/straybit PYTHONUNBUFFERED=1
@@ -33,17 +32,16 @@ CMD ["--host", "0.0.0.0"]
 
 
 def proxy_image(engine: Engine, say: Callable[[str], None]) -> str:
-    """Return the image that STRAYBIT_PROXY_IMAGE names, or the one of this version,
-    which is built if it is missing.
+    """Return the image that STRAYBIT_PROXY_IMAGE names, or else the one of this version.
 
-    Raises EngineError.
+    That one is built if it is missing. Raises EngineError.
     """
     if name := os.environ.get("STRAYBIT_PROXY_IMAGE"):
         return name
     context = build_context()
     name = f"straybit-proxy:{distribution('straybit').version}-{crc32(context):08x}"
     if not engine.ask(lambda api: api.images(name), "images cannot be listed"):
-        say(f"building the image {name}, once")
+        say(f"Building the image {name}. Later runs reuse it.")
         build_image(engine, name, context)
     return name
 
@@ -53,8 +51,9 @@ def build_context() -> bytes:
 
     The same installation gives the same bytes.
     """
-    needed = " ".join(f"'{text}'" for text in requirements(NEEDED))
-    content = {"Dockerfile": DOCKERFILE.format(base=BASE, needed=needed).encode()}
+    dependencies = " ".join(f"'{requirement}'" for requirement in requirements(PROXY_DEPENDENCIES))
+    dockerfile = DOCKERFILE.format(base=BASE_IMAGE, dependencies=dependencies)
+    content = {"Dockerfile": dockerfile.encode()}
     for path, data in (metadata_files() | package_files("straybit_faults")).items():
         content[f"straybit/{path}"] = data
     return pack_context(content)

@@ -56,8 +56,9 @@ def find_links(model: Model, exposed: Mapping[str, Sequence[int]] = {}) -> dict[
 
 
 def owner_of(model: Model, name: str) -> str:
-    """Return the service whose network a service uses:
-    its own, unless `network_mode` names another one.
+    """Return the service whose network a service uses.
+
+    That is its own, unless `network_mode` names another one.
     """
     mode = model["services"][name].get("network_mode") or ""
     other = mode.removeprefix("service:")
@@ -74,8 +75,9 @@ def networks_of(model: Model, name: str) -> frozenset[str]:
 
 
 def names_of(name: str, service: Model, links: Sequence[str] = ()) -> tuple[str, ...]:
-    """Return the host names by which other services reach this one,
-    including its aliases in a caller's `links`.
+    """Return the host names by which other services reach this one.
+
+    They include its aliases in a caller's `links`.
     """
     aliases = (
         alias
@@ -88,9 +90,7 @@ def names_of(name: str, service: Model, links: Sequence[str] = ()) -> tuple[str,
 
 
 def ports_of(service: Model, exposed: Sequence[int] = ()) -> tuple[int, ...]:
-    """Return the TCP ports on which a service listens,
-    as far as its settings and its image tell.
-    """
+    """Return the TCP ports on which a service listens, according to its settings and image."""
     entries = (str(entry).partition("/") for entry in service.get("expose", ()))
     declared = [int(port) for port, _, protocol in entries if port.isdigit() and protocol != "udp"]
     published = [

@@ -1,5 +1,4 @@
-"""The compose file that puts proxies between the services of an application,
-without a change to its own; pure.
+"""An additional compose file that puts proxies between the services of an application; pure.
 
 Theory of operation.
 A `links` entry of compose gives a service a private name for another one,
@@ -46,9 +45,7 @@ JSON is YAML, but has no such tags.
 
 
 class Override(msgspec.Struct, frozen=True):
-    """A compose file, the services of its proxies,
-    and the services that have to be created again.
-    """
+    """A compose file, the services of its proxies, and the services that must be recreated."""
 
     text: str
     proxies: tuple[str, ...]
@@ -56,8 +53,9 @@ class Override(msgspec.Struct, frozen=True):
 
 
 class _Proxy(msgspec.Struct):
-    """A proxy of one caller: the callee,
-    its port and the name of the link behind each port on which it listens.
+    """A proxy of one caller.
+
+    `doors` has the callee, its port and the name of the link, by the port on which it listens.
     """
 
     caller: str
@@ -74,8 +72,7 @@ def build_override(
     keepers: Collection[str] = (),
     labels: Mapping[str, str] = {},
 ) -> Override:
-    """Return what to add to the compose files of `model` so that proxies carry `links`
-    and all published ports.
+    """Return what to add to `model` so that proxies carry `links` and all published ports.
 
     `exposed` has the ports that the images expose.
     `keepers` are services that keep data; they are only created again if they call another service.

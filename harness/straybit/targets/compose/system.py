@@ -1,7 +1,7 @@
 """A running compose application as the system of trials.
 
 Theory of operation.
-Unharmed runs of the traffic, each after a reset, show which lines the `state` commands print.
+Baseline runs of the traffic, each after a reset, show which lines the `state` commands print.
 Any other line is damage.
 A missing or repeated line is damage only if the traffic passed:
 a service that refuses a message stores nothing.
@@ -14,11 +14,15 @@ from __future__ import annotations
 import time
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import AbstractContextManager, suppress
+from dataclasses import dataclass, field
 
 from straybit.backends import BackendError
 from straybit.experiment.runner import BASELINE_RUNS
+from straybit.quoting import gate
+from straybit.quoting.complaints import KnownComplaints
 from straybit.target import Answer, Notice, State, Step, System
 from straybit.targets.compose.host import ComposeHost
+from straybit.targets.compose.services import ComposeServices
 from straybit.targets.reference.host_faults import HostFault, HostReceipt, inject_host_fault
 from straybit.targets.reference.network_toxics import Shown, network_toxic
 from straybit.trial.errors import TargetError
@@ -27,10 +31,51 @@ from straybit_faults.flip import Flip
 from straybit_faults.receipt import Receipt
 from straybit_faults.traffic import TrafficEvent
 
-FRESH_S = 0.35
-"""How long the state is not read again without traffic:
-a command in a container takes a third of that.
-"""
+STATE_CACHE_S = 0.35
+"""How long a state is reused while there is no traffic. Reading it takes a third of that."""
+
+
+@dataclass
+class _TrafficStatus:
+    """What is known about the latest runs of the traffic."""
+
+    is_settled: bool = True
+    """Whether nothing can still arrive from a failed run, or from what was sent during a fault."""
+    is_exact: bool = False
+    """Whether the state comes from exactly one run that passed."""
+    has_recovered: bool = True
+    """Whether the traffic has passed since the last trial or fault of a service began."""
+    wrong_answers: list[Answer] = field(default_factory=list)
+    """The last wrong answers during the recovery."""
+
+
+class _CachedState:
+    """The lines that differ from those of baseline runs, by service."""
+
+    def __init__(self, services: ComposeServices) -> None:
+        self._services = services
+        self._state: State = {}
+        self._read_at = 0.0
+
+    def get(self, *, is_exact: bool) -> State:
+        if time.monotonic() - self._read_at > STATE_CACHE_S:
+            self._state = {
+                service: self._differences(service, is_exact=is_exact)
+                for service in self._services.baseline_states
+            }
+            self._read_at = time.monotonic()
+        return self._state
+
+    def invalidate(self) -> None:
+        self._read_at = 0.0
+
+    def _differences(self, service: str, *, is_exact: bool) -> dict[str, str] | None:
+        try:
+            lines = self._services.read_state(service)
+        except BackendError:
+            return None
+        wrong = self._services.baseline_states[service].compare(lines, is_exact=is_exact)
+        return {fact: gate.mask(line) for fact, line in wrong.items()}
 
 
 class ComposeSystem(System):
@@ -45,191 +90,172 @@ class ComposeSystem(System):
         self._services = host.services
         self._send = send
         self.checks = tuple(host.services.application.model["services"])
-        self._normal: set[tuple[str, str]] = set()
-        self._observed: set[str] = set()
-        self._passages: list[TrafficEvent] = []
-        self._state: State = {}
-        self._read_at = 0.0
-        self._is_settled = True
-        """Whether nothing can still arrive from a run that failed,
-        or from what a test sent during a fault.
-        """
-        self._wrong: list[Answer] = []
-        """The last wrong answers during the recovery."""
-        self._is_exact = False
-        """Whether the state comes from exactly one run that passed."""
-        self._has_recovered = True
-        """Whether the traffic has passed since the last trial or fault of a service began."""
+        self._baseline_complaints = KnownComplaints()
+        self._observed_links: set[str] = set()
+        self._events: list[TrafficEvent] = []
+        self._state = _CachedState(host.services)
+        self._status = _TrafficStatus()
 
     def learn(self) -> None:
-        """Send the traffic without a fault, to see what is normal.
-
-        Raises TargetError and BackendError.
-        """
+        """Send the traffic without a fault, as a baseline. Raises TargetError and BackendError."""
         states = []
         for _ in range(BASELINE_RUNS):
             self._services.reset()
             if failure := _failure_in(self._run()):
-                raise TargetError(f"without any fault, {failure}; make it pass every time")
+                raise TargetError(f"without any fault, {failure}. Make it pass every time.")
             states.append(self._services.print_state())
-            new = [said for said in self._services.complaints() if said.kind not in self._normal]
-            self._normal |= {said.kind for said in new}
-        for said in new:
+            new_complaints = self._baseline_complaints.new_among(self._services.complaints())
+            self._baseline_complaints.add(new_complaints)
+        # If even the last run has new complaints, any trial would seem to be noticed.
+        if new_complaints:
+            complaint = new_complaints[0]
             raise TargetError(
-                f"{said.service} complains without any fault ({said.brief}); "
-                "give it `notices` in x-straybit"
+                f"{complaint.service} complains without any fault ({complaint.brief}). "
+                "Configure its `notices` in x-straybit."
             )
         self._services.learn_state(*states[-2:])
         self._services.forget_finished()
         self.backend.recognise()
 
     def fault(self, fault: HostFault) -> AbstractContextManager[HostReceipt]:
-        """Return a context manager that applies `Kill`, `Pause` or `Restart` to a service,
-        and yields the receipt.
+        """Return a context manager that applies `Kill`, `Pause` or `Restart` to a service.
+
+        It yields the receipt.
         """
-        self._is_settled = self._is_exact = self._has_recovered = False
+        self._status.is_settled = False
+        self._status.is_exact = False
+        self._status.has_recovered = False
         return inject_host_fault(self.backend, fault)
 
     def toxic(
         self, kind: str, *links: str, stream: Stream = "upstream", **attributes: object
     ) -> AbstractContextManager[tuple[Shown, ...]]:
-        """Return a context manager that adds a toxic to links:
-        `toxic("latency", "web:db", latency=200)`.
+        """Return a context manager that adds a toxic to links.
+
+        For example: `toxic("latency", "web:db", latency=200)`.
         """
         return network_toxic(self.backend.proxy, kind, attributes, links, stream=stream)
 
     def renew(self) -> bool:
-        """Start what has ended and reset the data.
+        """Start the services that have exited, and reset the data.
 
         If that does not help, restart the services that call others.
         """
         with suppress(BackendError, ProxyError):
             self.backend.proxy.reset()
-            self._observed.clear()
+            self._observed_links.clear()
             for restart in ((), self._services.application.added.changed):
                 self._services.revive(restart)
                 self._services.reset()
                 if not (_failure_in(self._run()) or self._is_damaged()):
-                    self._has_recovered = True
+                    self._status.has_recovered = True
                     return True
         return False
 
     def prepare(self, flips: Sequence[Flip]) -> Iterable[str]:
         """See System. The links of the flips are recorded, for `felt`."""
-        for link in {str(flip.link) for flip in flips} - self._observed:
+        for link in {str(flip.link) for flip in flips} - self._observed_links:
             for stream in STREAMS.values():
                 self.backend.proxy.add_toxic(
                     link, "observe", {"brief": True}, stream=stream, name=f"observe-{stream}"
                 )
-            self._observed.add(link)
+            self._observed_links.add(link)
         if self._is_damaged():
             self._services.reset()
             self._run()
-        doubts = [
-            *self.steady(),
-            *(["`reset` does not remove earlier damage"] if self._is_damaged() else []),
-        ]
-        self._passages, self._wrong, self._has_recovered, self._is_exact = [], [], False, False
+        doubts = list(self.steady())
+        if self._is_damaged():
+            doubts.append("`reset` does not remove earlier damage")
+        self._events = []
+        self._status = _TrafficStatus(is_settled=self._status.is_settled, has_recovered=False)
         return doubts
 
     def steady(self) -> Iterable[str]:
         """See System."""
-        troubles = [*filter(None, map(self._services.trouble, self._services.names))]
-        if troubles or self._has_recovered or self._is_damaged():
+        all_troubles = [self._services.trouble(name) for name in self._services.names]
+        troubles = [trouble for trouble in all_troubles if trouble]
+        if troubles or self._status.has_recovered or self._is_damaged():
             return troubles
-        is_settled = self._is_settled
+        was_settled = self._status.is_settled
         answers = self.drive("")
-        self._wrong = [one for one in answers if one.wrong and is_settled] or self._wrong
+        wrong_answers = [answer for answer in answers if answer.wrong]
+        # After an unfinished run, a wrong answer may be that run's late result.
+        if wrong_answers and was_settled:
+            self._status.wrong_answers = wrong_answers
         failure = _failure_in(answers)
-        self._has_recovered = not failure
+        self._status.has_recovered = not failure
         return [failure] if failure else []
 
     def drive(self, link: str) -> Iterable[Answer]:
         """See System. The traffic is the same for all links."""
-        if (
-            not self._observed
-        ):  # before its first trial, a campaign cuts connections, which may end a service
+        # Before its first trial, a campaign cuts connections, which may make a service exit.
+        if not self._observed_links:
             self._services.revive()
         is_reset = False
         if not self._is_damaged():
             with suppress(BackendError):  # the fault may have stopped that service
                 self._services.reset()
-                is_reset = self._is_settled
+                is_reset = self._status.is_settled
         answers = self._run()
-        self._is_exact = is_reset and not _failure_in(answers)
+        self._status.is_exact = is_reset and not _failure_in(answers)
         return answers
 
     def reread(self) -> Iterable[Answer]:
         """See System: the traffic has run again during the recovery."""
-        return self._wrong
+        return self._status.wrong_answers
 
     def golden(self) -> State:
         """See System."""
-        return {service: {} for service in self._services.usual}
+        return {service: {} for service in self._services.baseline_states}
 
     def state(self) -> State:
-        """See System: the lines that differ from those of unharmed runs."""
-        if time.monotonic() - self._read_at > FRESH_S:
-            self._state = {service: self._differences(service) for service in self._services.usual}
-            self._read_at = time.monotonic()
-        return self._state
+        """See System: the lines that differ from those of baseline runs."""
+        return self._state.get(is_exact=self._status.is_exact)
 
     def go_on(self) -> Iterator[Step]:
         """See System. The traffic has waited for its result, so one look is enough."""
-        self._read_at = 0.0
+        self._state.invalidate()
         yield None
 
     def notices(self) -> Iterable[Notice]:
         """See System: complaints in logs, each by the name of its service."""
-        found = [said for said in self._services.complaints() if said.kind not in self._normal]
-        wall, now = time.time(), time.monotonic()
-        return [
-            Notice(
-                by=said.service,
-                service=said.service,
-                at=now - max(0.0, wall - said.at),
-                about=said.brief,
+        notices = []
+        for complaint in self._baseline_complaints.new_among(self._services.complaints()):
+            age_s = max(0.0, time.time() - complaint.at)
+            notice = Notice(
+                by=complaint.service,
+                service=complaint.service,
+                at=time.monotonic() - age_s,
+                about=complaint.brief,
             )
-            for said in found
-        ]
+            notices.append(notice)
+        return notices
 
     def felt(self, receipt: Receipt) -> float | None:
-        """Return when the receiver of a changed message next sent something on that connection,
-        or closed it.
-        """
-        self._passages += self.backend.proxy.traffic().passages
-        link, sent = (
-            [one for one in self._passages if one.proxy == receipt.proxy],
-            receipt.sent or 0.0,
-        )
-        earlier = [
-            one.connection
-            for one in link
-            if one.data and one.direction is receipt.direction and one.t <= sent
-        ]
-        back = (
-            one
-            for one in link
-            if one.connection in earlier[-1:] and one.direction is not receipt.direction
-        )
-        return next((one.t for one in back if one.t > sent), None)
+        """Return when the receiver of a changed message next used or closed that connection."""
+        self._events += self.backend.proxy.traffic().passages
+        sent_at = receipt.sent or 0.0
+        on_link = [event for event in self._events if event.proxy == receipt.proxy]
+        # The changed message is the last data that was sent in its direction by then.
+        connection = None
+        for event in on_link:
+            if event.data and event.direction is receipt.direction and event.t <= sent_at:
+                connection = event.connection
+        for event in on_link:
+            is_reply = event.connection == connection and event.direction is not receipt.direction
+            if is_reply and event.t > sent_at:
+                return event.t
+        return None
 
     def _run(self) -> list[Answer]:
-        answers = [*self._send()]
-        self._is_settled = all(one.wrong for one in answers if _has_failed(one))
-        self._read_at = 0.0
+        answers = list(self._send())
+        # A wrong answer ends its request. After any other failure, the request may still be open.
+        self._status.is_settled = all(answer.wrong for answer in answers if _has_failed(answer))
+        self._state.invalidate()
         return answers
 
     def _is_damaged(self) -> bool:
         return any(self.state().values())
-
-    def _differences(self, service: str) -> dict[str, str] | None:
-        try:
-            found = self._services.read_state(service)
-        except BackendError:
-            return None
-        wrong = self._services.usual[service].compare(found, is_exact=self._is_exact)
-        return {fact: self._services.application.secrets.mask(line) for fact, line in wrong.items()}
 
 
 def _has_failed(answer: Answer) -> bool:
@@ -238,7 +264,7 @@ def _has_failed(answer: Answer) -> bool:
 
 def _failure_in(answers: Iterable[Answer]) -> str:
     """Return what went wrong in a run of the traffic; empty if it passed."""
-    return next(
-        (f"{one.request} {one.wrong or 'failed'}".strip() for one in answers if _has_failed(one)),
-        "",
-    )
+    for answer in answers:
+        if _has_failed(answer):
+            return f"{answer.request} {answer.wrong or 'failed'}".strip()
+    return ""

@@ -13,21 +13,24 @@ from pathlib import Path
 import msgspec
 
 from straybit.backends.containers.engine import find_engine
+from straybit.capture.allowlist import HostAllowlist
 from straybit.experiment.command import CommandRunner
-from straybit.passwords import Secrets
+from straybit.quoting import gate
 from straybit.target import Answer, System
 from straybit.targets.compose.application import Application
 from straybit.targets.compose.hints import Hints, hints_in
 from straybit.targets.compose.host import ComposeHost
+from straybit.targets.compose.proxying import behind_proxies
+from straybit.targets.compose.refusals import check_connections
 from straybit.targets.compose.services import ComposeServices
 from straybit.targets.compose.system import ComposeSystem
 from straybit.trial.errors import TargetError
 
-TRAFFIC_S = 15.0
+TRAFFIC_LIMIT_S = 15.0
 """Time limit for the command that sends the traffic. It is killed a few seconds later."""
 
 _DURATION = re.compile(r"\b\d[\d.]* ?(ms|s|seconds?)\b")
-"""What test runners print, and what may be the same in all unharmed runs by chance."""
+"""Test runners print durations, which may be the same in all baseline runs by chance."""
 
 
 class Compose(msgspec.Struct, frozen=True):
@@ -45,7 +48,7 @@ class Compose(msgspec.Struct, frozen=True):
 
 @contextmanager
 def start_compose(target: Compose, seed: int) -> Iterator[System]:
-    """Put the application behind proxies, and back afterwards.
+    """Put the application behind proxies, and restore it afterwards.
 
     Raises TargetError and BackendError.
     """
@@ -55,41 +58,42 @@ def start_compose(target: Compose, seed: int) -> Iterator[System]:
     with closing(find_engine()) as engine:
         application = Application(engine, [str(file)])
         hints = hints_in(application.model, Hints())
-        if target.traffic is not None:
-            send = partial(_call, target.traffic, application.secrets)
-        elif hints.traffic:
-            words = ["sh", "-c", f"cd {shlex.quote(str(file.resolve().parent))} && {hints.traffic}"]
-            send = partial(
-                _run,
-                CommandRunner(words, ignore=[_DURATION], limit_s=TRAFFIC_S),
-                application.secrets,
-            )
-        else:
-            raise TargetError(
-                f"{file} does not say how to use the application; add x-straybit: "
-                f"{{traffic: COMMAND}}"
-            )
+        send = _sender(target, hints)
+        allowlist = HostAllowlist(hints.may_damage)
         with (
-            application.behind_proxies(hints.may_damage, say=lambda _: None) as proxies,
+            behind_proxies(application, allowlist, say=lambda _: None) as proxies,
             closing(ComposeServices(application, hints)) as services,
         ):
             system = ComposeSystem(ComposeHost(services, proxies, seed), send)
             system.found_as = "" if target.traffic else os.path.relpath(file)
             system.learn()
-            application.check_connections()
+            check_connections(application, allowlist)
             yield system
 
 
-def _call(traffic: Callable[[], Iterable[Answer] | None], secrets: Secrets) -> list[Answer]:
+def _sender(target: Compose, hints: Hints) -> Callable[[], list[Answer]]:
+    """Return the function that uses the application once. Raises TargetError."""
+    if target.traffic is not None:
+        return partial(_call_function, target.traffic)
+    if not hints.traffic:
+        raise TargetError(
+            f"{target.file} does not say how to use the application. "
+            "Add x-straybit: {traffic: COMMAND}"
+        )
+    folder = Path(target.file).resolve().parent
+    words = ["sh", "-c", f"cd {shlex.quote(str(folder))} && {hints.traffic}"]
+    return partial(_run_command, CommandRunner(words, ignore=[_DURATION], limit_s=TRAFFIC_LIMIT_S))
+
+
+def _call_function(traffic: Callable[[], Iterable[Answer] | None]) -> list[Answer]:
     try:
-        found = traffic()
-        answers = [*found] if isinstance(found, Iterable) else [] if found is None else [found]
+        returned = traffic()
+        if returned is None:
+            return []
+        answers = list(returned) if isinstance(returned, Iterable) else [returned]
     except Exception as error:
-        return [
-            Answer(
-                request=secrets.mask(f"the traffic ({type(error).__name__}: {error})"), lost=True
-            )
-        ]
+        request = gate.mask(f"the traffic ({type(error).__name__}: {error})")
+        return [Answer(request=request, lost=True)]
     if not all(isinstance(answer, Answer) for answer in answers):
         raise TargetError(
             "the function for the traffic must return nothing, or a list of straybit.target.Answer"
@@ -97,17 +101,22 @@ def _call(traffic: Callable[[], Iterable[Answer] | None], secrets: Secrets) -> l
     return answers
 
 
-def _run(runner: CommandRunner, secrets: Secrets) -> list[Answer]:
+def _run_command(runner: CommandRunner) -> list[Answer]:
     """Run the command.
 
     Its failure is no detection: a test knows the right values, and production does not.
     """
+    hung = False
+
+    def note_hang() -> None:
+        nonlocal hung
+        hung = True
+
     runner.prepare("")
-    is_late: list[bool] = []
-    failure = runner.call(TRAFFIC_S, lambda: is_late.append(True))
+    failure = runner.call(TRAFFIC_LIMIT_S, note_hang)
     if failure is None:
         return []
-    what = secrets.mask(failure.what)
+    what = gate.mask(failure.what)
     if failure.silent:
         return [Answer(request="", wrong=f"the traffic {what}")]
-    return [Answer(request=f"the traffic ({what})", lost=True, hung=bool(is_late))]
+    return [Answer(request=f"the traffic ({what})", lost=True, hung=hung)]

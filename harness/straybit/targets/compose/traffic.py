@@ -23,28 +23,28 @@ TEST = "test"
 
 QUIET_S = 0.05
 """Services have finished their work once nothing was sent for this long."""
-MOST_S = 0.5
-"""How long to wait for that, since some services never stop talking."""
+MAX_QUIET_WAIT_S = 0.5
+"""How long to wait for that, since some services never stop sending."""
 
-_PORT = ".."
+_PORT_SEPARATOR = ".."
 """Separates a service from a port, in names of links to a service with several ports."""
 
 
 def link_name(caller: str, callee: str, port: int | None = None) -> str:
     """Return the name of a link; `port` is None for the first one between these services."""
-    return f"{caller}:{callee}" if port is None else f"{caller}:{callee}{_PORT}{port}"
+    return f"{caller}:{callee}" if port is None else f"{caller}:{callee}{_PORT_SEPARATOR}{port}"
 
 
 def link_ends(link: str) -> tuple[str, str]:
     """Return the caller and the callee of a link."""
     caller, _, callee = link.partition(":")
-    return caller, callee.partition(_PORT)[0]
+    return caller, callee.partition(_PORT_SEPARATOR)[0]
 
 
-def ends_of(sent: CapturedMessage) -> tuple[str, str]:
+def ends_of(message: CapturedMessage) -> tuple[str, str]:
     """Return the sender and the receiver of a message."""
-    caller, callee = link_ends(sent.link)
-    return (caller, callee) if sent.direction is Direction.UP else (callee, caller)
+    caller, callee = link_ends(message.link)
+    return (caller, callee) if message.direction is Direction.UP else (callee, caller)
 
 
 class Proxies(ProxyServer):
@@ -55,52 +55,60 @@ class Proxies(ProxyServer):
 
     def __init__(self, addresses: Sequence[Address]) -> None:
         super().__init__(*addresses[0])
-        self._next = {ProxyServer(*address): 0 for address in addresses}
-        """The number of each server's next passage."""
-        self._owners = {link: server for server in self._next for link in server.proxies()}
-        self._numbers: dict[tuple[str, int], int] = {}
+        self._servers = [ProxyServer(*address) for address in addresses]
+        self._next_event = dict.fromkeys(self._servers, 0)
+        self._owners: dict[str, ProxyServer] = {}
+        for server in self._servers:
+            self._owners |= dict.fromkeys(server.proxies(), server)
+        self._receipt_numbers: dict[tuple[str, int], int] = {}
 
     def proxies(self) -> dict[str, ProxyInfo]:
         """See ProxyServer."""
-        return {link: proxy for server in self._next for link, proxy in server.proxies().items()}
+        proxies: dict[str, ProxyInfo] = {}
+        for server in self._servers:
+            proxies |= server.proxies()
+        return proxies
 
     def reset(self) -> None:
         """See ProxyServer."""
-        for server in self._next:
+        for server in self._servers:
             server.reset()
 
     def missed(self, toxic: str) -> str:
         """See ProxyServer."""
-        return "".join(server.missed(toxic) for server in self._next)
+        return "".join(server.missed(toxic) for server in self._servers)
 
     def receipts(
         self, proxy: str | None = None, *, toxic: str | None = None, since: int = 0
     ) -> list[Receipt]:
         """See ProxyServer. Receipts are numbered in the order in which they were first fetched."""
-        servers = [self._owners[proxy]] if proxy in self._owners else self._next
-        found = [receipt for server in servers for receipt in server.receipts(proxy, toxic=toxic)]
-        for receipt in found:
-            receipt.seq = self._numbers.setdefault((receipt.proxy, receipt.seq), len(self._numbers))
-        return sorted(
-            (receipt for receipt in found if receipt.seq >= since), key=lambda receipt: receipt.seq
-        )
+        servers = [self._owners[proxy]] if proxy in self._owners else self._servers
+        numbers = self._receipt_numbers
+        receipts = []
+        for server in servers:
+            for receipt in server.receipts(proxy, toxic=toxic):
+                receipt.seq = numbers.setdefault((receipt.proxy, receipt.seq), len(numbers))
+                if receipt.seq >= since:
+                    receipts.append(receipt)
+        return sorted(receipts, key=lambda receipt: receipt.seq)
 
     def traffic(
         self, since: int = 0, receipts: int = 0, *, remove: tuple[str, str] | None = None
     ) -> ObservedTraffic:
-        """Return the passages since the last call, numbered from `since` on."""
+        """Return the events since the last call, numbered from `since` on."""
         if remove is not None:
             self.remove_toxic(*remove)
-        found: list[TrafficEvent] = []
-        for server, first in self._next.items():
-            for passage in server.traffic(first).passages:
-                self._next[server] = passage.seq + 1
-                found.append(msgspec.structs.replace(passage, seq=since + len(found)))
-        return ObservedTraffic(passages=found, receipts=self.receipts(since=receipts))
+        events: list[TrafficEvent] = []
+        for server in self._servers:
+            for event in server.traffic(self._next_event[server]).passages:
+                self._next_event[server] = event.seq + 1
+                events.append(msgspec.structs.replace(event, seq=since + len(events)))
+        return ObservedTraffic(passages=events, receipts=self.receipts(since=receipts))
 
-    def _call(self, method: Any, path: str, *more: Any, **rest: Any) -> Any:  # noqa: ANN401 - see ProxyServer
+    def _call(self, method: Any, path: str, *args: Any, **kwargs: Any) -> Any:  # noqa: ANN401 - see ProxyServer
         link = path.removeprefix("/proxies/").partition("/")[0]
-        return self._owners.get(link, next(iter(self._next)))._call(method, path, *more, **rest)
+        server = self._owners.get(link, self._servers[0])
+        return server._call(method, path, *args, **kwargs)
 
 
 class ComposeTraffic:
@@ -110,35 +118,32 @@ class ComposeTraffic:
         self._links = ProxyLinks((server.host, server.port))
         self._links.server = server
         self.receipt: Receipt | None = None
-        """The receipt of the flip that the last `exchange` removed,
-        if the changed byte was delivered.
-        """
+        """The receipt of the flip that the last `exchange` removed, if it was delivered."""
 
     def through(self, server: Address, callee: str) -> Address:
         """Return the address that leads the test to a server through a new link."""
         link = link_name(TEST, callee, server[1])
-        return self._links.server.create(
-            link, format_address(*server), wire="auto", toxics=OBSERVE
-        ).address
+        upstream = format_address(*server)
+        return self._links.server.create(link, upstream, wire="auto", toxics=OBSERVE).address
 
     def exchange(self) -> Capture:
-        """Return everything that was sent since the last call, when nothing more comes.
+        """Wait until the links are quiet, and return everything since the last call.
 
         An armed flip is removed.
         """
         is_armed = self._links.armed is not None
         if is_armed:
             time.sleep(QUIET_S)  # what services do after the test may be flipped as well
-        passages = self._links.passages()
+        events = self._links.passages()
         self.receipt = self._links.receipt() if is_armed else None
-        deadline = time.monotonic() + MOST_S
+        deadline = time.monotonic() + MAX_QUIET_WAIT_S
         while time.monotonic() < deadline:
             time.sleep(QUIET_S)
             more = self._links.passages()
             if not more:
                 break
-            passages += more
-        return self._links.read(passages)
+            events += more
+        return self._links.read(events)
 
     def arm(
         self,
@@ -149,8 +154,9 @@ class ComposeTraffic:
         *,
         control: bool = False,
     ) -> None:
-        """Flip a bit of `content`,
-        after it was sent `ordinal` times over the link and in the direction of `like`.
+        """Flip a bit of `content` on the link and in the direction of the message `like`.
+
+        The first `ordinal` occurrences of `content` pass unchanged.
         """
         aim = {
             "find": base64.b64encode(content).decode(),

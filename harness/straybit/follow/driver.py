@@ -1,0 +1,172 @@
+"""Run the steps of `straybit follow` through the rerun driver."""
+
+from __future__ import annotations
+
+import math
+import time
+from collections.abc import Callable, Iterator
+from functools import partial
+
+from straybit.capture.messages import Capture, CapturedMessage, is_setup
+from straybit.experiment.model import Probe
+from straybit.experiment.rerun import BASELINE_LIMIT_S, Rerun, RerunDriver
+from straybit.experiment.runner import OutOfTimeError, Runner
+from straybit.experiment.wire_evidence import error_in
+from straybit.follow.errors import TraceError
+from straybit.follow.model import Action, Observation, Signature, Step
+from straybit.follow.route import Place
+from straybit.quoting import gate
+from straybit.quoting.complaints import Complaint
+from straybit.targets.compose.services import ComposeServices
+from straybit.targets.compose.traffic import TEST, ComposeTraffic, ends_of
+from straybit_faults.receipt import Receipt
+
+MAX_RECOVERY_RUNS = 5
+"""Number of runs without a flip in which an application may recover."""
+
+
+class FollowNetwork:
+    """The links of an application as a `ProxiedNetwork`. With `control`, flips change nothing."""
+
+    def __init__(self, traffic: ComposeTraffic, *, control: bool = False) -> None:
+        self._traffic = traffic
+        self._control = control
+
+    def arm(self, step: Step) -> None:
+        """See ProxiedNetwork."""
+        place = step.place
+        self._traffic.arm(
+            place.sent, place.spelling.data, place.ordinal, step.bit, control=self._control
+        )
+
+    def exchange(self, since: float = 0.0) -> Capture:
+        """Return everything since the last call. The driver drains the links before each run."""
+        return self._traffic.exchange()
+
+    def receipt(self) -> Receipt | None:
+        """See ProxiedNetwork."""
+        return self._traffic.receipt
+
+    def cut(self) -> None:
+        """Leave the connections open: complaints about a cut would look like a detection."""
+
+
+class FollowDriver:
+    """Runs the test, and tells new complaints from those that come without a flip."""
+
+    def __init__(
+        self, runner: Runner, network: FollowNetwork, services: ComposeServices | None
+    ) -> None:
+        self.network = network
+        self.services = services
+        self.rerun = RerunDriver(runner, network, services, drains=True)
+        self.deadline = math.inf
+        """The monotonic time after which no flip begins."""
+        self._history = _History()
+
+    def run(self, probe: Probe[Step]) -> Observation:
+        """Carry out one step.
+
+        Raises TraceError if the application does not recover, and OutOfTimeError.
+        """
+        step = probe.fault
+        match step.action:
+            case Action.FLIP:
+                return self._flip(step)
+            case Action.RESTORE_AND_FLIP:
+                self._restore(step.place)
+                return self._flip(step)
+            case Action.RUN:
+                return self.run_without_flip()
+            case Action.RESTORE:
+                self._restore(step.place)
+                return Observation()
+            case Action.READ_STATE:
+                return Observation(wrong_states=self.rerun.wrong_states())
+
+    def run_without_flip(self) -> Observation:
+        """Run the test once without a flip."""
+        run = self.rerun.run(TEST)
+        if run.failure is None:
+            self._remember(run)
+        return self._history.observe(run)
+
+    def _flip(self, step: Step) -> Observation:
+        if time.monotonic() >= self.deadline:
+            raise OutOfTimeError
+        return self._history.observe(self.rerun.run(TEST, fault=step))
+
+    def _restore(self, place: Place) -> None:
+        def accept(run: Rerun) -> str:
+            self._remember(run)
+            return ""
+
+        trouble = self.rerun.restore(
+            TEST,
+            BASELINE_LIMIT_S,
+            remedies=self._restarts(place),
+            find_damage=accept,
+            is_observed=True,
+        )
+        if trouble:
+            raise TraceError(
+                f"The test has failed ever since a flip from {place.sender} to {place.receiver}: "
+                f"{gate.quote(trouble)}"
+            )
+
+    def _restarts(self, place: Place) -> Iterator[Callable[[], None]]:
+        """Yield remedies that restart the sender and the receiver of a message in turn."""
+        suspects = [name for name in ends_of(place.sent) if name != TEST]
+        for attempt in range(MAX_RECOVERY_RUNS - 1):
+            turn = attempt % 2
+            yield partial(self._restart, suspects[turn : turn + 1])
+
+    def _restart(self, names: list[str]) -> None:
+        if self.services is not None:
+            self.services.revive(names)
+
+    def _remember(self, run: Rerun) -> None:
+        self._history.add(run, is_baseline=not self.rerun.has_run_faults)
+
+
+class _History:
+    """What the runs that passed without a flip have shown."""
+
+    def __init__(self) -> None:
+        self._last_messages: tuple[CapturedMessage, ...] = ()
+        self._expected: set[Signature] = set()
+        """Complaints seen in baseline runs, and error codes seen in any run without a flip."""
+        self._doubtful: set[Signature] = set()
+        """Complaints seen in any run without a flip. An earlier flip may have caused them."""
+
+    def add(self, run: Rerun, *, is_baseline: bool) -> None:
+        self._last_messages = run.capture.messages
+        for complaint in _complaints_of(run):
+            self._doubtful.add(complaint.kind)
+            if is_baseline or complaint.code:
+                self._expected.add(complaint.kind)
+
+    def observe(self, run: Rerun) -> Observation:
+        unexpected = [
+            complaint for complaint in _complaints_of(run) if complaint.kind not in self._expected
+        ]
+        return Observation(
+            failure=None if run.failure is None else gate.quote(run.failure.what),
+            messages=run.capture.messages,
+            receipt=run.receipt,
+            complaints=tuple(unexpected),
+            doubtful=frozenset(self._doubtful),
+            earlier=self._last_messages,
+        )
+
+
+def _complaints_of(run: Rerun) -> Iterator[Complaint]:
+    """Yield the exits and log lines of the services, then the errors in their replies."""
+    yield from run.complaints
+    for message in run.capture.messages:
+        if is_setup(message):
+            continue
+        if code := error_in(message):
+            sender, _ = ends_of(message)
+            shown = f"HTTP {code}" if message.wire == "http1" else code
+            yield Complaint(sender, f"rejected with {shown}", code=code)

@@ -1,0 +1,92 @@
+"""Make the files of a run of `straybit follow` from its journal alone."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from contextlib import suppress
+from pathlib import Path
+
+import msgspec
+
+from straybit.follow.hops import HopVerdict, Route
+from straybit.follow.page import route_html, route_markdown, route_svg
+from straybit.follow.text import describe_hop
+from straybit.inputs.files import read_json_bytes
+from straybit.journal.file import JOURNAL, JournalRefused, intact_records
+from straybit.journal.records import Detail
+from straybit.journal.result import RunResult
+from straybit.report.ci import junit_xml
+from straybit.report.write import load_result
+
+DETAIL_OF = "follow"
+"""Marks the `Detail` records of this command. The last one with a `route` is the current one."""
+
+ROUTE_FILE = "way.json"
+ALL_FILES = (
+    JOURNAL,
+    ROUTE_FILE,
+    "way.svg",
+    "result.json",
+    "report.html",
+    "summary.md",
+    "junit.xml",
+)
+
+_ROUTE_DECODER = msgspec.json.Decoder(Route)
+
+
+def rewrite(folder: Path) -> RunResult:
+    """Write all reports from the folder's journal, and return the result.
+
+    If the run ended before it found a route, there is no way.json and no way.svg.
+    Raises FileNotFoundError if there is no journal, and OSError if the folder cannot be written.
+    """
+    route = load_route(folder)
+    result = load_result(folder)
+    files = {}
+    if route is not None:
+        result = msgspec.structs.replace(result, not_tested=tuple(_not_tested(route)))
+        files[ROUTE_FILE] = as_json(route)
+        files["way.svg"] = route_svg(route).encode()
+    files["result.json"] = as_json(result)
+    files["report.html"] = route_html(route, result).encode()
+    files["summary.md"] = route_markdown(route, result).encode()
+    files["junit.xml"] = junit_xml(result)
+    for name, content in files.items():
+        # The file is replaced in one step, so that nobody reads half a report.
+        partial = folder / f"{name}.part"
+        partial.write_bytes(content)
+        partial.replace(folder / name)
+    return result
+
+
+def load_route(folder: Path) -> Route | None:
+    """Return the route as far as the folder's journal knows it, or None."""
+    latest = None
+    with suppress(JournalRefused):  # the result of the run says so
+        for record in intact_records(folder / JOURNAL):
+            if isinstance(record, Detail) and record.of == DETAIL_OF:
+                latest = record.data.get("route", latest)
+    return None if latest is None else msgspec.convert(latest, Route)
+
+
+def read_route(path: Path) -> Route:
+    """Return the route in a way.json that a user has saved. Raises ValueError and OSError."""
+    try:
+        return _ROUTE_DECODER.decode(read_json_bytes(path))
+    except msgspec.DecodeError as error:
+        raise ValueError(
+            f"{path} is not the output of `straybit follow --json`: {error}"
+        ) from error
+
+
+def as_json(value: Route | RunResult) -> bytes:
+    """Return the content of way.json or result.json."""
+    return msgspec.json.format(msgspec.json.encode(value), indent=2) + b"\n"
+
+
+def _not_tested(route: Route) -> Iterator[str]:
+    yield f"values other than {route.value}"
+    for hop in route.hops:
+        if hop.verdict is HopVerdict.UNSEEN:
+            yield f"the hop {describe_hop(hop)}: {hop.noticed_by}"

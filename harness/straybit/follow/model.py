@@ -1,0 +1,91 @@
+"""What the planner, the judge and the driver of `straybit follow` pass to each other."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass, field
+from enum import Enum, auto
+
+from straybit.capture.messages import Capture, CapturedMessage
+from straybit.experiment.rerun import ServiceStates
+from straybit.follow.hops import Hop
+from straybit.follow.route import Kind, Place
+from straybit.quoting.complaints import Complaint
+from straybit_faults.receipt import Receipt
+
+Signature = tuple[str, str]
+"""What repetitions of a complaint have in common; see `Complaint.kind`."""
+
+Changes = Mapping[Kind, tuple[bytes, bytes]]
+"""Kinds of messages that changed after a flip elsewhere, with their new and their usual bytes."""
+
+
+class Action(Enum):
+    """What the judge can ask of the driver."""
+
+    FLIP = auto()
+    """Run the test with a flip."""
+    RESTORE_AND_FLIP = auto()
+    """`RESTORE`, then `FLIP`."""
+    RUN = auto()
+    """Run the test once without a flip."""
+    RESTORE = auto()
+    """Run the test without a flip until it passes, and restart services in between."""
+    READ_STATE = auto()
+    """Run the `state` commands of the services."""
+
+
+@dataclass(frozen=True, kw_only=True)
+class Step:
+    """One action on the hop that `place` belongs to.
+
+    `route` has all places of the value that are known so far.
+    A flip changes `bit` of the place, so that the value becomes `became`.
+    """
+
+    place: Place
+    route: tuple[Place, ...]
+    action: Action = Action.FLIP
+    bit: int = 0
+    became: str = ""
+
+
+@dataclass(frozen=True, kw_only=True)
+class Observation:
+    """What one step showed.
+
+    `failure` is None if the test passed. `complaints` are those that baseline runs did not have.
+    `doubtful` has the complaints that also came in runs without a flip.
+    `earlier` has the messages of the last run that passed without a flip; they may show old damage.
+    """
+
+    failure: str | None = None
+    messages: tuple[CapturedMessage, ...] = ()
+    receipt: Receipt | None = None
+    complaints: tuple[Complaint, ...] = ()
+    doubtful: frozenset[Signature] = frozenset()
+    earlier: tuple[CapturedMessage, ...] = ()
+    wrong_states: ServiceStates = field(default_factory=dict)
+
+    @property
+    def capture(self) -> Capture:
+        """The messages as a capture."""
+        return Capture(self.messages)
+
+    @property
+    def signatures(self) -> frozenset[Signature]:
+        """The signatures of the complaints."""
+        return frozenset(complaint.kind for complaint in self.complaints)
+
+
+@dataclass(frozen=True)
+class HopResult:
+    """The verdict on one kind of message, and the receipts of the flips that support it.
+
+    `changes` has what all flips so far have changed in other messages.
+    """
+
+    kind: Kind
+    hop: Hop
+    receipts: tuple[Receipt, ...]
+    changes: Changes

@@ -1,0 +1,121 @@
+"""Write a run of `straybit follow` to its journal as it goes.
+
+Each hop with a verdict becomes a trial. A hop without one is listed as not tested instead:
+an INVALID trial would take the verdict from the whole run, although the other hops have an answer.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+import msgspec
+
+from straybit.follow.files import DETAIL_OF
+from straybit.follow.hops import OPEN, Hop, HopVerdict, Route, lost_protection, was_tried_again
+from straybit.follow.model import HopResult
+from straybit.follow.options import FollowOptions
+from straybit.follow.text import describe_hop, describe_verdict, headline
+from straybit.follow.tracer import Listener
+from straybit.journal.file import Journal
+from straybit.journal.head import describe_run, run_id
+from straybit.journal.records import Detail, Detection, Error, Expectation, RunEnded, Trial
+from straybit.outcome import Evidence, judge
+
+
+class Recorder(Listener):
+    """Writes the start of the run at once. `on_flip` is called with the hop after each flip."""
+
+    def __init__(self, journal: Journal, options: FollowOptions) -> None:
+        self._journal = journal
+        self._options = options
+        self._route: Route | None = None
+        self.on_flip: Callable[[Hop], None] = lambda _: None
+        started = describe_run(
+            "follow",
+            id=run_id("follow", options.seed),
+            target="servers" if options.through else "compose",
+            backend="process" if options.through else "docker",
+            command=options.command_line(),
+            defended="the application's own checks",
+            seed=options.seed,
+        )
+        journal.write(started)
+        journal.write(Detail(of=DETAIL_OF, data={}))
+
+    def flipped(self, hop: Hop) -> None:
+        """See Listener."""
+        self.on_flip(hop)
+
+    def judged(self, hop_id: str, result: HopResult) -> None:
+        """See Listener."""
+        hop = result.hop
+        if hop.verdict is HopVerdict.UNSEEN:
+            return
+        detections: tuple[Detection, ...] = ()
+        if hop.verdict is HopVerdict.NOTICED:
+            service, _, complaint = hop.noticed_by.partition(": ")
+            detections = (Detection(by=service, service=service, detail=complaint),)
+        detected_by = tuple(detection.by for detection in detections)
+        # A test that fails is no detection: it knows the right value, and production does not.
+        evidence = Evidence(delivered=True, adopted=hop.verdict in OPEN, detected_by=detected_by)
+        trial = Trial(
+            id=hop_id,
+            outcome=judge(evidence),
+            title=f"{hop.value} {describe_hop(hop)}",
+            why=describe_verdict(hop),
+            flips=(hop_id,),
+            receipts=tuple(receipt.relative_to(self._journal.start) for receipt in result.receipts),
+            detected_by=detected_by,
+            detections=detections,
+            replay=self._options.command_for_hop(hop.value, hop_id),
+        )
+        self._journal.write(trial)
+
+    def route_changed(self, route: Route) -> None:
+        """See Listener."""
+        hops = tuple(map(self._with_command, route.hops))
+        route = msgspec.structs.replace(route, hops=hops)
+        if route != self._route:
+            self._route = route
+            self._journal.write(Detail(of=DETAIL_OF, data={"route": msgspec.to_builtins(route)}))
+
+    def end(self, baseline: Route | None) -> None:
+        """Write what decides the exit code, and the end of the run."""
+        if self._route is not None:
+            self._conclude(self._route)
+            if baseline is not None:
+                self._compare(baseline, self._route)
+        self._journal.write(RunEnded())
+
+    def _conclude(self, route: Route) -> None:
+        if not route.has_verdict:
+            self._journal.write(Error(what=headline(route)))
+            return
+        # A hole only fails the run if the baseline lacks it, so the holes are named as known.
+        holes = tuple(hop.id for hop in route.hops if hop.verdict in OPEN)
+        answered = Expectation(
+            text="at least one hop has a verdict", met=True, detail=headline(route), about=holes
+        )
+        self._journal.write(answered)
+
+    def _compare(self, baseline: Route, route: Route) -> None:
+        if not route.has_verdict:
+            return
+        lost = lost_protection(baseline, route)
+        for hop in baseline.hops:
+            if hop.verdict is not HopVerdict.NOTICED:
+                continue
+            where = describe_hop(hop)
+            text = f"damage is still noticed {where}"
+            if not was_tried_again(hop, baseline, route):
+                self._journal.write(Error(what=f"The protected hop {where} was not tried again."))
+            elif hop in lost:
+                detail = f"damage is no longer noticed {where}"
+                self._journal.write(Expectation(text=text, met=False, detail=detail))
+            else:
+                self._journal.write(Expectation(text=text, met=True))
+
+    def _with_command(self, hop: Hop) -> Hop:
+        if not hop.id:  # it is encrypted, or has no proxy
+            return hop
+        return msgspec.structs.replace(hop, replay=self._options.command_for_hop(hop.value, hop.id))

@@ -1,0 +1,115 @@
+"""Describe a route in words, for the terminal and the reports; pure."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterator
+
+from straybit.follow.hops import OPEN, Hop, HopVerdict, Route
+
+MAX_LABEL_LENGTH = 40
+
+_NAMES_IN_HEADLINE = {
+    HopVerdict.NOTICED: "protected",
+    HopVerdict.HARMLESS: "harmless",
+    HopVerdict.UNSEEN: "without a verdict",
+}
+
+
+def headline(route: Route) -> str:
+    """Return the answer in a sentence or two."""
+    if not route.has_verdict:
+        reasons = dict.fromkeys(hop.noticed_by for hop in route.hops)
+        return f"No verdict on the route of {route.value}: {'; '.join(reasons)}."
+    answer = _describe_holes(route) or _describe_protection(route)
+    return answer if route.finished else f"{answer} Not every hop was tried."
+
+
+def _describe_holes(route: Route) -> str:
+    """Return where the value could change; empty if there is no such hop."""
+    holes = [hop for hop in route.hops if hop.verdict in OPEN]
+    if not holes:
+        return ""
+    judged = sum(hop.verdict is not HopVerdict.UNSEEN for hop in route.hops)
+    comma = ""
+    if not route.finished:
+        where = "at least 1 hop" if len(holes) == 1 else f"at least {len(holes)} hops"
+    else:
+        where = _every_hop(judged) if len(holes) == judged else f"{len(holes)} of its {judged} hops"
+        if judged < len(route.hops):
+            where += " that can be seen"
+            comma = ","
+    if all(hop.verdict is HopVerdict.TEST for hop in holes):
+        return (
+            f"Only the test noticed when {route.value} changed on {where}. "
+            "In production, nobody would."
+        )
+    return f"{route.value} could change on {where}{comma} without anybody noticing."
+
+
+def _describe_protection(route: Route) -> str:
+    counts = Counter(hop.verdict for hop in route.hops)
+    if route.finished and counts.keys() == {HopVerdict.NOTICED}:
+        return f"{route.value} is protected on {_every_hop(len(route.hops))}."
+    tally = ", ".join(
+        f"{counts[verdict]} {name}"
+        for verdict, name in _NAMES_IN_HEADLINE.items()
+        if counts[verdict]
+    )
+    return f"No hole was found on the hops of {route.value}: {tally}."
+
+
+def _every_hop(count: int) -> str:
+    return "its only hop" if count == 1 else f"all {count} hops"
+
+
+def format_route(route: Route) -> Iterator[str]:
+    """Yield the lines of the report for a terminal."""
+    yield headline(route)
+    yield ""
+    sender_width = max((len(hop.sender) for hop in route.hops), default=0)
+    receiver_width = max((len(hop.receiver) for hop in route.hops), default=0)
+    label_width = max((len(label_of(hop)) for hop in route.hops), default=0)
+    numbered = list(enumerate(route.hops, 1))
+    for number, hop in numbered:
+        ends = f"{hop.sender:<{sender_width}} -> {hop.receiver:<{receiver_width}}"
+        yield f"{number:>3}  {ends}  {label_of(hop):<{label_width}}  {describe_verdict(hop)}"
+
+    commands = [f"{number:>3}  {hop.replay}" for number, hop in numbered if hop.replay]
+    if commands:
+        yield ""
+        yield "To repeat one hop:"
+        yield from commands
+
+
+def label_of(hop: Hop) -> str:
+    """Return the message, and how the value is written in it unless that is plain text."""
+    label = hop.message
+    if len(label) > MAX_LABEL_LENGTH:
+        label = label[: MAX_LABEL_LENGTH - len("...")] + "..."
+    if hop.spelling in ("text", ""):
+        return label
+    return f"{label} ({hop.spelling})"
+
+
+def describe_hop(hop: Hop) -> str:
+    """Return which hop this is, such as `from web to queue, in LPUSH orders`."""
+    return f"from {hop.sender} to {hop.receiver}, in {hop.message}"
+
+
+def describe_verdict(hop: Hop) -> str:
+    """Return what became of the damage."""
+    if not hop.finished:
+        return f"no verdict: {hop.noticed_by}"
+    match hop.verdict:
+        case HopVerdict.UNNOTICED:
+            return f"nobody noticed {hop.became}"
+        case HopVerdict.TEST:
+            return f"only the test noticed {hop.became}"
+        case HopVerdict.NOTICED:
+            service, _, complaint = hop.noticed_by.partition(": ")
+            return f'{service} noticed: "{complaint}", {hop.noticed} of {hop.flips}'
+        case HopVerdict.HARMLESS:
+            return "harmless: the value was not used"
+        case HopVerdict.UNSEEN:
+            return f"cannot be seen: {hop.noticed_by}"
