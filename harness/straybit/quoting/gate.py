@@ -185,13 +185,14 @@ def _mask_value(value: Any) -> object:  # noqa: ANN401 - any member of a record
 
 
 def _mask_struct(struct: msgspec.Struct) -> msgspec.Struct:
-    changes = {}
+    changes: dict[str, object] = {}
     for name in struct.__struct_fields__:
+        if name == "context" and isinstance(struct, Receipt):
+            changes[name] = _mask_context(struct)
+            continue
         value = getattr(struct, name)
         if value and (masked := _mask_value(value)) != value:
             changes[name] = masked
-    if isinstance(struct, Receipt):
-        changes["context"] = _mask_context(struct)
     return msgspec.structs.replace(struct, **changes) if changes else struct
 
 
@@ -216,14 +217,15 @@ def _mask_context(receipt: Receipt) -> str:
         sent = bytes.fromhex(receipt.context)
     except ValueError:
         return receipt.context
-    flipped = {
-        offset - receipt.context_at: before
-        for offset, before, _ in receipt.bytes
-        if 0 <= offset - receipt.context_at < len(sent)
-    }
     # A secret is recognised by its bytes before the flip.
-    original = bytes(flipped.get(index, byte) for index, byte in enumerate(sent))
-    masked = bytearray(_secrets.mask_bytes(original, is_excerpt=True))
+    original = bytearray(sent)
+    flipped = []
+    for offset, before, _ in receipt.bytes:
+        index = offset - receipt.context_at
+        if 0 <= index < len(sent):
+            original[index] = before
+            flipped.append(index)
+    masked = bytearray(_secrets.mask_bytes(bytes(original), is_excerpt=True))
     for index in flipped:
         masked[index] = sent[index]
     return masked.hex()

@@ -112,6 +112,12 @@ _RULES: tuple[tuple[Kind, re.Pattern[str]], ...] = (
     ("certain", re.compile(rf"\b(?:redis|valkey)-cli\b[^\n]{{0,256}}?\s-a\s{_VALUE}")),
 )
 
+_KEYWORDS = re.compile(
+    r"@|pass|pwd|secret|token|credential|key|sess|sig|auth|jwt|bearer|cookie|eyj"
+    r"|curl|mysql|mariadb|-cli"
+)
+"""Every rule needs one of these, in lower case. Most texts have none, which saves the searches."""
+
 _PLACEHOLDER = re.compile(r"\*+|\$[A-Z_]+|\$?\{\w+\}|(?:null|None|true|false)[)}\]]*|")
 """Values that stand for a secret, or say that there is none."""
 
@@ -141,6 +147,8 @@ def without_quotes(value: str) -> str:
 
 def find_secrets(text: str) -> Iterator[SecretSpan]:
     """Yield the secrets that the text itself gives away. They may overlap."""
+    if _KEYWORDS.search(text.lower()) is None:
+        return
     for kind, pattern in _RULES:
         for match in pattern.finditer(text):
             if _is_secret(without_quotes(match["secret"]), kind):

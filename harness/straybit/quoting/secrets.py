@@ -169,7 +169,10 @@ class Secrets:
     def _whole_secrets(self, text: str) -> Iterator[Span]:
         for start in range(len(text) - MIN_SECRET_LENGTH + 1):
             prefix = text[start : start + MIN_SECRET_LENGTH]
-            for length in tuple(self._lengths_by_prefix.get(prefix, ())):
+            if prefix not in self._lengths_by_prefix:
+                continue
+            # A copy, because another thread may be learning.
+            for length in tuple(self._lengths_by_prefix[prefix]):
                 candidate = text[start : start + length]
                 if candidate not in self.values or candidate in self._public:
                     continue

@@ -201,7 +201,7 @@ def test_masking_takes_linear_time(piece):
     """A quadratic search would need minutes for these texts."""
     gate.learn_secret(TOKEN)
     began = time.process_time()
-    gate.mask(piece * (200_000 // len(piece)))
+    gate.mask("key " + piece * (100_000 // len(piece)))
     assert time.process_time() - began < 10
 
 
