@@ -9,12 +9,14 @@ from pathlib import Path
 import click
 
 from straybit.campaign.store import DATABASE
+from straybit.check.report.files import rewrite as rewrite_check
 from straybit.cli._findings import describe_missing_journal
 from straybit.cli._nested import run_command
 from straybit.cli._screen import Screen, busy
+from straybit.follow.files import rewrite as rewrite_follow
 from straybit.journal.file import JOURNAL, JournalError, read_journal
 from straybit.journal.records import Campaign, Detail, Trial
-from straybit.journal.result import exit_code
+from straybit.journal.result import RunResult, exit_code
 from straybit.report.write import write_reports
 
 
@@ -34,7 +36,7 @@ def command(folder: Path, as_json: bool) -> None:
 
     try:
         with busy(f"reading {folder}"):  # a long run's journal takes a while
-            result = write_reports(folder)
+            result = _rewrite(folder, kind)
     except OSError as error:
         raise click.UsageError(
             f"{folder} cannot be written: {error.strerror}; copy it to another place"
@@ -62,3 +64,11 @@ def _kind_of_run(folder: Path) -> str:
             if isinstance(record, Trial):  # the records above come before the first trial
                 break
     return ""
+
+
+def _rewrite(folder: Path, kind: str) -> RunResult:
+    if kind == "check":
+        return rewrite_check(folder)
+    if kind == "follow":
+        return rewrite_follow(folder)
+    return write_reports(folder)
