@@ -64,7 +64,7 @@ class ExitTracker:
         self.lost = False
         """Whether the engine is gone. Nothing is known about any service from then on."""
 
-    # -- questions ---------------------------------------------------------------------------------
+    # -- queries -----------------------------------------------------------------------------------
 
     def running(self, name: str) -> bool:
         """See Services.running."""
@@ -128,7 +128,7 @@ class ExitTracker:
     # -- what the harness does ---------------------------------------------------------------------
 
     def starting(self, name: str, t: float | None = None) -> None:
-        """Record that a service is about to start, or did at `t`.
+        """Record that a service is about to start, or that it started at `t`.
 
         Later events about its previous start are ignored.
         """
@@ -139,7 +139,7 @@ class ExitTracker:
             )
             self._changed.notify_all()
 
-    def ending(self, name: str) -> bool:
+    def expect_exit(self, name: str) -> bool:
         """Record that a service is about to be stopped, so that its exit is expected.
 
         Return whether it was paused.
@@ -172,7 +172,7 @@ class ExitTracker:
                 state.short_of_memory = True
 
     def is_unexpected(self, name: str, t: float) -> bool:
-        """Return whether an exit at `t` is unexpected, not yet known, and of the latest start."""
+        """Return whether an exit at `t` would be a new, unexpected exit of the current process."""
         with self._mutex:
             state = self._states.get(name)
             return (

@@ -49,10 +49,9 @@ def data_folder(
     With `keep`, it is inside the cluster's folder;
     otherwise, in the folder that DATA_VARIABLE names, or in memory.
 
-    Every write is synced. On a disk that is also used by others,
-    a sync can take longer than any timeout here:
-    in one measurement, all servers of both regions stalled for 1.0 s.
-    Data in memory survives SIGKILL as well.
+    Memory is preferred because the services sync every write. On a shared disk, a sync can take
+    longer than their timeouts: in one measurement, all servers of both regions stalled for 1.0 s.
+    Files in memory survive the SIGKILL of a service, just as files on disk do.
     """
     root = os.environ.get(DATA_VARIABLE) or None
     try:

@@ -6,6 +6,7 @@ import threading
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from copy import deepcopy
+from functools import partial
 from typing import TypeVar
 from weakref import WeakSet
 
@@ -103,9 +104,8 @@ class Guard(System):
 
     def drive(self, link: str) -> Iterable[Answer]:
         """See System."""
-        return self._unless_crashed(
-            lambda: self._call_for_list("drive", Answer, lambda: self._system.drive(link)), ()
-        )
+        drive_link = partial(self._system.drive, link)
+        return self._unless_crashed(lambda: self._call_for_list("drive", Answer, drive_link), ())
 
     def reread(self) -> Iterable[Answer]:
         """See System."""
@@ -172,11 +172,12 @@ class Guard(System):
         except TargetError:
             if self._exits_before_trial is None:
                 raise
-            if not self.backend.clock.wait_until(
-                lambda: any(self._describe_exits()), EXIT_REPORT_TIMEOUT_S
-            ):
+            if not self.backend.clock.wait_until(self._has_service_exited, EXIT_REPORT_TIMEOUT_S):
                 raise
             return fallback
+
+    def _has_service_exited(self) -> bool:
+        return any(self._describe_exits())
 
     def _call_for_steps(self, method: str, call: Callable[[], Iterator[Step]]) -> Iterator[Step]:
         steps = iter(self._call(method, call))

@@ -251,7 +251,7 @@ def test_a_refused_start_changes_nothing(engine, containers):
     """A container that the engine refuses to start still counts as ended,
     and no new exit is reported.
     """
-    containers.ending(NAME)
+    containers.expect_exit(NAME)
     containers._event("die", NAME, {"exitCode": "0"}, float("inf"))
     engine.api.state, engine.api.refuses = {"Running": False, "ExitCode": 0}, "start"
     with pytest.raises(EngineError):

@@ -34,7 +34,7 @@ class FakeForkServer:
         self.closed = False
         self._children = {}
 
-    def tidy(self, folder):
+    def register_cleanup(self, folder):
         if self.tidy_fails:
             raise ForkServerError("the fork server did not answer within 10 s")
 

@@ -46,7 +46,7 @@ def test_an_end_that_nobody_asked_for_is_told_once(ends, told):
 
 def test_an_end_that_was_asked_for_is_no_news(ends, told):
     """The exit is still recorded."""
-    ends.ending("gossip-1")
+    ends.expect_exit("gossip-1")
     ends.died("gossip-1", -15, now())
     assert ends.ended("gossip-1").status == -15
     assert told == []
@@ -58,7 +58,7 @@ def test_the_end_of_a_start_that_is_over_is_not_heard(ends, told):
     That is not a crash of the new start.
     """
     before = now()
-    ends.ending("gossip-1")
+    ends.expect_exit("gossip-1")
     ends.died("gossip-1", KILLED, before)
     ends.starting("gossip-1")
     ends.died("gossip-1", KILLED, before)
@@ -113,14 +113,14 @@ def test_a_pause_ends_with_the_start_it_was_in(ends):
     ends.died("gossip-1", KILLED, now())
     ends.starting("gossip-1")
     assert ends.running("gossip-1")
-    assert not ends.ending("gossip-1")
+    assert not ends.expect_exit("gossip-1")
 
 
 def test_news_are_ends_of_the_last_start_that_nobody_asked_for(ends):
     """Only such exits justify another query to the engine."""
     assert ends.is_unexpected("gossip-1", now())
     assert not ends.is_unexpected("somebody-else", now())
-    ends.ending("gossip-1")
+    ends.expect_exit("gossip-1")
     assert not ends.is_unexpected("gossip-1", now())
     ends.starting("gossip-1")
     assert not ends.is_unexpected("gossip-1", now() - 60)

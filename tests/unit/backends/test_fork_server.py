@@ -42,7 +42,7 @@ from pathlib import Path
 from straybit.backends.processes.fork_server import ForkServer
 fork_server = ForkServer()
 folder = Path(sys.argv[1])
-fork_server.tidy(folder / "temporary")
+fork_server.register_cleanup(folder / "temporary")
 pids = [fork_server.fork("signal:pause", errors=folder / "err") for _ in range(3)]
 print(fork_server.pid, *pids, flush=True)
 signal.pause()  # until the test kills it

@@ -266,7 +266,7 @@ class Containers(ExitTracker):
                 lambda api: api.start(self._containers[name]), f"{name} cannot be started"
             )
         except EngineError:
-            self.ending(name)
+            self.expect_exit(name)
             with suppress(EngineError):
                 self._check_exit(name)
             raise
@@ -293,7 +293,7 @@ class Containers(ExitTracker):
             )
 
     def _prepare_stop(self, name: str) -> str:
-        if self.ending(name):  # a paused process does not handle signals
+        if self.expect_exit(name):  # a paused process does not handle signals
             self.unpause(name)
         return self._containers[name]
 

@@ -76,11 +76,11 @@ T = TypeVar("T")
 
 
 class EngineError(BackendError):
-    """The engine or compose is missing, refused, or did not answer; `said` is its own message."""
+    """The engine or compose is missing, refused, or did not answer; `reason` is its own message."""
 
-    def __init__(self, message: str, said: str = "") -> None:
+    def __init__(self, message: str, reason: str = "") -> None:
         super().__init__(message)
-        self.said = said
+        self.reason = reason
 
 
 class EngineAddress(msgspec.Struct, frozen=True):
@@ -259,14 +259,14 @@ def compose_version() -> str:
             argv, dict(os.environ), VERSION_TIMEOUT_S, "the compose plugin does not answer"
         )
     except EngineError as error:
-        if not error.said:
+        if not error.reason:
             raise
         # Without the plugin, the client only prints its own help, which explains nothing.
         message = (
             "no working Docker Compose plugin was found; "
             f"install it, version {OLDEST_COMPOSE} or newer"
         )
-        raise EngineError(message, error.said) from None
+        raise EngineError(message, error.reason) from None
     version = output.strip()
     if is_older(version, OLDEST_COMPOSE):
         raise EngineError(

@@ -61,7 +61,7 @@ def _labels(engine: Engine, name: str) -> dict[str, str] | None:
             f"the image {name} cannot be inspected",
         )
     except EngineError as error:
-        if error.said == "not found":
+        if error.reason == "not found":
             return None
         raise
     return (image.get("Config") or {}).get("Labels") or {}

@@ -103,6 +103,6 @@ def _remove_one(engine: Engine, kind: str, name: str, call: Callable[[str], None
     try:
         engine.ask(lambda _: call(name), f"{kind} {name} cannot be removed")
     except EngineError as error:
-        if error.said != "not found":  # otherwise, another process has removed it already
+        if error.reason != "not found":  # otherwise, another process has removed it already
             return str(error)
     return ""

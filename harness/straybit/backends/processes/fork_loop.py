@@ -153,7 +153,7 @@ class ForkLoop:
         return ports
 
     def release(self, ports: list[int], folders: list[str]) -> None:
-        """Release reserved ports, and undo `tidy` for these folders."""
+        """Release reserved ports, and undo `register_cleanup` for these folders."""
         self.folders.difference_update(folders)
         for port in ports:
             os.close(self.ports.pop(port))
@@ -186,7 +186,7 @@ class ForkLoop:
         else:
             os.killpg(pid, number)
 
-    def tidy(self, folder: str) -> None:
+    def register_cleanup(self, folder: str) -> None:
         """Remove `folder` if the harness dies without cleaning up."""
         self.folders.add(folder)
 

@@ -84,7 +84,7 @@ class ForkServer:
         return list(self._call("reserve", count))
 
     def release(self, ports: Sequence[int], folders: Sequence[Path] = ()) -> None:
-        """Release reserved ports, and undo `tidy` for these folders."""
+        """Release reserved ports, and undo `register_cleanup` for these folders."""
         self._call("release", ports, [str(folder) for folder in folders])
 
     def fork(
@@ -109,9 +109,9 @@ class ForkServer:
         """Send a signal to a child. Raises ForkServerError if the child has exited."""
         self._call("signal", pid, number)
 
-    def tidy(self, folder: Path) -> None:
+    def register_cleanup(self, folder: Path) -> None:
         """Remove `folder` if the harness dies without cleaning up."""
-        self._call("tidy", str(folder))
+        self._call("register_cleanup", str(folder))
 
     def close(self) -> None:
         """Stop the fork server and every child; safe to call twice."""

@@ -84,7 +84,7 @@ class Processes(ExitTracker):
 
     def kill(self, name: str) -> None:
         """See Services.kill."""
-        self.ending(name)
+        self.expect_exit(name)
         self._signal(name, signal.SIGKILL)
         if not self.wait([name], self._gone_s):
             raise BackendError(f"{name} did not exit within {self._gone_s:g} s of SIGKILL")
@@ -146,7 +146,7 @@ class Processes(ExitTracker):
     def _register_cleanup(self, folder: Path) -> None:
         self._temporary.append(folder)
         if not self._keep:
-            self._fork_server.tidy(folder)
+            self._fork_server.register_cleanup(folder)
 
     def _fork(self, name: str) -> None:
         program = self._programs[name]
@@ -159,13 +159,13 @@ class Processes(ExitTracker):
                 on_exit=lambda exit: self.died(name, exit.status, exit.at),
             )
         except ForkServerError as error:
-            self.ending(name)
+            self.expect_exit(name)
             self.died(name, 1, time.monotonic())
             raise BackendError(f"{name} could not be started: {error}") from None
         self._services[self._pids[name]] = name
 
     def _request_stop(self, name: str) -> None:
-        self.ending(name)
+        self.expect_exit(name)
         self._signal(name, self._stop_signals.get(name, signal.SIGTERM))
         self._signal(name, signal.SIGCONT)
 
