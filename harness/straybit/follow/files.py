@@ -15,6 +15,7 @@ from straybit.inputs.files import read_json_bytes
 from straybit.journal.file import JOURNAL, JournalRefused, intact_records
 from straybit.journal.records import Detail
 from straybit.journal.result import RunResult
+from straybit.quoting import gate
 from straybit.report.ci import junit_xml
 from straybit.report.write import load_result
 
@@ -42,7 +43,8 @@ def rewrite(folder: Path) -> RunResult:
     Raises FileNotFoundError if there is no journal, and OSError if the folder cannot be written.
     """
     route = load_route(folder)
-    result = load_result(folder)
+    # The journal has passed the gate, but more secrets may have become known since.
+    result = gate.mask_data(load_result(folder))
     files = {}
     if route is not None:
         result = msgspec.structs.replace(result, not_tested=tuple(_not_tested(route)))
@@ -67,7 +69,7 @@ def load_route(folder: Path) -> Route | None:
         for record in intact_records(folder / JOURNAL):
             if isinstance(record, Detail) and record.of == DETAIL_OF:
                 latest = record.data.get("route", latest)
-    return None if latest is None else msgspec.convert(latest, Route)
+    return None if latest is None else gate.mask_data(msgspec.convert(latest, Route))
 
 
 def read_route(path: Path) -> Route:

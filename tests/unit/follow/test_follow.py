@@ -191,6 +191,7 @@ def test_wrong_arguments_are_reported_in_one_line(tmp_path, arguments, message):
     ("options", "script", "message"),
     [
         ([], "raise SystemExit('broken')", "The test does not pass without a flip"),
+        ([], "def fail_with_error(): {}[404]\nfail_with_error()", "KeyError: 404"),
         ([], "raise SystemExit('error \\x1b]0;title')", r"error \x1b]0;title"),
         ([], "", "No message passed through a proxy"),
         (["--follow", "20.01"], TEST, "20.01 was not found in any message"),

@@ -10,6 +10,7 @@ from straybit.follow.hops import Route
 from straybit.follow.options import FollowOptions
 from straybit.follow.recorder import Recorder
 from straybit.journal.file import JOURNAL, Journal
+from straybit.quoting import gate
 from straybit.targets.compose.application import Application
 from straybit.targets.compose.env_files import read_env_file
 
@@ -57,6 +58,14 @@ def test_secrets_of_an_env_file_are_masked_under_any_name(tmp_path, monkeypatch)
     Application(Mock(containers=lambda _: []), [str(tmp_path / "compose.yaml")])
     record(tmp_path, Route("19.99", (hop(NOTICED, noticed_by="web: bad lemon-tree-47"),)))
     assert '"web: bad ***"' in (tmp_path / "way.json").read_text()
+
+
+def test_a_secret_that_becomes_known_late_is_masked_in_all_reports(tmp_path):
+    """A hop may quote a token that only a later message shows to be one."""
+    record(tmp_path, Route("19.99", (hop(NOTICED, noticed_by="web: bad plum-tree-48"),)))
+    gate.learn_secret("plum-tree-48")
+    rewrite(tmp_path)
+    assert [path.name for path in tmp_path.iterdir() if "plum" in path.read_text()] == [JOURNAL]
 
 
 def test_env_files_have_quotes_and_comments(tmp_path):

@@ -433,3 +433,19 @@ def test_a_hop_whose_time_runs_out_is_not_called_protected(monkeypatch):
     (hop,) = recorded(play, services).follow("19.99", time_s=4)
     assert (hop.verdict, hop.noticed_by) == ("unseen", "the time limit was reached")
     assert clock == [4]
+
+
+def test_credentials_that_travelled_are_masked_in_a_quoted_log_line():
+    """The line has only their values, so nothing in it shows that they are secrets."""
+    services = Services()
+    secrets = ["f00dfeed1a2b", "c0ffee77d3e4", "5e551011beef"]
+    head = "POST /orders?sig={}&key={} HTTP/1.1\r\nCookie: sid={}\r\n".format(*secrets)
+
+    def play(network):
+        request = head.encode() + b"Content-Length: 5\r\n\r\n19.99"
+        if network.send("web:worker", request) != request:
+            services.lines.append(f"wrong checksum {' '.join(secrets)}")
+
+    (hop,) = recorded(play, services).follow("19.99")
+    assert hop.noticed_by == "worker: wrong checksum *** *** ***"
+    assert not any(secret in repr(hop) for secret in secrets)
