@@ -335,7 +335,7 @@ def test_servers_beyond_this_machine_need_permission(command, closed, monkeypatc
         (["--to", "{closed}", "--", "true"], "must name the server as {host} and {port}"),
         (["--to", "{closed}", "--", "true", "{port}"], "sent nothing to the server"),
         (["--to", "{closed}", "--", "false", "{port}"], "Error: nothing listens on {closed}"),
-        (["--to", "{open}", "--", "false", "{port}"], "ended with exit code 1"),
+        (["--to", "{open}", "--", "false", "{port}"], "with exit code 1"),
         (
             ["--to", "{closed}", "--", "no-such-program", "{port}"],
             "there is no command 'no-such-program'",

@@ -103,10 +103,11 @@ def _configured(config: pytest.Config, name: str) -> object:
     """Return an option from the configuration file, whichever type it has there."""
     try:
         return config.getini(dest(name))
-    except TypeError:
+    except (TypeError, pytest.UsageError) as error:
         # In its own TOML tables, pytest 9 accepts only one type for each option.
         # Ours take several: `90` or "5m", "DATABASE_URL" or a list.
-        if config.inipath is None or config.inipath.suffix != ".toml":
+        is_wrong_type = isinstance(error.__cause__ or error, TypeError)  # later versions wrap it
+        if not is_wrong_type or config.inipath is None or config.inipath.suffix != ".toml":
             raise
         document = tomllib.loads(config.inipath.read_text(encoding="utf-8"))
         table = document["pytest"] if "pytest" in document else document["tool"]["pytest"]
