@@ -665,6 +665,7 @@ straybit_flips = 4
 straybit_time = 90
 straybit_seed = 5
 straybit_control = false
+filterwarnings = ["error::pytest.PytestDeprecationWarning"]
 straybit_fail_under = 0.9
 straybit_through = ["REDIS_URL", "OTHER_URL"]
 """

@@ -8,6 +8,7 @@ from __future__ import annotations
 import re
 import shlex
 import tomllib
+import warnings
 from pathlib import Path
 
 import pytest
@@ -102,7 +103,10 @@ def is_on(config: pytest.Config, name: str) -> bool:
 def _configured(config: pytest.Config, name: str) -> object:
     """Return an option from the configuration file, whichever type it has there."""
     try:
-        return config.getini(dest(name))
+        with warnings.catch_warnings():
+            # pytest 9.2 announces that a list will become a TypeError, which is handled below.
+            warnings.simplefilter("ignore", pytest.PytestDeprecationWarning)
+            return config.getini(dest(name))
     except (TypeError, pytest.UsageError) as error:
         # In its own TOML tables, pytest 9 accepts only one type for each option.
         # Ours take several: `90` or "5m", "DATABASE_URL" or a list.
