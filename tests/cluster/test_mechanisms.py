@@ -5,7 +5,7 @@ without any one of the mechanisms, the same six flips cause no outage.
 import pytest
 
 from straybit.journal.file import Journal
-from straybit.scenarios.july_2008.play import PER_STORAGE, July
+from straybit.scenarios.july_2008.play import REQUESTS_PER_STORAGE_NODE, July
 from straybit.scenarios.run import Run
 from straybit.trial.budgets import budgets_with
 from straybit_nodes.gossip.rules import Rules
@@ -58,7 +58,7 @@ def flipped(july, load):
     """Deliver six flips, then wait for as long as a collapse would take."""
     trial = july.run.trial("july", *july.flips)
     trial.begin()
-    assert july.bring_about(trial)
+    assert july.deliver_flips(trial)
     trial.revert()
     since_s = july.run.now() + SETTLED_S
     assert july.run.wait_until(lambda: load.settled_s() >= since_s + WINDOW_S, 4 * WINDOW_S)
@@ -72,7 +72,7 @@ def test_without_one_mechanism_nothing_collapses(july, removed):
     and both regions keep serving.
     """
     one = july(REMOVED[removed])
-    with one.run.load(one.request, per_storage=PER_STORAGE) as load:
+    with one.run.load(one.request, per_storage=REQUESTS_PER_STORAGE_NODE) as load:
         since_s, wrong = flipped(one, load)
     for region in ("eu", "us"):
         success = load.success(region, since_s, since_s + WINDOW_S)
@@ -87,7 +87,7 @@ def test_a_clean_fault_is_no_collapse(july, fault):
     both regions are back at 100% within five seconds.
     """
     one = july()
-    with one.run.load(one.request, per_storage=PER_STORAGE) as load:
+    with one.run.load(one.request, per_storage=REQUESTS_PER_STORAGE_NODE) as load:
         assert one.run.wait_until(lambda: load.settled_s() >= load.started_s + 1, 10)
         for service in ("storage-5", "gossip-5"):
             getattr(one.run.cluster, fault)(service)

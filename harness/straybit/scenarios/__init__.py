@@ -1,4 +1,4 @@
-"""Published incidents, one per file. To add one, add its file and a line in `SCENARIOS`."""
+"""Scenarios that reproduce published incidents. To add one, list it in `SCENARIOS`."""
 
 from __future__ import annotations
 
@@ -25,9 +25,8 @@ SCENARIOS = {
 def find_scenario(name: str) -> Scenario:
     """Return the scenario of that name. Raises ValueError, which lists the known names."""
     if name not in SCENARIOS:
-        raise ValueError(
-            f"there is no scenario {name!r}; {suggest_alternatives(name, SCENARIOS, 'choose from')}"
-        )
+        hint = suggest_alternatives(name, SCENARIOS, "choose from")
+        raise ValueError(f"there is no scenario {name!r}; {hint}")
     scenario: Scenario = resolve_name(SCENARIOS[name])
     return scenario
 
@@ -42,13 +41,16 @@ def load_scenario(text: str) -> Scenario:
     import runpy  # noqa: PLC0415 - only for a user's own file
 
     try:
-        found = [value for value in runpy.run_path(text).values() if isinstance(value, Scenario)]
+        namespace = runpy.run_path(text)
     except OSError as error:
         raise ValueError(f"cannot read {text}: {error.strerror}") from None
     except Exception as error:
         raise ValueError(f"{text} does not load: {type(error).__name__}: {error}") from None
-    if len(found) != 1:
+
+    scenarios = [value for value in namespace.values() if isinstance(value, Scenario)]
+    if len(scenarios) != 1:
         raise ValueError(
-            f"{text} defines {len(found)} scenarios; decorate exactly one function with @scenario"
+            f"{text} defines {len(scenarios)} scenarios; "
+            "decorate exactly one function with @scenario"
         )
-    return msgspec.structs.replace(found[0], source=text)
+    return msgspec.structs.replace(scenarios[0], source=text)

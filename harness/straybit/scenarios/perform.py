@@ -1,4 +1,4 @@
-"""Run a scenario: start the cluster, play the scenario, and write the journal and the reports."""
+"""Run a scenario: start the cluster, call the scenario, and write the journal and reports."""
 
 from __future__ import annotations
 
@@ -25,15 +25,15 @@ from straybit.targets.reference.settings import Settings, describe_cluster
 from straybit_faults.client import ProxyError
 from straybit_nodes.gossip.rules import Rules
 
-DEBUG = "STRAYBIT_DEBUG"
+DEBUG_VARIABLE = "STRAYBIT_DEBUG"
 """Environment variable that adds a traceback to the one-line message of an error."""
 
 _EXPECTED_ERRORS = (BackendError, ControlError, ProxyError, OSError)
 """Errors whose messages are written for users."""
 PACES = {1.0: "at full speed", 2.0: "at half speed", 4.0: "at a quarter of the speed"}
-"""Speeds of the first try and of two more in slow motion,
-in which a stall of the host matters less.
+"""The paces of the first attempt and of two retries, with their descriptions.
 
+In slow motion, a stall of the host matters less.
 A host that stalls every time is unsuitable for measurements.
 """
 
@@ -48,12 +48,12 @@ def perform(
     progress: Callable[[str], None] = lambda _: None,
     before: Iterable[records.JournalRecord] = (),
 ) -> RunResult:
-    """Play `scenario` once and write journal, logs and reports to `folder`,
-    which must not contain a journal yet.
+    """Run `scenario` once, and write the journal, logs and reports to `folder`.
 
-    `before` is recorded first: what is known from earlier attempts.
-    Any error during the run,
-    including a mistake in the scenario, is recorded as the reason for having no verdict.
+    `folder` must not contain a journal yet.
+    `before` has records about earlier attempts, which are written first.
+    Any error during the run, including a mistake in the scenario,
+    is recorded as the reason why there is no verdict.
     KeyboardInterrupt is raised again after the cluster has been stopped
     and the reports have been written.
     Raises OSError if the folder cannot be written.
@@ -61,7 +61,7 @@ def perform(
     folder.mkdir(parents=True, exist_ok=True)
     replay = settings.run_command(scenario.source or scenario.name)
     budgets = {name: budget_s * settings.pace for name, budget_s in settings.budgets.items()}
-    head = describe_run(
+    run_started = describe_run(
         scenario.name,
         command=command or replay,
         id=folder.name,
@@ -79,7 +79,7 @@ def perform(
     journal = Journal(folder / "journal.ndjson", clock=backend.clock.now)
     try:
         with journal:
-            for record in (head, *before):
+            for record in (run_started, *before):
                 journal.write(record)
             with record_errors(journal, scenario.name), ExitStack() as stack:
                 with journal.phase("start"):
@@ -102,7 +102,7 @@ def perform(
                     replay=replay,
                     progress=progress,
                 )
-                _play(scenario, run)
+                _run_scenario(scenario, run)
     except BaseException:
         with suppress(OSError):  # the first error is the one to report
             write_reports(folder)
@@ -120,49 +120,51 @@ def perform_attempts(
     progress: Callable[[str], None] = lambda _: None,
     say: Callable[[str], None] = lambda _: None,
 ) -> RunResult:
-    """Play as `perform` does.
+    """Call `perform`, and retry in slow motion, at most twice, if the host stalled.
 
-    A run on a stalled host proves nothing: say so and repeat it slower, at most twice.
-    Full speed is left out if it would overload the machine anyway.
+    Each retry is reported through `say` and in the journal of the last attempt.
+    Full speed is skipped if it would overload the machine anyway.
     The last attempt's files are in `folder`, those of earlier attempts in `folder/try-N`.
-    The last log names them.
-    Raises what `perform` raises.
+    Raises the same errors as `perform`.
     """
-    earlier: list[records.LogLine] = []
-    paces = [*PACES]
+    notes: list[records.LogLine] = []
+    paces = list(PACES)
     if scenario.is_heavy and backend.is_cramped:
         del paces[0]
-        what = (
+        note = (
             f"played {PACES[paces[0]]}, "
             "because this machine has few processors for so many containers"
         )
-        earlier.append(records.LogLine(at_s=0.0, service="host", what=what))
-        say(f"{scenario.name}: {what}")
-    for number, pace in enumerate(paces, 1):
+        notes.append(records.LogLine(at_s=0.0, service="host", what=note))
+        say(f"{scenario.name}: {note}")
+
+    for attempt, pace in enumerate(paces, 1):
         existing = set(folder.iterdir()) if folder.is_dir() else set()
         slowed = msgspec.structs.replace(settings, pace=settings.pace * pace)
         result = perform(
-            scenario, slowed, backend, folder, command=command, progress=progress, before=earlier
+            scenario, slowed, backend, folder, command=command, progress=progress, before=notes
         )
-        why = result.host
-        if not why or number == len(paces):
+        host_problem = result.host
+        if not host_problem or attempt == len(paces):
             break
-        name, repeated = f"try-{number}", f"repeated {PACES[paces[number]]}"
-        _set_aside(folder, existing, name)
-        what = f"{name} proved nothing, and was {repeated}: {why}"
-        earlier.append(records.LogLine(at_s=0.0, service="host", what=what))
+
+        subfolder = f"try-{attempt}"
+        _set_aside(folder, existing, subfolder)
+        next_speed = PACES[paces[attempt]]
+        note = f"{subfolder} proved nothing, and was repeated {next_speed}: {host_problem}"
+        notes.append(records.LogLine(at_s=0.0, service="host", what=note))
         say(
-            f"{scenario.name}: no verdict, {why}; {repeated}; "
-            f"that attempt is kept in {folder / name}"
+            f"{scenario.name}: no verdict, {host_problem}; repeated {next_speed}; "
+            f"that attempt is kept in {folder / subfolder}"
         )
     return result
 
 
 def _set_aside(folder: Path, existing: set[Path], name: str) -> None:
     """Move the files of an attempt, all but the `existing` ones, into the subfolder `name`."""
-    left = [path for path in folder.iterdir() if path not in existing]
+    new_paths = [path for path in folder.iterdir() if path not in existing]
     (folder / name).mkdir()
-    for path in left:
+    for path in new_paths:
         path.rename(folder / name / path.name)
 
 
@@ -170,17 +172,15 @@ def _set_aside(folder: Path, existing: set[Path], name: str) -> None:
 def record_errors(journal: Journal, what: str) -> Iterator[None]:
     """Record errors of the block in the journal, and suppress them.
 
-    Interruptions are raised again, and so are errors from stopping the cluster after one.
+    `what` names the running code in the message of an unexpected error.
+    KeyboardInterrupt is re-raised, as is an error that occurs while cleaning up after one.
     """
     try:
         yield
     except KeyboardInterrupt:
         journal.write(records.Interrupted())
         raise
-    except (
-        Exception,
-        SystemExit,
-    ) as error:  # scenarios are user code: they may raise anything, and that is no verdict
+    except (Exception, SystemExit) as error:  # scenarios are user code, and may raise anything
         journal.write(_error_record(error, what))
         if interruption(error):
             journal.write(records.Interrupted())
@@ -197,7 +197,7 @@ def _error_record(error: BaseException, what: str) -> records.Error:
     text = f"{type(error).__name__}: {error}"
     if isinstance(error, _EXPECTED_ERRORS):
         return records.Error(what=text, host=isinstance(error, BackendError) and error.slow)
-    if os.environ.get(DEBUG):
+    if os.environ.get(DEBUG_VARIABLE):
         traceback.print_exception(error)
     frame = traceback.extract_tb(error.__traceback__)[-1]
     line = text.replace("\n", " ")
@@ -206,27 +206,26 @@ def _error_record(error: BaseException, what: str) -> records.Error:
     )
 
 
-def _play(scenario: Scenario, run: Run) -> None:
-    """Play the scenario.
-
-    Then record the trials that it forgot, services that exited, and gaps in their logs.
-    """
+def _run_scenario(scenario: Scenario, run: Run) -> None:
+    """Call the scenario, then record forgotten trials, unexpected exits and gaps in the logs."""
     try:
         scenario.play(run)
-        for id_ in run.unrecorded():
-            what = (
-                f"trial {id_} was begun and never recorded: "
+        for trial_id in run.unrecorded():
+            message = (
+                f"trial {trial_id} was begun and never recorded: "
                 "write run.record(trial.finish()) in the scenario"
             )
-            run.record(records.Error(what=what))
+            run.record(records.Error(what=message))
     finally:
         run.close()
-        for exit_ in run.cluster.exits():
-            what = f"exited unexpectedly with status {exit_.status}"
-            run.record(
-                records.LogLine(at_s=exit_.t - run.started, service=exit_.service, what=what)
-            )
-            if exit_.host:
-                run.record(records.Error(what=f"{exit_.service}: {exit_.host}", host=True))
+        _record_exits(run)
         for gap in run.cluster.system.lost():
             run.record(records.Error(what=gap, host=True))
+
+
+def _record_exits(run: Run) -> None:
+    for crash in run.cluster.exits():
+        message = f"exited unexpectedly with status {crash.status}"
+        run.record(records.LogLine(at_s=crash.t - run.started, service=crash.service, what=message))
+        if crash.host:
+            run.record(records.Error(what=f"{crash.service}: {crash.host}", host=True))

@@ -1,8 +1,7 @@
-"""The interface between a scenario and its run:
-cluster, clock, clients, faults, recovery, and journal.
+"""The object through which a scenario uses the cluster and writes to the journal.
 
-The cluster's clock provides clients, waiting and concurrency:
-boto3, tenacity and threads, or virtual time.
+All waiting and concurrency go through the cluster's clock,
+so the same scenario runs in real time and on virtual time.
 """
 
 from __future__ import annotations
@@ -22,6 +21,7 @@ from straybit.journal.file import Journal
 from straybit.outcome import DANGEROUS
 from straybit.targets.reference.cluster import Cluster
 from straybit.targets.reference.restore import Recovery, RestoreError, StageResult, restore
+from straybit.targets.reference.service_names import names_of_kind
 from straybit.trial.trial import Trial
 from straybit.workload.checked_client import BUCKET, LedgerClient, Stored
 from straybit.workload.ledger import Ledger
@@ -36,9 +36,9 @@ T = TypeVar("T")
 
 BIN_S = 0.5
 """Width, in seconds, of the bins in which successful requests are counted."""
-WORKERS = 6
+SCAN_CLIENTS = 6
 """Number of clients that scan concurrently."""
-SCAN_S = 5.0
+RETRY_FOR_S = 5.0
 """Time limit for reading a key or creating a bucket.
 
 Errors are retried, since they do not show what is stored.
@@ -76,12 +76,12 @@ class Run(RunAttributes):
         self._journal = journal
         self._progress = progress
         self._clients: dict[tuple[str, str], LedgerClient] = {}
-        self._homes: dict[str, str] = {}
+        self._region_by_key: dict[str, str] = {}
         self._lock = threading.Lock()
         self._trials: list[Trial] = []
         self._recorded: list[records.Trial] = []
 
-    # -- time --------------------------------------------------------------------------------------
+    # Time
 
     def now(self) -> float:
         """Return the seconds since the start of the run."""
@@ -107,9 +107,7 @@ class Run(RunAttributes):
         return self.cluster.clock.wait_until(done, within_s, every_s=every_s)
 
     def together(self, *calls: Callable[[], T], at_once: int | None = None) -> tuple[T, ...]:
-        """Make all calls at the same time, at most `at_once` of them,
-        and return their results in order.
-        """
+        """Make the calls concurrently, at most `at_once` at a time; return the results in order."""
         return self.cluster.clock.together(calls, at_once=at_once)
 
     @contextmanager
@@ -119,7 +117,7 @@ class Run(RunAttributes):
         with self._journal.phase(name):
             yield
 
-    # -- the journal -------------------------------------------------------------------------------
+    # The journal
 
     def record(self, record: records.JournalRecord) -> None:
         """Write a record, such as that of a trial, to the journal."""
@@ -130,7 +128,8 @@ class Run(RunAttributes):
     def unrecorded(self) -> tuple[str, ...]:
         """Return the ids of trials that were started but not recorded."""
         begun = Counter(trial.id for trial in self._trials if trial.begun)
-        return tuple((begun - Counter(trial.id for trial in self._recorded)).elements())
+        recorded = Counter(trial.id for trial in self._recorded)
+        return tuple((begun - recorded).elements())
 
     def expect(self, text: str, met: bool, detail: str = "") -> bool:
         """Record whether an expectation was met, and return it.
@@ -138,24 +137,19 @@ class Run(RunAttributes):
         A dangerous outcome of a recorded trial counts as expected if `text` or `detail` names it,
         as in "it spreads".
         """
-        about = tuple(
-            t.id
-            for t in self._recorded
-            if t.outcome in DANGEROUS and _mentions(f"{text}: {detail}", t)
+        trial_ids = tuple(
+            trial.id
+            for trial in self._recorded
+            if trial.outcome in DANGEROUS and _mentions(f"{text}: {detail}", trial)
         )
-        self.record(records.Expectation(text=text, met=met, detail=detail, about=about))
+        self.record(records.Expectation(text=text, met=met, detail=detail, about=trial_ids))
         return met
 
-    # -- clients -----------------------------------------------------------------------------------
+    # Clients
 
     def balancers(self, region: str | None = None) -> list[str]:
         """Return the names of the load balancers, of one region or of all."""
-        services = self.topology.services()
-        return [
-            s.name
-            for s in services
-            if s.kind is ServiceKind.BALANCER and region in (None, s.region)
-        ]
+        return names_of_kind(self.topology, ServiceKind.BALANCER, region)
 
     def regions(self) -> tuple[str, ...]:
         """Return the names of the regions, the smaller one first."""
@@ -179,19 +173,19 @@ class Run(RunAttributes):
         """
         for region in self.regions():
             client = self.client(self.balancers(region)[0])
-            if not self.wait_until(lambda client=client: client.create_bucket().ok, SCAN_S):  # type: ignore[misc]
+            if not self.wait_until(lambda client=client: client.create_bucket().ok, RETRY_FOR_S):  # type: ignore[misc]
                 raise RuntimeError(
-                    f"region {region} could not create the bucket {BUCKET} within {SCAN_S:g} s"
+                    f"region {region} could not create the bucket {BUCKET} within {RETRY_FOR_S:g} s"
                 )
 
     def put(self, key: str, body: bytes, *, balancer: str, mode: str = "today-default") -> Reply:
         """Write an object through this load balancer, and remember it."""
-        self._homes[key] = self.topology.service(balancer).region
+        self._region_by_key[key] = self.topology.service(balancer).region
         return self.client(balancer, mode).put(key, body)
 
     def home(self, key: str) -> str:
         """Return the region in which `key` was last written. Raises KeyError if it never was."""
-        return self._homes[key]
+        return self._region_by_key[key]
 
     def get(self, key: str, *, balancer: str, mode: str = "today-default") -> Stored:
         """Read an object and compare it with what was written: right, wrong, lost or error."""
@@ -200,21 +194,23 @@ class Run(RunAttributes):
     def scan(self, keys: Iterable[tuple[str, str]]) -> tuple[Stored, ...]:
         """Read each (key, balancer) as `get` does. Errors are retried for 5 seconds."""
 
-        def one(key: str, balancer: str) -> Stored:
-            found: list[Stored] = []
+        def read_with_retries(key: str, balancer: str) -> Stored:
+            attempts: list[Stored] = []
 
-            def read() -> bool:
-                found[:] = [self.get(key, balancer=balancer)]
-                return found[0].verdict != "error"
+            def try_read() -> bool:
+                attempts.append(self.get(key, balancer=balancer))
+                return attempts[-1].verdict != "error"
 
-            self.wait_until(read, SCAN_S, every_s=0.1)
-            return found[0]
+            self.wait_until(try_read, RETRY_FOR_S, every_s=0.1)
+            return attempts[-1]
 
-        return self.together(*(partial(one, *pair) for pair in keys), at_once=WORKERS)
+        reads = [partial(read_with_retries, key, balancer) for key, balancer in keys]
+        return self.together(*reads, at_once=SCAN_CLIENTS)
 
     def load(self, request: Callable[[str, int], bool], *, per_storage: float) -> Load:
-        """Send `per_storage` requests per second for each storage node,
-        whether or not earlier ones were answered.
+        """Return a load of `per_storage` requests per second for each storage node.
+
+        Requests are sent on schedule, whether or not earlier ones were answered.
         """
         rates = {
             region.name: region.servers * per_storage / self._pace
@@ -229,15 +225,15 @@ class Run(RunAttributes):
         """Record how many requests succeeded over time, by region."""
         bins: dict[tuple[str, int], list[bool]] = {}
         for sample in samples:
-            bins.setdefault((sample.region, int(sample.at_s / BIN_S)), []).append(sample.ok)
-        for (region, number), oks in sorted(bins.items()):
+            bin_number = int(sample.at_s / BIN_S)
+            bins.setdefault((sample.region, bin_number), []).append(sample.ok)
+        for (region, bin_number), results in sorted(bins.items()):
+            at_s = round(bin_number * BIN_S, 3)
             self.record(
-                records.Sample(
-                    region=region, at_s=round(number * BIN_S, 3), ok=sum(oks), total=len(oks)
-                )
+                records.Sample(region=region, at_s=at_s, ok=sum(results), total=len(results))
             )
 
-    # -- faults and recovery -----------------------------------------------------------------------
+    # Faults and recovery
 
     def trial(self, id: str, *flips: Flip, title: str = "", drive: bool = False) -> Trial:
         """Create a trial.
@@ -264,10 +260,8 @@ class Run(RunAttributes):
 
         def on_stage(stage: StageResult) -> None:
             self._progress(stage.name)
-            at_s, until_s = (
-                round(stage.began - self.started, 3),
-                round(stage.ended - self.started, 3),
-            )
+            at_s = round(stage.began - self.started, 3)
+            until_s = round(stage.ended - self.started, 3)
             self.record(
                 records.RestoreStage(
                     name=stage.name, at_s=at_s, until_s=until_s, ok=stage.ok, note=stage.note
@@ -290,9 +284,7 @@ class Run(RunAttributes):
 
 
 def _mentions(text: str, trial: records.Trial) -> bool:
-    """Return whether a text names a trial's outcome ("spreads" for SPREAD),
-    or quotes the reason for it.
-    """
-    return re.search(rf"\b{trial.outcome}", text, re.IGNORECASE) is not None or (
-        bool(trial.why) and trial.why in text
-    )
+    """Return whether `text` names a trial's outcome ("spreads" for SPREAD) or quotes its reason."""
+    if re.search(rf"\b{trial.outcome}", text, re.IGNORECASE):
+        return True
+    return bool(trial.why) and trial.why in text

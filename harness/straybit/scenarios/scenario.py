@@ -1,8 +1,8 @@
-"""Scenarios: a published incident, its plan for a seed, and the function that plays it."""
+"""Scenarios: a published incident, its plan for a seed, and the function that runs it."""
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Sequence
 
 import msgspec
 
@@ -22,15 +22,17 @@ A slow machine can cause that, so it is retried.
 
 
 class Scenario(msgspec.Struct, frozen=True):
-    """`plan` returns what a dry run prints, one line each.
+    """A scenario that `straybit run` can run.
 
-    `play` performs the scenario and records everything.
-    An undefended run must end with `yes` in every row of its table `COMPARISON`;
-    this tells `demo` and the verdicts that a cluster failed as published,
-    and not in some other way.
-    `patience` is a factor for timeouts, for scenarios that do not depend on them.
-    A scenario `is_heavy` if its load keeps two processors busy when it runs in containers.
-    `not_tested` has lines for the report's last section. `source` is the path of a user's own file.
+    - `plan` returns the lines that a dry run prints.
+    - `play` runs the scenario and records everything.
+    - `patience` multiplies the nodes' timeouts, for scenarios that do not depend on them.
+    - `not_tested` has the lines of the report's last section.
+    - `source` is the path of the user's file that defines the scenario, if any.
+    - `is_heavy` is true if its load keeps two processors busy when it runs in containers.
+
+    An undefended run must end with `yes` in every row of its table `COMPARISON`.
+    That shows that the cluster failed as published, and not in some other way.
     """
 
     name: str
@@ -54,26 +56,27 @@ def comparison_table(incident: str, rows: Iterable[tuple[str, bool]]) -> Table:
 
 
 def as_published(result: RunResult) -> Expectation:
-    """Return whether an undefended cluster failed as published:
-    every row of the comparison must have come true.
+    """Return the expectation that an undefended cluster failed as published.
 
-    The answer is also no if the run has a reason for having no verdict,
-    or any INVALID trial, controls included.
-    The detail names what went differently.
+    It is met if every row of the comparison says `yes`, the run has a verdict,
+    and no trial or control is INVALID. Otherwise its detail lists the differences.
     """
-    rows = [row for table in result.tables if table.name == COMPARISON for row in table.rows]
-    wrong = [f"not met: {row[0]}" for row in rows if row[-1] != "yes"]
-    wrong += result.reasons
-    wrong += [
-        f"trial {trial.id} is INVALID"
-        for trial in result.trials
-        if trial.outcome is Outcome.INVALID
-    ]
+    rows: list[Sequence[object]] = []
+    for table in result.tables:
+        if table.name == COMPARISON:
+            rows += table.rows
+
+    differences = [f"not met: {row[0]}" for row in rows if row[-1] != "yes"]
+    differences += result.reasons
+    for trial in result.trials:
+        if trial.outcome is Outcome.INVALID:
+            differences.append(f"trial {trial.id} is INVALID")
+
     defences = ", ".join(result.defences) or "none"
     return Expectation(
         text=f"{result.scenario} with defences {defences} fails as in 2008",
-        met=bool(rows) and not wrong,
-        detail="; ".join(wrong) or f"{len(rows)} of {len(rows)} steps match",
+        met=bool(rows) and not differences,
+        detail="; ".join(differences) or f"{len(rows)} of {len(rows)} steps match",
     )
 
 
@@ -85,6 +88,8 @@ def scenario(
     plan: Callable[[Topology, int], tuple[str, ...]] = lambda _topology, _seed: (),
 ) -> Callable[[Callable[[Run], None]], Scenario]:
     """Turn a function that takes a `Run` into a scenario, which `straybit run FILE.py` can run."""
-    return lambda play: Scenario(
-        name=name, title=title or name, incident=incident, plan=plan, play=play
-    )
+
+    def decorate(play: Callable[[Run], None]) -> Scenario:
+        return Scenario(name=name, title=title or name, incident=incident, plan=plan, play=play)
+
+    return decorate

@@ -8,8 +8,9 @@ from typing import Any, Protocol, TypeVar
 
 
 class Reusable(Protocol):
-    """A running system that can be used again while it is clean,
-    or if it has a method `renew` that succeeds.
+    """A running system that can be reused while it is clean.
+
+    If it has a method `renew`, the pool tries that before it replaces the system.
     """
 
     def prove_clean(self) -> bool:
@@ -28,7 +29,7 @@ class Pool:
     def __init__(self, size: int = 1) -> None:
         self._size = size
         self._running: dict[Hashable, tuple[Any, ExitStack]] = {}
-        self._doubted: set[Hashable] = set()
+        self._possibly_damaged: set[Hashable] = set()
 
     def get(self, key: Hashable, start: Callable[[], AbstractContextManager[R]]) -> R:
         """Return the running system for `key` if it is clean.
@@ -36,15 +37,19 @@ class Pool:
         Otherwise, stop it and start a new one.
         If there is no room for a new system, stop the oldest one first.
         """
-        kept: R | None = self._running[key][0] if key in self._running else None
-        is_trusted = key not in self._doubted
-        self._doubted.discard(key)
-        if kept is not None and (
-            (is_trusted and kept.prove_clean()) or (hasattr(kept, "renew") and kept.renew())
-        ):
-            return kept
-        while key in self._running or len(self._running) >= self._size:
-            self._stop(key if key in self._running else next(iter(self._running)))
+        is_trusted = key not in self._possibly_damaged
+        self._possibly_damaged.discard(key)
+        if key in self._running:
+            running: R = self._running[key][0]
+            if is_trusted and running.prove_clean():
+                return running
+            if hasattr(running, "renew") and running.renew():
+                return running
+            self._stop(key)
+
+        while len(self._running) >= self._size:
+            oldest_key = next(iter(self._running))
+            self._stop(oldest_key)
         with ExitStack() as stack:
             system = stack.enter_context(start())
             self._running[key] = system, stack.pop_all()
@@ -52,7 +57,7 @@ class Pool:
 
     def forget(self, key: Hashable) -> None:
         """Renew or replace the system for `key` next time, because a trial may have damaged it."""
-        self._doubted.add(key)
+        self._possibly_damaged.add(key)
 
     def close(self) -> None:
         """Stop every system, oldest first.
@@ -64,4 +69,5 @@ class Pool:
                 stack.callback(self._stop, key)
 
     def _stop(self, key: Hashable) -> None:
-        self._running.pop(key)[1].close()
+        _, stack = self._running.pop(key)
+        stack.close()

@@ -15,7 +15,7 @@ from straybit.workload.s3_clients import MODES, S3
 
 BUCKET = "straybit"
 BODY_BYTES = 512
-BUCKET_EXISTS = {"BucketAlreadyExists", "BucketAlreadyOwnedByYou"}
+BUCKET_EXISTS_CODES = {"BucketAlreadyExists", "BucketAlreadyOwnedByYou"}
 DEADLINE_S = 5.0
 
 
@@ -36,12 +36,14 @@ class S3Server(msgspec.Struct, frozen=True, kw_only=True):
         """Start the server and connect boto3 to it through the proxy."""
         port = backend.port()
         backend.run("s3", filled(shlex.split(self.command), port=port, folder=backend.folder))
-        host, listen = backend.link("client:s3", ("127.0.0.1", port), "http1")
-        s3 = S3(f"http://{host}:{listen}", MODES[self.mode], deadline_s=DEADLINE_S, keys=self.keys)
-        return _Running(s3, backend.seed)
+        host, proxy_port = backend.link("client:s3", ("127.0.0.1", port), "http1")
+        s3 = S3(
+            f"http://{host}:{proxy_port}", MODES[self.mode], deadline_s=DEADLINE_S, keys=self.keys
+        )
+        return _S3System(s3, backend.seed)
 
 
-class _Running(System):
+class _S3System(System):
     def __init__(self, s3: S3, seed: int) -> None:
         self._s3 = s3
         self._seed = seed
@@ -51,7 +53,7 @@ class _Running(System):
     def steady(self) -> Iterable[str]:
         """Create the bucket, unless it exists already."""
         reply = self._s3.create_bucket(BUCKET)
-        if reply.ok or reply.code in BUCKET_EXISTS:
+        if reply.ok or reply.code in BUCKET_EXISTS_CODES:
             return []
         return [f"no bucket can be made: {reply.status or 'no reply'} {reply.code}"]
 
@@ -61,7 +63,7 @@ class _Running(System):
         body = payload(self._seed, key, BODY_BYTES)
         put = self._s3.put(BUCKET, key, body)
         yield Answer(request=f"PUT /{BUCKET}/{key}", noticed_by=put.refusal, lost=put.is_lost)
-        if put.ok:  # a refused object is not there, and nobody expects it
+        if put.ok:  # a rejected object is not expected to exist
             self._written[key] = body
             yield self._get(key)
 
@@ -70,14 +72,15 @@ class _Running(System):
         yield from map(self._get, self._written)
 
     def _get(self, key: str) -> Answer:
-        got = self._s3.get(BUCKET, key)
-        wrong = (
-            "was answered with other bytes than were written"
-            if got.ok and got.body != self._written[key]
-            else ""
-        )
+        reply = self._s3.get(BUCKET, key)
+        wrong = ""
+        if reply.ok and reply.body != self._written[key]:
+            wrong = "was answered with other bytes than were written"
         return Answer(
-            request=f"GET /{BUCKET}/{key}", wrong=wrong, noticed_by=got.refusal, lost=got.is_lost
+            request=f"GET /{BUCKET}/{key}",
+            wrong=wrong,
+            noticed_by=reply.refusal,
+            lost=reply.is_lost,
         )
 
     def close(self) -> None:

@@ -34,31 +34,30 @@ The system then has the same time to become steady.
 CLEAN = frozenset({Outcome.DETECTED, Outcome.MASKED})
 """Outcomes of trials after which a system can be used again."""
 
-GROUP = "straybit.targets"
+ENTRY_POINT_GROUP = "straybit.targets"
 PROGRAMS = ("straybit.backends.processes.programs",)
 """The modules that a fork server for targets imports."""
 
 
 def find_target(name: str) -> Target | Compose:
-    """Return the target that `name` stands for:
-    a compose file, `MODULE:ATTR`, or an entry point in `GROUP`.
+    """Load the target `name`: a compose file, `MODULE:ATTR`, or the name of an entry point.
 
     If it is a class, call it without arguments. Raises TargetError.
     """
     if name.endswith((".yaml", ".yml")):
         return Compose(name)
-    installed = {entry.name: entry for entry in entry_points(group=GROUP)}
+    installed = {entry.name: entry for entry in entry_points(group=ENTRY_POINT_GROUP)}
     if ":" not in name and name not in installed:
-        there = f"; {suggest_alternatives(name, installed, 'installed are')}" if installed else ""
-        raise TargetError(
-            f"there is no target {name!r}{there}; give MODULE:ATTR, such as shop:Shop"
-        )
+        hint = ""
+        if installed:
+            hint = f"; {suggest_alternatives(name, installed, 'installed are')}"
+        raise TargetError(f"there is no target {name!r}{hint}; give MODULE:ATTR, such as shop:Shop")
     if str(Path.cwd()) not in sys.path:
         sys.path.insert(0, str(Path.cwd()))  # as `python -m` does
     try:
         module, _, attribute = name.partition(":")
-        found = getattr(import_module(module), attribute) if attribute else installed[name].load()
-        target: Target | Compose = found() if isinstance(found, type) else found
+        loaded = getattr(import_module(module), attribute) if attribute else installed[name].load()
+        target: Target | Compose = loaded() if isinstance(loaded, type) else loaded
     except Exception as error:
         raise TargetError(
             f"target {name!r} cannot be loaded: {type(error).__name__}: {error}"
@@ -94,39 +93,47 @@ def start_target(
     """
     if isinstance(target, Compose):
         with start_compose(target, seed) as system:
-            system.found_as, system.trials = name or system.found_as, Trials(system)
+            system.found_as = name or system.found_as
+            system.trials = Trials(system)
             yield system
         return
-    owner = type(target).__name__
+    target_name = type(target).__name__
     wires = getattr(target, "wires", ())
     within_s = getattr(target, "start_within_s", START_S)
     with (
         nullcontext(fork_server) if fork_server else start_fork_server() as forks,
         closing(ProcessHost(forks, folder, seed=seed, wires=wires)) as host,
     ):
-        system = call_guarded(owner, "start", lambda: target.start(host), within_s)
+        system = call_guarded(target_name, "start", lambda: target.start(host), within_s)
         if not isinstance(system, System):
-            raise TargetError(f"{owner}.start returned {system!r}; return a straybit.target.System")
-        system.backend, system.found_as, system.trials = host, name, Trials(system)
+            raise TargetError(
+                f"{target_name}.start returned {system!r}; return a straybit.target.System"
+            )
+        system.backend = host
+        system.found_as = name
+        system.trials = Trials(system)
         try:
-            _await_steady(owner, Guard(system), host, within_s)
+            _await_steady(target_name, Guard(system), host, within_s)
             yield system
         except BaseException:
             with suppress(TargetError):  # the first error is more useful
-                call_guarded(owner, "close", system.close, system.call_within_s)
+                call_guarded(target_name, "close", system.close, system.call_within_s)
             raise
-        call_guarded(owner, "close", system.close, system.call_within_s)
+        call_guarded(target_name, "close", system.close, system.call_within_s)
 
 
-def _await_steady(owner: str, asked: Guard, host: ProcessHost, within_s: float) -> None:
-    def crashed() -> list[str]:
+def _await_steady(target_name: str, guard: Guard, host: ProcessHost, within_s: float) -> None:
+    def crashed_services() -> list[str]:
         return [exit.service for exit in host.exits() if exit.status]
 
-    if missing := await_nothing_wrong(
-        asked.steady, host.clock, within_s, give_up=crashed, every_s=0.05
-    ):
-        ended = "".join(f"; {name} ended: {host.last_words(name)}" for name in crashed())
-        raise TargetError(f"{owner} is not steady: {missing[0]}{ended}")
+    problems = await_nothing_wrong(
+        guard.steady, host.clock, within_s, give_up=crashed_services, every_s=0.05
+    )
+    if problems:
+        message = f"{target_name} is not steady: {problems[0]}"
+        for name in crashed_services():
+            message += f"; {name} ended: {host.last_words(name)}"
+        raise TargetError(message)
 
 
 class ReusableSystem:
@@ -134,7 +141,7 @@ class ReusableSystem:
 
     def __init__(self, system: System) -> None:
         self.system = system
-        self._golden = Guard(system).golden()
+        self._baseline = Guard(system).golden()
 
     def prove_clean(self) -> bool:
         """Return whether the system works, and no earlier trial can have left hidden damage.
@@ -144,30 +151,27 @@ class ReusableSystem:
         A changed message that nobody noticed may do damage later,
         for which the next flip would be blamed.
         """
-        records = [trial.record for trial in getattr(self.system.trials, "made", ())]
-        if any(
-            record is None or record.outcome not in CLEAN or _went_through(record)
-            for record in records
-        ):
+        trials = getattr(self.system.trials, "made", ())
+        if any(_may_have_left_damage(trial.record) for trial in trials):
             return False
-        asked, spread = Guard(self.system), Spread(self._golden, ())
+
+        guard = Guard(self.system)
+        spread = Spread(self._baseline, ())
         try:
-            doubts = self.system.backend.doubts()
-            stored = filter(damage_in, asked.reread())
-            return not [
-                *doubts,
-                *asked.steady(),
-                *spread.look(asked.state()),
-                *spread.silent,
-                *stored,
-            ]
+            problems: list[object] = list(self.system.backend.doubts())
+            answers = guard.reread()
+            problems += guard.steady()
+            problems += spread.look(guard.state())
+            problems += spread.silent
+            problems += [answer for answer in answers if damage_in(answer)]
+            return not problems
         except (TargetError, ProxyError):
             return False
 
     def renew(self) -> bool:
-        """Return whether the system has made itself as good as new.
+        """Try to reset the system to its initial state, and return whether that succeeded.
 
-        If so, `system` is another object from now on.
+        If so, `system` is replaced by a new object.
         """
         if not (isinstance(self.system, ComposeSystem) and self.system.renew()):
             return False
@@ -176,8 +180,10 @@ class ReusableSystem:
         return True
 
 
-def _went_through(record: Trial) -> bool:
-    """Return whether a changed message was accepted, and nobody noticed."""
+def _may_have_left_damage(record: Trial | None) -> bool:
+    """Return whether a trial was not judged, did damage, or changed a message unnoticed."""
+    if record is None or record.outcome not in CLEAN:
+        return True
     changed = any(receipt.is_about_content and not receipt.control for receipt in record.receipts)
     return changed and record.outcome is Outcome.MASKED
 

@@ -39,7 +39,7 @@ def test_an_owner_is_asked_for_news_as_long_as_it_answers(july, answers, times):
 
     july.run.cluster.control = lambda _: SimpleNamespace(exchange=exchange)
     july.run.wait_until = lambda *_, **__: next(waits)
-    assert july.chase(flip, ())
+    assert july.trigger_exchanges(flip, ())
     assert (asked.count(owner_of(flip)), asked.count(flip.link.callee)) == (times, 4)
 
 
@@ -51,7 +51,7 @@ def test_nobody_is_asked_any_more_once_the_time_is_over(july):
     trial = SimpleNamespace(
         flips=flips, unsent=lambda: flips[1:], look=list, wait_delivered=lambda _: True
     )
-    assert not july.bring_about(trial)
+    assert not july.deliver_flips(trial)
 
 
 @pytest.mark.parametrize("arrived", [True, False])
@@ -69,5 +69,5 @@ def test_flips_that_nobody_acknowledges_are_not_brought_about(july, arrived):
         look=lambda: looks.append(1),
         wait_delivered=lambda _: arrived,
     )
-    assert july.bring_about(trial) is arrived
+    assert july.deliver_flips(trial) is arrived
     assert looks

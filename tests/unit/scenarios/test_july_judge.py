@@ -22,9 +22,9 @@ RIGHT = Stored("key", "right", Reply(True))
 NOTICED = (0.1,) * 5 + (2.0,)
 
 
-def missed(trial=HELD, noticed=NOTICED, found=(RIGHT,), through=1.0, verified=1.0):
+def missed(trial=HELD, noticed=NOTICED, found=(RIGHT,), overall_success=1.0, final_success=1.0):
     """First words of the expectations that are not met."""
-    judged = expectations(trial, noticed, found, through=through, verified=verified)
+    judged = expectations(trial, noticed, found, overall_success=through, final_success=verified)
     return [e.text.split(",")[0] for e in judged if not e.met]
 
 
@@ -58,7 +58,7 @@ def test_a_cluster_that_holds_meets_everything():
             {"trial": msgspec.structs.replace(HELD, outcome=Outcome.NOTICED)},
             "no server accepts a wrong value",
         ),
-        ({"through": 0.999}, "every request succeeds in each region"),
+        ({"overall_success": 0.999}, "every request succeeds in each region"),
         (
             {"trial": msgspec.structs.replace(HELD, phases=TrialPhases())},
             "the cluster is steady again within budget",
@@ -67,7 +67,7 @@ def test_a_cluster_that_holds_meets_everything():
             {"trial": msgspec.structs.replace(HELD, phases=TrialPhases(recovered_s=5.1))},
             "the cluster is steady again within budget",
         ),
-        ({"verified": 0.9}, "every request succeeds at the end"),
+        ({"final_success": 0.9}, "every request succeeds at the end"),
         (
             {"found": (RIGHT, Stored("k", "lost", Reply(False, 404)))},
             "no acknowledged object is lost",
@@ -89,7 +89,7 @@ def test_who_noticed_is_said_if_anybody_did():
     """The detail also says how many flips were detected."""
     nobody = msgspec.structs.replace(HELD, detected_by=())
     told = [
-        expectations(trial, NOTICED, (), through=1, verified=1)[0].detail
+        expectations(trial, NOTICED, (), overall_success=1, final_success=1)[0].detail
         for trial in (HELD, nobody)
     ]
     assert told == ["6 of 6 detected by gossip-crc", "6 of 6 detected"]
@@ -102,7 +102,7 @@ def test_lost_objects_are_counted_apart_from_unreadable_ones():
         for verdict in ("right", "right", "wrong", "lost", "error")
     ]
     assert (
-        expectations(HELD, NOTICED, found, through=1, verified=1)[-1].detail
+        expectations(HELD, NOTICED, found, overall_success=1, final_success=1)[-1].detail
         == "2 of 5 lost, 1 could not be read"
     )
 

@@ -9,7 +9,7 @@ from unittest.mock import MagicMock
 import pytest
 
 from straybit.scenarios.july_2008 import play
-from straybit.scenarios.july_2008.play import DOWN_S, GOLDEN_S, ROLLING_S, VERIFY_S, July
+from straybit.scenarios.july_2008.play import BASELINE_S, DOWN_S, ROLLING_S, VERIFY_S, July
 from straybit.targets.reference.virtual.clock import SimClock
 from straybit.workload.load import Load
 from straybit_nodes.topology import Topology
@@ -138,13 +138,13 @@ def test_a_stall_spoils_what_takes_time(july):
     """
     july.sticky = False
     for through, spoiled in ((1.0, False), (0.99, True)):
-        july.through = through
-        assert july.spoiled is spoiled
+        july.overall_success = through
+        assert july.may_be_host_fault is spoiled
     july.sticky = True
     for down, down_again, restored, verified in product(
         [False, True], [False, True], [False, True], [0.9, 1.0]
     ):
-        july.down, july.down_again, july.restored, july.verified = (
+        july.down, july.down_again, july.restored, july.final_success = (
             down,
             down_again,
             restored,
@@ -152,12 +152,12 @@ def test_a_stall_spoils_what_takes_time(july):
         )
         helped = restored and verified == 1.0
         as_published = not down or down_again
-        assert july.spoiled is not (helped and as_published)
+        assert july.may_be_host_fault is not (helped and as_published)
     july.run.recovery, july.down = "none", False
     july.restored = False
-    assert not july.spoiled
+    assert not july.may_be_host_fault
     july.is_late = True
-    assert july.spoiled
+    assert july.may_be_host_fault
 
 
 def test_steady_means_that_the_first_message_does_no_harm_unchanged(july):
@@ -173,9 +173,9 @@ def test_steady_means_that_the_first_message_does_no_harm_unchanged(july):
         }
     )
     july.run.trial = lambda _id, flip, title: steps.append(flip.control) or control
-    july.bring_about = lambda trial: steps.append("send" if trial is control else "")
+    july.deliver_flips = lambda trial: steps.append("send" if trial is control else "")
     july.run.wait_until = lambda done, within_s: steps.append((done(), within_s))
-    july.steady_state(Told(now_s=GOLDEN_S, eu=(1.0, 20)))
+    july.run_baseline(Told(now_s=BASELINE_S, eu=(1.0, 20)))
     assert steps == [
         True,
         "begin",
@@ -183,17 +183,17 @@ def test_steady_means_that_the_first_message_does_no_harm_unchanged(july):
         "settle",
         "revert",
         "recover",
-        (True, 2 * GOLDEN_S),
+        (True, 2 * BASELINE_S),
         "finish",
     ]
-    late = Told(now_s=GOLDEN_S, eu=(1.0, 20))
+    late = Told(now_s=BASELINE_S, eu=(1.0, 20))
     late.started_s = 0.5
-    july.steady_state(late)
-    assert steps[-2] == (False, 2 * GOLDEN_S)
+    july.run_baseline(late)
+    assert steps[-2] == (False, 2 * BASELINE_S)
 
 
 @pytest.mark.parametrize(
-    ("through", "excuse", "overload", "doubts"),
+    ("overall_success", "excuse", "overload", "doubts"),
     [
         (1.0, "a stall", "no time", []),
         (0.5, "", "", []),
@@ -208,9 +208,9 @@ def test_the_machine_is_blamed_only_for_what_it_may_have_caused(
     """The run is then repeated in slow motion,
     so the trial must say that the machine was at fault.
     """
-    july.sticky, july.through, told = False, through, []
+    july.sticky, july.overall_success, told = False, through, []
     trial = SimpleNamespace(doubt=lambda why, *, host: told.append((why, host)))
-    july.blame(SimpleNamespace(excuse=excuse, overload=overload), trial)
+    july.invalidate_if_host_was_slow(SimpleNamespace(excuse=excuse, overload=overload), trial)
     assert told == doubts
 
 
@@ -288,14 +288,14 @@ def test_every_other_request_reads_the_newest_key_unless_requests_fail(july):
         ("put", "eu-4", "lb-1"),
         ("put", "eu-5", "lb-1"),
     ]
-    assert july.homes == {"eu-1": "lb-1", "eu-2": "lb-2", "eu-5": "lb-1"}
+    assert july.balancer_by_key == {"eu-1": "lb-1", "eu-2": "lb-2", "eu-5": "lb-1"}
 
 
 def test_a_read_that_is_not_right_is_no_success(july):
     """Wrong, lost and failed reads all count as failures."""
-    july.homes["eu-0"] = "lb"
+    july.balancer_by_key["eu-0"] = "lb"
     for verdict in ("wrong", "lost", "error"):
-        july.newest["eu"] = "eu-0"
+        july.newest_key["eu"] = "eu-0"
         july.run.get = lambda key, balancer, verdict=verdict: SimpleNamespace(verdict=verdict)
         assert not july.request("eu", 1)
 
@@ -355,7 +355,7 @@ def test_the_aftermath_begins_when_the_flips_were_read(monkeypatch, delivered, w
     run.now.return_value = 0.0
     trial = run.trial.return_value
     trial.wait_felt = lambda _: run.now.configure_mock(return_value=1.0)
-    july.steady_state.return_value, july.bring_about.return_value = (None, 1.0), delivered
+    july.run_baseline.return_value, july.deliver_flips.return_value = (None, 1.0), delivered
     july.recover = lambda *_: armed.append(not trial.revert.called)
     monkeypatch.setattr(play, "July", lambda _: july)
     for judge in ("expectations", "comparison"):

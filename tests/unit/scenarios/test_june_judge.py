@@ -12,7 +12,7 @@ from straybit.journal.records import Alarm, Detection, TrialKind, TrialPhases
 from straybit.journal.result import fold
 from straybit.outcome import Outcome
 from straybit.scenarios.june_2008.judge import (
-    Seen,
+    JuneObservations,
     comparison,
     expectations,
     false_alarms,
@@ -100,7 +100,7 @@ def seen(defended, **changed):
         scan.append(Stored(w.key, "wrong" if w.key in damaged else "right", got))
         lines += [refused(w)] if w.key in caught else []
         lines.append(request(w))
-    facts = Seen(
+    facts = JuneObservations(
         plan=PLAN,
         replies=replies,
         scan=scan,
@@ -314,7 +314,7 @@ def test_a_slow_host_leaves_no_verdict(status):
     """
     excuse = "other programs took 60% of the processors"
     facts = seen(defended=True, excuse=excuse, replay="straybit run june-2008")
-    assert not facts.spoiled  # every request was answered all the same
+    assert not facts.may_be_host_fault  # every request was answered all the same
     first = next(iter(facts.replies))
     lost = msgspec.structs.replace(facts.replies[first], status=status)
     unanswered = {**facts.replies, first: lost}
@@ -345,7 +345,7 @@ def test_blind_monitor_decides_nothing():
     assert missed(seen(defended=True, alarms=[])) == [
         f"bad-digest-alarm names {PLAN.balancer} and no other"
     ]
-    assert missed(seen(defended=True, alarms=[], blind=["ValueError: torn"])) == []
+    assert missed(seen(defended=True, alarms=[], monitor_errors=["ValueError: torn"])) == []
 
 
 def test_receipts_are_felt_when_a_log_says_so():

@@ -12,7 +12,7 @@ from straybit.backends.observers import Follower, Observation, Observers
 from straybit.journal.records import Alarm, Error, FalseAlarm
 from straybit.scenarios.june_2008 import play as june_2008
 from straybit.scenarios.june_2008.plan import june_plan
-from straybit.scenarios.june_2008.play import GOLDEN, June
+from straybit.scenarios.june_2008.play import BASELINE_WRITES, June
 from straybit.targets.reference.virtual.clock import SimClock
 from straybit.trial.budgets import budgets_with
 from straybit.trial.steady import NotSteadyError
@@ -101,7 +101,7 @@ def test_every_third_acknowledged_key_is_read_at_once(plan):
     assert len(run.gets) == (len(plan.writes) - len(refused)) // 3
     assert not refused & set(run.gets)
     assert {write.balancer for write in plan.writes if write.key in run.gets} == set(REGIONS)
-    assert june.seen.replies.keys() == {write.key for write in plan.writes}
+    assert june.observed.replies.keys() == {write.key for write in plan.writes}
 
 
 def test_scan_reads_what_the_ledger_knows(plan):
@@ -111,7 +111,7 @@ def test_scan_reads_what_the_ledger_knows(plan):
     """
     run = FakeRun(lambda key: key.startswith("2008-md5"))
     june = June(run, plan)
-    june.golden()
+    june.run_baseline()
     june.load(plan.writes)
     run.put("of somebody else", b"x", balancer="lb-1", mode="2008-plain")
     june.plan = msgspec.structs.replace(plan, balancer="lb-2", writes=())
@@ -145,7 +145,7 @@ def test_golden_failure_is_a_reason_for_no_verdict(plan):
     good = June(run, plan)
     assert good.golden()
     assert run.told == []
-    assert len(good.seen.replies) >= GOLDEN
+    assert len(good.seen.replies) >= BASELINE_WRITES
     key = next(iter(good.seen.replies))
     run = FakeRun(key.__eq__)
     bad = June(run, plan)
@@ -169,10 +169,10 @@ def test_the_golden_stretch_lasts_as_long_as_it_must(plan, turn_s, second_s, too
     run.cluster, run.now = SimpleNamespace(clock=clock), clock.now
     run.together = lambda *calls, at_once: (clock.together(calls), clock.pause(turn_s))
     june = June(run, plan)
-    assert june.golden()
+    assert june.run_baseline()
     assert Counter(sample.at_s - 10 for sample in june.samples.values()) == {
-        0.0: GOLDEN,
-        second_s: GOLDEN,
+        0.0: BASELINE_WRITES,
+        second_s: BASELINE_WRITES,
     }
     assert clock.now() - 10 == took_s
 
@@ -195,15 +195,15 @@ def test_the_fault_is_on_every_request_that_the_balancer_relays(monkeypatch, uni
     june = June(run, plan)
     run.now()
     june.arm()
-    assert june.seen.armed_s == 1.0
+    assert june.observed.armed_s == 1.0
     assert armed == {
         link.name: kind
         for link in Topology().links()
         if link.name.startswith(f"{plan.balancer}:storage")
     }
     june.collect(SimpleNamespace(alarms=[], errors=[]), SimpleNamespace(excuse=""))
-    assert [receipt.link for receipt in june.seen.receipts] == [*armed]
-    assert {receipt.toxic for receipt in june.seen.receipts} == {"june"}
+    assert [receipt.link for receipt in june.observed.receipts] == [*armed]
+    assert {receipt.toxic for receipt in june.observed.receipts} == {"june"}
     monkeypatch.setattr(june_2008, "wait_steady", lambda *_, **__: SimpleNamespace(since=0.0))
     june.take_out()
     assert armed == {}
@@ -225,13 +225,13 @@ def test_recovery_counts_from_when_the_balancer_was_taken_out(
         assert budget_s == 2 * run.budgets["recovered"]
         if late_s is None:
             raise NotSteadyError(budget_s, ("lb-1 does not answer",))
-        return SimpleNamespace(since=run.started + june.seen.reverted_s + late_s)
+        return SimpleNamespace(since=run.started + june.observed.reverted_s + late_s)
 
     monkeypatch.setattr(june_2008, "wait_steady", wait_steady)
     run.now()
     june = June(run, plan)
     june.take_out()
-    assert june.seen.recovered_s == recovered_s
+    assert june.observed.recovered_s == recovered_s
     assert ["lb-1 does not answer" in record.what for record in run.told] == [True] * (
         late_s is None
     )
@@ -251,7 +251,11 @@ def test_lines_that_were_just_written_are_judged_too(plan, tmp_path):
     for excuse in ("", "the machine stalled for 0.4 s"):
         june = June(run, plan)
         june.collect(monitor, SimpleNamespace(excuse=excuse))
-        assert (june.seen.lines, june.seen.excuse, june.seen.started) == ([refusal], excuse, 100.0)
+        assert (june.observed.lines, june.observed.excuse, june.observed.started) == (
+            [refusal],
+            excuse,
+            100.0,
+        )
 
 
 def test_what_the_monitor_tripped_over_is_on_record(plan):

@@ -14,7 +14,7 @@ from straybit.backends import BackendError
 from straybit.journal.records import Verdict
 from straybit.outcome import Outcome
 from straybit.scenarios import COMPARISON
-from straybit.scenarios.july_2008.play import GOLDEN_S
+from straybit.scenarios.july_2008.play import BASELINE_S
 from straybit.scenarios.scenario import Scenario
 from straybit.targets.reference.control import NodeRefusedError, NodeSilentError
 from straybit.targets.reference.host_faults import FullDisk, SlowDisk, inject_host_fault
@@ -65,7 +65,7 @@ def test_july_is_met_with_the_defences_of_2008(play, seed):
     assert (fault.outcome, fault.detected_by) == (Outcome.DETECTED, ("gossip-crc",))
     assert result.measurements.requests.keys() == {"eu", "us"}
     (steady,) = [phase for phase in result.timeline if phase.name == "steady state"]
-    assert steady.until_s - steady.at_s >= GOLDEN_S
+    assert steady.until_s - steady.at_s >= BASELINE_S
 
 
 @pytest.mark.parametrize("name", ["flip-under-latency", "flip-during-reset"])

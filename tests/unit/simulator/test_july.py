@@ -10,7 +10,7 @@ import pytest
 from straybit import BitFlip
 from straybit.journal.file import Journal
 from straybit.scenarios.july_2008.plan import owner_of
-from straybit.scenarios.july_2008.play import PER_STORAGE, July
+from straybit.scenarios.july_2008.play import REQUESTS_PER_STORAGE_NODE, July
 from straybit.scenarios.run import Run
 from straybit.targets.reference.virtual.backend import SimBackend
 from straybit.trial.budgets import budgets_with
@@ -51,7 +51,7 @@ def flipped(folder, topology=Topology(), **how):  # noqa: B008 - frozen
     ):
         run.create_buckets()
         one = July(run)
-        with run.load(one.request, per_storage=PER_STORAGE) as load:
+        with run.load(one.request, per_storage=REQUESTS_PER_STORAGE_NODE) as load:
             trial = run.trial("july", *one.flips)
             trial.begin()
             assert one.bring_about(trial)
@@ -118,7 +118,7 @@ def storm(tmp_path_factory):
                 for work in ("gossip", "tell", "verify", "request")
             },
         )
-        with one.run.load(one.request, per_storage=PER_STORAGE / 10) as shed:
+        with one.run.load(one.request, per_storage=REQUESTS_PER_STORAGE_NODE / 10) as shed:
             one.run.wait_until(lambda: False, 8.0, every_s=1.0)
         found.share_at_a_tenth = shed.best(shed.started_s, shed.settled_s())
     return found

@@ -345,7 +345,7 @@ def test_links_without_a_toxic_hand_requests_over_as_they_are(s3):
 
 def test_no_fault_is_armed_if_requests_fail_before_it(monkeypatch, tmp_path):
     """What fails before the fault would be blamed on it."""
-    monkeypatch.setattr("straybit.scenarios.june_2008.play.June.golden", lambda _: False)
+    monkeypatch.setattr("straybit.scenarios.june_2008.play.June.run_baseline", lambda _: False)
     monkeypatch.setattr(
         "straybit.scenarios.june_2008.play.June.arm", lambda _: pytest.fail("armed all the same")
     )

@@ -104,7 +104,7 @@ def test_a_july_that_a_busy_host_spoiled_has_no_verdict(play, monkeypatch):
     The other findings are still recorded.
     """
     monkeypatch.setattr(SimClock, "watch_host", lambda *_: BusyWatch())
-    monkeypatch.setattr(July, "spoiled", True)
+    monkeypatch.setattr(July, "may_be_host_fault", True)
     monkeypatch.setattr(July, "watch", lambda *_: None)  # the aftermath would only take time
     monkeypatch.setattr(
         "straybit.scenarios.july_2008.play.gossip_alarms", lambda *_, **__: (ALARM,)
@@ -122,8 +122,8 @@ def test_a_july_that_a_busy_host_spoiled_has_no_verdict(play, monkeypatch):
 @pytest.mark.slow
 def test_a_july_that_loses_requests_before_the_flips_has_no_verdict(play, monkeypatch):
     """Later losses are not necessarily caused by the flips."""
-    steady_state = July.steady_state
-    monkeypatch.setattr(July, "steady_state", lambda july, load: (steady_state(july, load)[0], 0.9))
+    steady_state = July.run_baseline
+    monkeypatch.setattr(July, "run_baseline", lambda july, load: (steady_state(july, load)[0], 0.9))
     result = play("july-2008", defences="2008")
     assert (result.verdict, result.faults) == (Verdict.NO_VERDICT, ())
     assert result.host  # so it is played again

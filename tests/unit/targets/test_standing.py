@@ -1,4 +1,4 @@
-"""A standing cluster's parts: its card, its keeper's door, its status."""
+"""A standing cluster's parts: its card, its keeper's server, its status."""
 
 import json
 import socket
@@ -19,7 +19,7 @@ from straybit.targets.reference.standing.cluster_file import (
     read_card,
     write_card,
 )
-from straybit.targets.reference.standing.keeper import Door
+from straybit.targets.reference.standing.keeper import KeeperServer
 from straybit.targets.reference.standing.remote import Remote, ask, end, start
 from straybit.targets.reference.standing.status import read_alarms
 from straybit_nodes.topology import Topology
@@ -35,8 +35,8 @@ CARD = Card(
 
 
 @pytest.fixture
-def door():
-    """A keeper's door before a made-up cluster, and a card that leads to it."""
+def server():
+    """A keeper's server in front of a made-up cluster, and a card that leads to it."""
     calls = []
 
     def answer(asked):
@@ -47,7 +47,7 @@ def door():
         moved = ("127.0.0.1", 5)
         return {"pid": 7, "in_service": False, "exits": exits, "restart": moved}.get(asked.call)
 
-    with Door() as made:
+    with KeeperServer() as made:
         made.open("secret", answer)
         yield msgspec.structs.replace(CARD, keeper=made.server_address), calls, made
         made.shutdown()
@@ -97,9 +97,9 @@ def test_a_card_of_another_straybit_is_refused_and_kept(tmp_path):
     assert (tmp_path / "cluster.json").read_bytes() == old
 
 
-def test_services_are_steered_through_the_keeper(door):
+def test_services_are_steered_through_the_keeper(server):
     """Each call arrives with its name, and answers and errors come back as they are."""
-    card, calls, _ = door
+    card, calls, _ = server
     control = Control("gossip-1", ("127.0.0.1", 3), "secret")
     remote = Remote(card, {"gossip-1": control})
     remote.kill("gossip-1")
@@ -130,27 +130,27 @@ def test_services_are_steered_through_the_keeper(door):
         ),
     ],
 )
-def test_the_keeper_accepts_only_its_token_and_known_calls(door, line, why):
+def test_the_keeper_accepts_only_its_token_and_known_calls(server, line, why):
     """Rubbish, a wrong token and a call that is not offered are answered with an error,
     and nothing is done.
     """
-    card, calls, made = door
+    card, calls, made = server
     with socket.create_connection(card.keeper, 5) as caller:
         caller.sendall(line)
         assert why in json.loads(caller.makefile().readline())["error"]
     assert calls == []
-    assert not made.told.is_set()
+    assert not made.stop_requested.is_set()
 
 
-def test_end_is_answered_when_everything_is_gone(door):
+def test_end_is_answered_when_everything_is_gone(server):
     """`end` waits until the keeper has finished, and reports what is left."""
-    card, _, made = door
+    card, _, made = server
     with ThreadPoolExecutor() as pool:
         ending = pool.submit(ask, card, "end")
-        assert made.told.wait(5)
+        assert made.stop_requested.wait(5)
         assert not ending.done()
-        made.left = "3 containers are left"
-        made.gone.set()
+        made.cleanup_error = "3 containers are left"
+        made.stopped.set()
         with pytest.raises(BackendError, match="3 containers are left"):
             ending.result(5)
 

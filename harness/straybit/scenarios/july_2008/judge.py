@@ -1,4 +1,4 @@
-"""Judge a run of July 2008: from observations to expectations and comparison. Pure."""
+"""Pure functions that judge a run of July 2008, and compare it with the incident."""
 
 from __future__ import annotations
 
@@ -12,67 +12,77 @@ from straybit.scenarios.scenario import comparison_table
 
 def expectations(
     trial: Trial,
-    noticed: Sequence[float | None],
-    found: Sequence[Stored],
+    detection_delays: Sequence[float | None],
+    scanned: Sequence[Stored],
     *,
-    through: float,
-    verified: float,
+    overall_success: float,
+    final_success: float,
 ) -> tuple[Expectation, ...]:
     """Return what a cluster that withstands the flips must show.
 
-    `noticed` has the seconds from sending each flip to its first detection,
+    `detection_delays` has the seconds from sending each flip to its first detection,
     None if nothing detected it.
-    `through` and `verified` are shares of successful requests in the worse region:
-    of the whole run, and at its end.
+    `scanned` has the result of reading back every acknowledged object.
+    `overall_success` is the success rate of the whole run,
+    and `final_success` that of its final check.
+    Both are those of the worse region.
     """
-    caught = [seconds for seconds in noticed if seconds is not None]
-    in_time = [seconds for seconds in caught if seconds <= trial.budgets["detected"]]
-    steady_s = trial.phases.recovered_s
-    limit_s = trial.budgets["staged" if trial.sticky else "recovered"]
-    by = f" by {', '.join(trial.detected_by)}" if trial.detected_by else ""
-    lost = sum(stored.verdict in {"wrong", "lost"} for stored in found)
-    unread = sum(stored.verdict == "error" for stored in found)
-    all_detected = len(in_time) == len(trial.flips) and not trial.by_luck
-    contained = trial.outcome in {Outcome.DETECTED, Outcome.MASKED, Outcome.DEGRADED}
-    recovered = steady_s is not None and steady_s <= limit_s
-    took = "never" if steady_s is None else f"after {steady_s:.1f} s, budget {limit_s:g} s"
-    rows = (
-        (
-            "a defence detects every flip in time",
-            all_detected,
-            f"{len(caught)} of {len(trial.flips)} detected{by}",
-        ),
-        ("no server accepts a wrong value", contained, trial.why),
-        (
-            "every request succeeds in each region",
-            through == 1,
-            f"{through:.0%} in the worse region",
-        ),
-        ("the cluster is steady again within budget", recovered, took),
-        ("every request succeeds at the end", verified == 1, f"{verified:.0%} in the worse region"),
-        (
-            "no acknowledged object is lost",
-            _intact(found),
-            f"{lost} of {len(found)} lost, {unread} could not be read",
+    is_contained = trial.outcome in {Outcome.DETECTED, Outcome.MASKED, Outcome.DEGRADED}
+    lost = sum(stored.verdict in {"wrong", "lost"} for stored in scanned)
+    unreadable = sum(stored.verdict == "error" for stored in scanned)
+    return (
+        _expect_detection(trial, detection_delays),
+        Expectation(text="no server accepts a wrong value", met=is_contained, detail=trial.why),
+        _expect_full_success("every request succeeds in each region", overall_success),
+        _expect_recovery(trial),
+        _expect_full_success("every request succeeds at the end", final_success),
+        Expectation(
+            text="no acknowledged object is lost",
+            met=_all_intact(scanned),
+            detail=f"{lost} of {len(scanned)} lost, {unreadable} could not be read",
         ),
     )
-    return tuple(Expectation(text=text, met=met, detail=detail) for text, met, detail in rows)
+
+
+def _expect_detection(trial: Trial, detection_delays: Sequence[float | None]) -> Expectation:
+    delays = [seconds for seconds in detection_delays if seconds is not None]
+    in_time = [seconds for seconds in delays if seconds <= trial.budgets["detected"]]
+    detail = f"{len(delays)} of {len(trial.flips)} detected"
+    if trial.detected_by:
+        detail += f" by {', '.join(trial.detected_by)}"
+    met = len(in_time) == len(trial.flips) and not trial.by_luck
+    return Expectation(text="a defence detects every flip in time", met=met, detail=detail)
+
+
+def _expect_full_success(text: str, success_rate: float) -> Expectation:
+    detail = f"{success_rate:.0%} in the worse region"
+    return Expectation(text=text, met=success_rate == 1, detail=detail)
+
+
+def _expect_recovery(trial: Trial) -> Expectation:
+    text = "the cluster is steady again within budget"
+    recovered_s = trial.phases.recovered_s
+    if recovered_s is None:
+        return Expectation(text=text, met=False, detail="never")
+    budget_s = trial.budgets["staged" if trial.sticky else "recovered"]
+    detail = f"after {recovered_s:.1f} s, budget {budget_s:g} s"
+    return Expectation(text=text, met=recovered_s <= budget_s, detail=detail)
 
 
 def comparison(
-    trial: Trial, found: Sequence[Stored], *, down: bool, down_again: bool, restored: bool
+    trial: Trial, scanned: Sequence[Stored], *, down: bool, down_again: bool, restored: bool
 ) -> Table:
-    """Return what must happen in an undefended cluster for it to have failed as in 2008."""
+    """Return the table of what happened in July 2008, and whether this run repeated it."""
     rows = (
         ("servers accept wrong state and pass it on", trial.outcome is Outcome.SPREAD),
         ("the wrong state survives a restart", trial.sticky),
         ("almost no request succeeds, in any region, for at least 5 s", down),
         ("restarting every server, one by one, does not help", down_again),
         ("stopping all servers, clearing their state and restoring in stages helps", restored),
-        ("no object is lost", _intact(found)),
+        ("no object is lost", _all_intact(scanned)),
     )
     return comparison_table("July 2008", rows)
 
 
-def _intact(found: Sequence[Stored]) -> bool:
-    return bool(found) and all(stored.verdict == "right" for stored in found)
+def _all_intact(scanned: Sequence[Stored]) -> bool:
+    return bool(scanned) and all(stored.verdict == "right" for stored in scanned)

@@ -1,9 +1,9 @@
-"""Choose the six bits of July 2008 from topology and seed. Pure."""
+"""Pure functions that choose the six flips of July 2008 from the topology and the seed."""
 
 from __future__ import annotations
 
 import random
-from itertools import combinations
+from itertools import combinations, permutations
 
 from straybit_faults.flip import FieldAim, Flip, Link
 from straybit_faults.wire import Direction
@@ -30,8 +30,7 @@ def owner_of(flip: Flip) -> str:
 
 
 def july_plan(topology: Topology, seed: int) -> tuple[Flip, ...]:
-    """Draw six flips in `state` messages:
-    two different bits of the address of each of three owners.
+    """Draw six flips in `state` messages: two address bits for each of three owners.
 
     The flips of one owner are on different links.
     Those of two owners can share a link, and then even a message.
@@ -39,47 +38,62 @@ def july_plan(topology: Topology, seed: int) -> tuple[Flip, ...]:
     Alone or together, the two flips of an owner lead to an address that no member has.
     The senders are other servers or balancers in the owner's region,
     and the receivers are other servers there,
-    because requests, and so state, travel on these links.
+    because these links carry requests, and therefore state.
     No owner is a sender or receiver, because nobody can reach an owner whose address is damaged.
     Raises ValueError if a region is too small.
     """
     rng = random.Random(f"july-2008/{seed}")
-    owners = [
-        owner
-        for region, count in OWNERS_PER_REGION.items()
-        for owner in rng.sample(_servers(topology, region), count)
+    owners: list[Service] = []
+    for region, count in OWNERS_PER_REGION.items():
+        owners += rng.sample(_gossip_nodes(topology, region), count)
+
+    owner_names = {owner.name for owner in owners}
+    flips: list[Flip] = []
+    for owner in owners:
+        flips += _draw_flips(topology, owner, owner_names, rng)
+    return tuple(flips)
+
+
+def _gossip_nodes(topology: Topology, region: str) -> list[Service]:
+    return [
+        member
+        for member in topology.members()
+        if member.region == region and member.kind is ServiceKind.GOSSIP
     ]
-    names = tuple(owner.name for owner in owners)
-    return tuple(flip for owner in owners for flip in _flips(topology, owner, names, rng))
 
 
-def _servers(topology: Topology, region: str) -> list[Service]:
-    return [m for m in topology.members() if m.region == region and m.kind is ServiceKind.GOSSIP]
-
-
-def _flips(
-    topology: Topology, owner: Service, poisoned: tuple[str, ...], rng: random.Random
+def _draw_flips(
+    topology: Topology, owner: Service, all_owners: set[str], rng: random.Random
 ) -> list[Flip]:
+    """Draw the two flips that damage the address of `owner`."""
     others = [
-        m.name for m in topology.members() if m.region == owner.region and m.name not in poisoned
+        member.name
+        for member in topology.members()
+        if member.region == owner.region and member.name not in all_owners
     ]
-    links = [Link(a, b) for a in others for b in others if a != b and b.startswith("gossip-")]
+    links = [
+        Link(caller, callee)
+        for caller, callee in permutations(others, 2)
+        if callee.startswith("gossip-")
+    ]
     if len(links) < MESSAGES_PER_OWNER:
         raise ValueError(
             f"{owner.region} has too few links for two flips; add a server or a balancer there"
         )
-    bits = rng.choice(_stray_pairs(topology, owner.address))
+    bits = rng.choice(_usable_bit_pairs(topology, owner.address))
     return [
         Flip(link, Direction.UP, FieldAim("state", 0, f"{owner.name}.address", (bit,)))
         for link, bit in zip(rng.sample(links, MESSAGES_PER_OWNER), bits, strict=True)
     ]
 
 
-def _stray_pairs(topology: Topology, address: int) -> list[tuple[int, int]]:
+def _usable_bit_pairs(topology: Topology, address: int) -> list[tuple[int, int]]:
+    """Return the pairs of zero bits in `address` that, when set, give an unused address."""
     taken = {service.address for service in topology.services()}
-    free = [
-        bit
-        for bit in range(ADDRESS_BITS)
-        if not address >> bit & 1 and address | 1 << bit not in taken
-    ]
-    return [*combinations(free, 2)]  # both together are free, too: numbers have no gaps
+    usable_bits = []
+    for bit in range(ADDRESS_BITS):
+        damaged = address | (1 << bit)
+        if damaged != address and damaged not in taken:
+            usable_bits.append(bit)
+    # Setting both bits gives an unused address too, because services are numbered without gaps.
+    return list(combinations(usable_bits, 2))

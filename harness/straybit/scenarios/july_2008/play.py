@@ -1,8 +1,7 @@
-"""July 20, 2008: bits flip in state messages without checksums, every server believes them,
-and S3 goes down.
+"""July 20, 2008: bits flip in state messages without checksums, and S3 goes down.
 
-Sources: Amazon's dashboard of that day and its post-mortem, "Amazon S3 Availability Event:
-July 20, 2008".
+Sources: Amazon's dashboard of that day,
+and its post-mortem, "Amazon S3 Availability Event: July 20, 2008".
 Nothing in this file makes the cluster collapse;
 `straybit_nodes.gossip` explains which mechanisms do.
 """
@@ -28,46 +27,49 @@ from straybit.trial.trial import Trial
 from straybit.workload.load import Load
 from straybit_faults.flip import Flip
 
-GOLDEN_S = 2.0
-"""Duration of the golden stretch:
-the load before arming, with which everything later is compared.
+BASELINE_S = 2.0
+"""Duration of the baseline load, which runs before any flip is armed."""
+TRIGGER_EVERY_S = 0.1
+"""Interval between the exchanges that are triggered to get a flip delivered."""
+SEARCH_EVERY_S = 0.2
+"""Interval between searches for wrong values while the flips are being sent.
+
+The searches let the report say which servers accepted them.
 """
-CHASE_EVERY_S = 0.1
-LOOK_EVERY_S = 0.2
-"""Interval between searches for wrong values while flips are sent,
-so the report can say who accepted them.
+DELIVERY_TIMEOUT_S = 12.0
+"""Time limit for sending all six flips.
+
+Each flip needs a message about a certain member on a certain link.
 """
-FLIPS_S = 12.0
-"""Time limit for sending all six flips:
-messages about certain members have to pass certain links.
-"""
-DOWN = 0.05
+DOWN_SUCCESS_RATE = 0.05
 DOWN_S = 5.0
-"""The cluster counts as down if success stays below `DOWN` in every region for this long."""
-UP = 0.4
+"""The cluster counts as down if every region stays below `DOWN_SUCCESS_RATE` for this long."""
+UP_SUCCESS_RATE = 0.4
 UP_S = 6.0
 """How long to watch the cluster after the last flip.
 
-It counts as up if success is at least `UP` in every region during the second half of that time.
+It counts as up if every region reaches `UP_SUCCESS_RATE` during the second half of that time.
 
 A collapse is usually complete after 1.5 s, and in rare cases after 3.5 s."""
 VERIFY_S = 1.5
 """Duration of the final check: 36 requests."""
-ENOUGH = 40
+MIN_REQUESTS_PER_REGION = 40
 """Minimum number of requests in a region for a meaningful share of success."""
-WATCH_S = 25.0
+AFTERMATH_TIMEOUT_S = 25.0
+"""Time limit for deciding whether the cluster is up or down after the last flip."""
 ROLLING_S = 5.0
 """Time limit of the rolling restart that is tried first, as in 2008, and cannot help.
 
 Slow restarts get more time.
 """
-AGAIN_S = 12.0
-"""Time limit for the cluster to go down again after that:
-the restarts emptied all queues, which have to fill up.
+RELAPSE_TIMEOUT_S = 12.0
+"""Time limit for the cluster to go down again after the rolling restart.
+
+The restarts empty all queues, which take time to fill up again.
 """
-PER_STORAGE = 3.0
+REQUESTS_PER_STORAGE_NODE = 3.0
 """Requests per second and storage node; the cluster collapses with 3 to 40."""
-SIZE = 1024
+OBJECT_BYTES = 1024
 
 
 class July:
@@ -75,20 +77,19 @@ class July:
 
     sticky: bool
     """Whether wrong values outlasted the flips; set by `recover`."""
-    verified: float
-    """The share of successful requests at the end, in the worse region;
-    set by `verify`, like `through`.
-    """
-    through: float
-    """The share of successful requests of the whole run, in the worse region."""
+    final_success: float
+    """The worse region's success rate during the final check; set by `verify`."""
+    overall_success: float
+    """The worse region's success rate during the whole run; set by `verify`."""
 
     def __init__(self, run: Run) -> None:
         self.run = run
         self.flips = july_plan(run.topology, run.seed)
-        self.flips_s = run.slowed(FLIPS_S)
+        self.delivery_timeout_s = run.slowed(DELIVERY_TIMEOUT_S)
         self.balancers = {region: run.balancers(region) for region in run.regions()}
-        self.homes: dict[str, str] = {}
-        self.newest: dict[str, str] = {}
+        self.balancer_by_key: dict[str, str] = {}
+        self.newest_key: dict[str, str] = {}
+        """The key that each region reads next, or "" after a failed request."""
         self.is_late = False
         """Whether a flip was not delivered in time.
 
@@ -99,25 +100,27 @@ class July:
         self.restored = False
 
     def request(self, region: str, number: int) -> bool:
-        """Write a new key, or read the newest one that was acknowledged, in turn.
+        """Send one request of the load, and return whether it succeeded.
 
-        Return whether the request succeeded.
-        After a failure, only write until a write succeeds.
+        Requests alternate between writing a new key and reading the newest acknowledged one.
+        After a failure, only writes are sent until one succeeds.
         A cluster that is merely slow does not get more writes.
         """
-        key = self.newest.get(region)
+        key = self.newest_key.get(region)
         if number % 2 and key:
-            succeeds = self.run.get(key, balancer=self.homes[key]).verdict == "right"
+            succeeded = self.run.get(key, balancer=self.balancer_by_key[key]).verdict == "right"
         else:
             balancers = self.balancers[region]
-            key, balancer = f"{region}-{number}", balancers[number // 2 % len(balancers)]
-            succeeds = self.run.put(key, self.run.ledger.payload(key, SIZE), balancer=balancer).ok
-            if succeeds:
-                self.homes[key] = balancer
-        self.newest[region] = key if succeeds else ""
-        return succeeds
+            key = f"{region}-{number}"
+            balancer = balancers[number // 2 % len(balancers)]
+            body = self.run.ledger.payload(key, OBJECT_BYTES)
+            succeeded = self.run.put(key, body, balancer=balancer).ok
+            if succeeded:
+                self.balancer_by_key[key] = balancer
+        self.newest_key[region] = key if succeeded else ""
+        return succeeded
 
-    def bring_about(self, trial: Trial) -> bool:
+    def deliver_flips(self, trial: Trial) -> bool:
         """Get every flip delivered, and return whether that was in time.
 
         The sender of each planned message is told to ask the owner for news
@@ -127,85 +130,86 @@ class July:
         Natural traffic would do the same sooner or later,
         but the first flips would bring the cluster down long before the last message was sent.
         """
-        over: set[Flip] = set()
+        finished: set[Flip] = set()
 
         def all_sent() -> bool:
-            over.update(set(trial.flips) - set(trial.unsent()))
-            return len(over) == len(trial.flips)
+            finished.update(set(trial.flips) - set(trial.unsent()))
+            return len(finished) == len(trial.flips)
 
-        def watch() -> bool:
+        def await_all_sent() -> bool:
             try:
-                return self.run.wait_until(all_sent, self.flips_s)
+                return self.run.wait_until(all_sent, self.delivery_timeout_s)
             finally:
-                over.update(trial.flips)
+                finished.update(trial.flips)  # stops the senders
 
-        with self.run.cluster.clock.often(trial.look, LOOK_EVERY_S):
-            in_time, *_ = self.run.together(
-                watch, *(partial(self.chase, flip, over) for flip in trial.flips)
-            )
-        return in_time and trial.wait_delivered(self.flips_s)
+        senders = [partial(self.trigger_exchanges, flip, finished) for flip in trial.flips]
+        with self.run.cluster.clock.often(trial.look, SEARCH_EVERY_S):
+            in_time, *_ = self.run.together(await_all_sent, *senders)
+        return in_time and trial.wait_delivered(self.delivery_timeout_s)
 
-    def chase(self, flip: Flip, over: Container[Flip]) -> bool:
-        """Make the sender ask the owner and tell the receiver,
-        until the flip was sent or the time is over.
+    def trigger_exchanges(self, flip: Flip, finished: Container[Flip]) -> bool:
+        """Make the sender ask the owner and tell the receiver, until `flip` is in `finished`.
 
         An owner that no longer answers is not asked again: other members pass on its state.
         """
         control = self.run.cluster.control(flip.link.caller)
         owner_answers = True
-        while not self.run.wait_until(lambda: flip in over, CHASE_EVERY_S, every_s=CHASE_EVERY_S):
+        while not self.run.wait_until(
+            lambda: flip in finished, TRIGGER_EVERY_S, every_s=TRIGGER_EVERY_S
+        ):
             with suppress(ControlError):
                 owner_answers = owner_answers and control.exchange(owner_of(flip)).ok
                 control.exchange(flip.link.callee)
         return True
 
-    def steady_state(self, load: Load) -> tuple[records.Trial, float]:
-        """Run the golden stretch, which contains a control trial:
-        the first flip without changing the bit.
+    def run_baseline(self, load: Load) -> tuple[records.Trial, float]:
+        """Run the baseline load, with a control trial that targets the first flip's message.
 
-        Return the control's record and the golden share of success, in the worse region.
+        The control changes no bit. Return its record, and the worse region's success rate.
         """
         flip = msgspec.structs.replace(self.flips[0], control=True)
         control = self.run.trial("control", flip, title="the first message as it is")
         control.begin()
         try:
-            self.bring_about(control)
+            self.deliver_flips(control)
             control.settle()
         finally:
             control.revert()
         control.recover()
-        golden_s = self.run.slowed(GOLDEN_S)
+        baseline_s = self.run.slowed(BASELINE_S)
         self.run.wait_until(
-            lambda: load.settled_s() - load.started_s >= golden_s, within_s=2 * golden_s
+            lambda: load.settled_s() - load.started_s >= baseline_s, within_s=2 * baseline_s
         )
         return control.finish(), load.worst(load.started_s, load.settled_s())
 
     def watch(self, load: Load, trial: Trial, since_s: float) -> None:
-        """Wait until the cluster has been down, or up,
-        for long enough since the last flip to be sure.
-        """
+        """Wait until it is clear whether the cluster is up or down after the flips at `since_s`."""
         run = self.run
         up_s = run.slowed(UP_S)
 
-        def decided() -> bool:
+        def is_decided() -> bool:
             trial.look()
             self.down = self.is_down(load, since_s)
             until_s = load.settled_s()
-            up = until_s - since_s >= up_s and load.worst(until_s - up_s / 2, until_s) >= UP
-            return self.down or up
+            is_up = (
+                until_s - since_s >= up_s
+                and load.worst(until_s - up_s / 2, until_s) >= UP_SUCCESS_RATE
+            )
+            return self.down or is_up
 
-        run.wait_until(decided, run.slowed(WATCH_S), every_s=0.25)
+        run.wait_until(is_decided, run.slowed(AFTERMATH_TIMEOUT_S), every_s=0.25)
 
     def is_down(self, load: Load, after_s: float) -> bool:
-        """Return whether almost all requests failed
-        in every region during the last `DOWN_S` seconds.
+        """Return whether almost all requests failed in every region for the last `DOWN_S`.
 
-        That time must be after `after_s` and have at least `ENOUGH` requests in each region.
+        That period must begin after `after_s`, and have enough requests in each region.
         """
         until_s = load.settled_s()
         since_s = until_s - self.run.slowed(DOWN_S)
-        asked = min(load.success(region, since_s, until_s).total for region in load.regions)
-        return since_s >= after_s and asked >= ENOUGH and load.best(since_s, until_s) < DOWN
+        requests = min(load.success(region, since_s, until_s).total for region in load.regions)
+        if since_s < after_s or requests < MIN_REQUESTS_PER_REGION:
+            return False
+        return load.best(since_s, until_s) < DOWN_SUCCESS_RATE
 
     def recover(self, load: Load, trial: Trial) -> None:
         """If the cluster is down, try a rolling restart first.
@@ -215,14 +219,7 @@ class July:
         run = self.run
         if self.down:
             with run.phase("rolling restart"):
-                budget_s = run.slowed(
-                    max(ROLLING_S, run.cluster.restart_s * len([*servers(run.topology)]))
-                )
-                rolled, _ = run.restore("rolling", budget_s=budget_s)
-                after_s, again_s = run.now(), run.slowed(AGAIN_S)
-                self.down_again = rolled and run.wait_until(
-                    lambda: self.is_down(load, after_s), again_s, every_s=0.25
-                )
+                self._try_rolling_restart(load)
         self.sticky = bool(trial.look())
         if not self.sticky:
             trial.recover()
@@ -232,13 +229,24 @@ class July:
                 if self.restored:
                     trial.recover(since_s=began_s, budget="staged")
 
-    @property
-    def helped(self) -> bool:
-        """Whether the restore ended, and every request succeeds again."""
-        return self.restored and self.verified == 1
+    def _try_rolling_restart(self, load: Load) -> None:
+        """Restart every server in turn, and see whether the cluster goes down again."""
+        run = self.run
+        server_count = len(list(servers(run.topology)))
+        budget_s = run.slowed(max(ROLLING_S, run.cluster.restart_s * server_count))
+        is_restarted, _ = run.restore("rolling", budget_s=budget_s)
+        restarted_s = run.now()
+        self.down_again = is_restarted and run.wait_until(
+            lambda: self.is_down(load, restarted_s), run.slowed(RELAPSE_TIMEOUT_S), every_s=0.25
+        )
 
     @property
-    def spoiled(self) -> bool:
+    def restore_succeeded(self) -> bool:
+        """Whether the restore ended, and every request succeeds again."""
+        return self.restored and self.final_success == 1
+
+    @property
+    def may_be_host_fault(self) -> bool:
         """Whether a slow host may have caused the result.
 
         Which wrong values servers hold does not depend on time.
@@ -248,66 +256,88 @@ class July:
         if self.is_late:
             return True
         if not self.sticky:
-            return self.through < 1
-        unhelped = self.run.recovery != "none" and not self.helped
-        return unhelped or (self.down and not self.down_again)
+            return self.overall_success < 1
+        restore_failed = self.run.recovery != "none" and not self.restore_succeeded
+        return restore_failed or (self.down and not self.down_again)
 
-    def blame(self, host: HostWatch, trial: Trial) -> None:
+    def invalidate_if_host_was_slow(self, host: HostWatch, trial: Trial) -> None:
         """Make the trial INVALID if the machine may have caused its result."""
-        if self.spoiled and (why := host.excuse or host.overload):
-            trial.doubt(why, host=True)
+        if self.may_be_host_fault and (reason := host.excuse or host.overload):
+            trial.doubt(reason, host=True)
 
     def verify(self, load: Load) -> None:
         """Measure the share of successful requests, at the end of the run and during all of it.
 
-        After damage that was sticky, only requests from now on count as the end;
-        otherwise the most recent ones do.
+        If wrong values outlasted the flips, the final check counts only requests from now on.
+        Otherwise, it uses the most recent ones.
         """
         verify_s = self.run.slowed(VERIFY_S)
         since_s = self.run.now() - (0.0 if self.sticky else verify_s)
         with self.run.phase("final check"):
             self.run.wait_until(lambda: load.settled_s() - since_s >= verify_s, 4 * verify_s)
-        self.verified = load.worst(since_s, load.settled_s())
-        self.through = load.worst(load.started_s, load.settled_s())
+        self.final_success = load.worst(since_s, load.settled_s())
+        self.overall_success = load.worst(load.started_s, load.settled_s())
 
 
 def _play(run: Run) -> None:
     july = July(run)
     run.create_buckets()
     trial = run.trial("july", *july.flips, title="six single-bit flips in state messages")
-    with run.watch_host() as host, run.load(july.request, per_storage=PER_STORAGE) as load:
+    with (
+        run.watch_host() as host,
+        run.load(july.request, per_storage=REQUESTS_PER_STORAGE_NODE) as load,
+    ):
         with run.phase("steady state"):
-            control, golden = july.steady_state(load)
+            control, baseline_success = july.run_baseline(load)
         run.record(control)
-        if golden < 1:
-            what = f"{UNSTEADY}: {golden:.0%} of the requests succeeded in the worse region"
-            run.record(records.Error(what=what, host=True))
+        if baseline_success < 1:
+            message = (
+                f"{UNSTEADY}: {baseline_success:.0%} of the requests succeeded in the worse region"
+            )
+            run.record(records.Error(what=message, host=True))
             return
         with run.phase("flips"):
             trial.begin()
-            july.is_late = not july.bring_about(trial)
+            july.is_late = not july.deliver_flips(trial)
             trial.wait_felt(run.budgets["detected"])
-            last_s = run.now()
+            last_flip_s = run.now()
         if not july.is_late:
             with run.phase("aftermath"):
-                july.watch(load, trial, last_s)
+                july.watch(load, trial, last_flip_s)
         trial.revert()
         july.recover(load, trial)
         july.verify(load)
-    july.blame(host, trial)
+    july.invalidate_if_host_was_slow(host, trial)
     run.record_samples(load.samples())
-    noticed = trial.noticed_after()
+    _record_results(run, july, trial)
+
+
+def _record_results(run: Run, july: July, trial: Trial) -> None:
+    """Finish the trial, read all objects back, and record the expectations and the comparison."""
+    detection_delays = trial.noticed_after()
     record = trial.finish(sticky=july.sticky)
     run.record(record)
     for alarm in gossip_alarms(run.cluster, start=run.started):
         run.record(alarm)
-    found = run.scan([*july.homes.items()])
-    for expectation in expectations(
-        record, noticed, found, through=july.through, verified=july.verified
-    ):
+
+    scanned = run.scan(list(july.balancer_by_key.items()))
+    results = expectations(
+        record,
+        detection_delays,
+        scanned,
+        overall_success=july.overall_success,
+        final_success=july.final_success,
+    )
+    for expectation in results:
         run.record(expectation)
     run.record(
-        comparison(record, found, down=july.down, down_again=july.down_again, restored=july.helped)
+        comparison(
+            record,
+            scanned,
+            down=july.down,
+            down_again=july.down_again,
+            restored=july.restore_succeeded,
+        )
     )
 
 

@@ -1,4 +1,4 @@
-"""Judge a run of June 2008: from observations to trials, expectations and comparison. Pure."""
+"""Pure functions that judge a run of June 2008, and compare it with the incident."""
 
 from __future__ import annotations
 
@@ -19,28 +19,26 @@ from straybit.workload.ledger import digest
 from straybit.workload.s3_clients import MODES, Reply
 from straybit_faults.receipt import Receipt
 
-THE_RUN = "the run"
-"""Used in place of a trial id if a false alarm names a balancer,
-since such an alarm belongs to no trial.
-"""
-PUBLISHED = 20
+WHOLE_RUN_ID = "the run"
+"""The trial id of a false alarm about a balancer, which belongs to no single trial."""
+MIN_DAMAGED_OBJECTS = 20
 """Minimum number of damaged objects for a run that repeats June 2008."""
-BAD = frozenset({"wrong", "lost"})
+DAMAGED_VERDICTS = frozenset({"wrong", "lost"})
 """Verdicts of a read that was answered, but not with what had been acknowledged."""
 
 
-class Seen(msgspec.Struct, kw_only=True):
-    """What has been observed during a run of June 2008, which fills it in.
+class JuneObservations(msgspec.Struct, kw_only=True):
+    """The observations of a run of June 2008, collected as it goes.
 
-    `plan` says what is injected.
-    `replies` are those to the writes, by key.
-    Clients made `reads` during the fault and `scan` after it.
-    `receipts` come from the proxy, `lines` (`refused` and `request`) from the services.
-    Their times are on the monotonic clock, on which the run began at `started`.
-    The balancer was faulty from `armed_s` to `reverted_s` after that;
-    `recovered_s` counts from the revert.
-    `excuse` says why the machine may have caused a timeout; it is empty if it cannot have.
-    `blind` has the reasons why the alarm's monitor may have missed something.
+    - `plan` says what is injected.
+    - `replies` has the reply to each write, by key.
+    - `reads` were made during the fault, and `scan` after it.
+    - `receipts` come from the proxy, and `lines` (`refused` and `request`) from the nodes' logs.
+      Their times are on the monotonic clock, on which the run began at `started`.
+    - The balancer was faulty from `armed_s` to `reverted_s`, in seconds since `started`.
+    - `recovered_s` counts from the revert.
+    - `monitor_errors` has the errors of the alarm's monitor, which may have missed something.
+    - `excuse` says why the machine may have caused a timeout, or is empty if it cannot have.
     """
 
     plan: JunePlan
@@ -56,11 +54,11 @@ class Seen(msgspec.Struct, kw_only=True):
     armed_s: float = 0.0
     reverted_s: float = 0.0
     recovered_s: float | None = None
-    blind: Sequence[str] = ()
+    monitor_errors: Sequence[str] = ()
     excuse: str = ""
 
     @property
-    def spoiled(self) -> bool:
+    def may_be_host_fault(self) -> bool:
         """Whether the machine was slow and a request got no answer.
 
         Otherwise a slow machine is harmless.
@@ -70,167 +68,203 @@ class Seen(msgspec.Struct, kw_only=True):
         )
 
 
-def trials(seen: Seen) -> tuple[records.Trial, ...]:
+def trials(observed: JuneObservations) -> tuple[records.Trial, ...]:
     """Return a record for each damaged request and for each control."""
-    found = {stored.key: stored for stored in seen.scan}
-    return tuple(
-        _trial(seen, write, found.get(write.key))
-        for write in (*seen.plan.damaged, *seen.plan.controls)
-    )
+    scanned = {stored.key: stored for stored in observed.scan}
+    writes = (*observed.plan.damaged, *observed.plan.controls)
+    return tuple(_judge_write(observed, write, scanned.get(write.key)) for write in writes)
 
 
-def expectations(seen: Seen, judged: Sequence[records.Trial]) -> Iterator[records.Expectation]:
+def expectations(
+    observed: JuneObservations, judged: Sequence[records.Trial]
+) -> Iterator[records.Expectation]:
     """Yield what the scenario expects of any cluster.
 
-    Nothing if a slow host may have caused the result.
+    Yield nothing if a slow host may have caused the result.
     """
-    if seen.spoiled:
+    if observed.may_be_host_fault:
         return
-    covered = [t for t in judged if t.expected is Outcome.DETECTED]
-    # such a trial is DETECTED only if a later read shows that nothing of it was stored
-    refused = [
-        t for t in covered if t.outcome is Outcome.DETECTED and "content-checksum" in t.detected_by
-    ]
-    yield _expect(
-        "every damaged write with a checksum is rejected, and none of it is stored",
-        len(refused) == len(covered) > 0,
-        f"{len(refused)} of {len(covered)}",
-    )
-    bare, wrong = {t.id for t in judged if t.expected is Outcome.SILENT}, _bad(seen)
-    yield _expect(
-        "the scan afterwards finds every damaged write without a checksum, and no others",
-        wrong == bare,
-        f"{len(wrong & bare)} of {len(bare)} found, {len(wrong - bare)} others",
-    )
-    unread = sum(s.verdict == "error" for s in seen.scan)
+    yield _expect_rejections(judged)
+    yield _expect_scan_finds_damage(observed, judged)
+
+    unreadable = sum(stored.verdict == "error" for stored in observed.scan)
     yield _expect(
         "every key that was written could be read",
-        not unread,
-        f"{unread} of {len(seen.scan)} could not",
+        not unreadable,
+        f"{unreadable} of {len(observed.scan)} could not",
     )
-    if not seen.blind:
-        named = sorted({alarm.culprit for alarm in seen.alarms})
+    if not observed.monitor_errors:
+        culprits = sorted({alarm.culprit for alarm in observed.alarms})
         yield _expect(
-            f"bad-digest-alarm names {seen.plan.balancer} and no other",
-            named == [seen.plan.balancer],
-            f"named {', '.join(named) or 'nobody'}",
+            f"bad-digest-alarm names {observed.plan.balancer} and no other",
+            culprits == [observed.plan.balancer],
+            f"named {', '.join(culprits) or 'nobody'}",
         )
-    took = "never" if seen.recovered_s is None else f"after {seen.recovered_s:.1f} s"
-    in_time = seen.recovered_s is not None and seen.recovered_s <= seen.budgets["recovered"]
-    yield _expect("the cluster is steady within budget once the balancer is removed", in_time, took)
+    yield _expect_recovery(observed)
 
 
-def false_alarms(seen: Seen) -> Iterator[records.FalseAlarm]:
-    """Yield alarms that name a balancer that damaged nothing,
-    or that came before anything was armed.
-    """
-    for alarm in seen.alarms:
+def _expect_rejections(judged: Sequence[records.Trial]) -> records.Expectation:
+    with_checksum = [trial for trial in judged if trial.expected is Outcome.DETECTED]
+    # Such a trial is DETECTED only if a later read shows that none of the write was stored.
+    rejected = [
+        trial
+        for trial in with_checksum
+        if trial.outcome is Outcome.DETECTED and "content-checksum" in trial.detected_by
+    ]
+    return _expect(
+        "every damaged write with a checksum is rejected, and none of it is stored",
+        bool(with_checksum) and len(rejected) == len(with_checksum),
+        f"{len(rejected)} of {len(with_checksum)}",
+    )
+
+
+def _expect_scan_finds_damage(
+    observed: JuneObservations, judged: Sequence[records.Trial]
+) -> records.Expectation:
+    unprotected = {trial.id for trial in judged if trial.expected is Outcome.SILENT}
+    damaged = _damaged_keys(observed)
+    return _expect(
+        "the scan afterwards finds every damaged write without a checksum, and no others",
+        damaged == unprotected,
+        f"{len(damaged & unprotected)} of {len(unprotected)} found, "
+        f"{len(damaged - unprotected)} others",
+    )
+
+
+def _expect_recovery(observed: JuneObservations) -> records.Expectation:
+    text = "the cluster is steady within budget once the balancer is removed"
+    if observed.recovered_s is None:
+        return _expect(text, False, "never")
+    in_time = observed.recovered_s <= observed.budgets["recovered"]
+    return _expect(text, in_time, f"after {observed.recovered_s:.1f} s")
+
+
+def false_alarms(observed: JuneObservations) -> Iterator[records.FalseAlarm]:
+    """Yield the alarms that name a healthy balancer, or that came before the fault."""
+    for alarm in observed.alarms:
         detail = f"named {alarm.culprit} at {alarm.at_s:g} s"
-        if alarm.culprit != seen.plan.balancer:
-            faulty = f"{seen.plan.balancer} is the faulty one"
-            yield records.FalseAlarm(trial=THE_RUN, name=alarm.name, detail=f"{detail}; {faulty}")
-        elif alarm.at_s < seen.armed_s:
+        if alarm.culprit != observed.plan.balancer:
+            faulty = f"{observed.plan.balancer} is the faulty one"
             yield records.FalseAlarm(
-                trial=THE_RUN, name=alarm.name, detail=f"{detail}, before anything was armed"
+                trial=WHOLE_RUN_ID, name=alarm.name, detail=f"{detail}; {faulty}"
+            )
+        elif alarm.at_s < observed.armed_s:
+            yield records.FalseAlarm(
+                trial=WHOLE_RUN_ID, name=alarm.name, detail=f"{detail}, before anything was armed"
             )
 
 
-def modes(seen: Seen, judged: Sequence[records.Trial]) -> records.Table:
+def modes(observed: JuneObservations, judged: Sequence[records.Trial]) -> records.Table:
     """Return the table of client modes, which shows how well each of them is protected."""
     rows = []
     for mode in MODES.values():
-        mine = [
-            t.outcome
-            for t in judged
-            if t.kind is TrialKind.FAULT and t.id.startswith(f"{mode.name}/")
+        outcomes = [
+            trial.outcome
+            for trial in judged
+            if trial.kind is TrialKind.FAULT and trial.id.startswith(f"{mode.name}/")
         ]
-        sent = sum(write.mode == mode.name for write in seen.plan.writes)
-        stored = mine.count(Outcome.SILENT) + mine.count(Outcome.NOTICED)
-        rows.append(
-            (mode.name, mode.checksum or "-", sent, len(mine), mine.count(Outcome.DETECTED), stored)
-        )
+        writes = sum(write.mode == mode.name for write in observed.plan.writes)
+        rejected = outcomes.count(Outcome.DETECTED)
+        stored = outcomes.count(Outcome.SILENT) + outcomes.count(Outcome.NOTICED)
+        rows.append((mode.name, mode.checksum or "-", writes, len(outcomes), rejected, stored))
     columns = ("client", "checksum", "writes", "damaged", "rejected", "stored damaged")
     return records.Table(name="clients of 2008 and of today", columns=columns, rows=tuple(rows))
 
 
-def comparison(seen: Seen, judged: Sequence[records.Trial]) -> records.Table:
-    """Return what must happen in an undefended cluster for it to have failed as in 2008."""
-    faults = [t for t in judged if t.kind is TrialKind.FAULT]
-    silent = {t.id for t in faults if t.outcome is Outcome.SILENT}
-    read = {s.key: s.reply for s in seen.scan}
+def comparison(observed: JuneObservations, judged: Sequence[records.Trial]) -> records.Table:
+    """Return the table of what happened in June 2008, and whether this run repeated it."""
+    faults = [trial for trial in judged if trial.kind is TrialKind.FAULT]
+    silent = {trial.id for trial in faults if trial.outcome is Outcome.SILENT}
+    reads = {stored.key: stored.reply for stored in observed.scan}
     matching = {
         key
         for key in silent
-        if seen.replies[key].etag == read[key].etag == digest(read[key].body).md5
+        if observed.replies[key].etag == reads[key].etag == digest(reads[key].body).md5
     }
-    refusals = [line for line in seen.lines if line.kind == "refused"]
-    noticed = refusals or seen.alarms or any(t.detected_by for t in judged)
-    every = len(silent) == len(faults) >= PUBLISHED
+    refusals = [line for line in observed.lines if line.kind == "refused"]
+    noticed = refusals or observed.alarms or any(trial.detected_by for trial in judged)
+    all_silent = len(silent) == len(faults) and len(faults) >= MIN_DAMAGED_OBJECTS
     rows = (
-        (f"every damaged object, {PUBLISHED} at least, is stored and acknowledged (SILENT)", every),
+        (
+            f"every damaged object, {MIN_DAMAGED_OBJECTS} at least, "
+            "is stored and acknowledged (SILENT)",
+            all_silent,
+        ),
         ("each has an ETag that matches the damaged bytes", bool(silent) and matching == silent),
         (
             "nobody notices: nothing is rejected, and no alarm is raised",
-            bool(seen.scan) and not noticed,
+            bool(observed.scan) and not noticed,
         ),
         (
             "reading everything back finds them, and no others",
-            bool(silent) and _bad(seen) == silent,
+            bool(silent) and _damaged_keys(observed) == silent,
         ),
     )
     return comparison_table("June 2008", rows)
 
 
-def _bad(seen: Seen) -> set[str]:
-    return {stored.key for stored in seen.scan if stored.verdict in BAD}
+def _damaged_keys(observed: JuneObservations) -> set[str]:
+    return {stored.key for stored in observed.scan if stored.verdict in DAMAGED_VERDICTS}
 
 
-def _trial(seen: Seen, write: PlannedWrite, stored: Stored | None) -> records.Trial:
+def _judge_write(
+    observed: JuneObservations, write: PlannedWrite, stored: Stored | None
+) -> records.Trial:
     """Return the record of one request.
 
-    It proves nothing unless the object could be read afterwards.
+    The trial is INVALID unless the object could be read afterwards.
     """
-    own = [receipt for receipt in seen.receipts if receipt.identity == write.identity]
     receipts = [
-        msgspec.structs.replace(receipt, felt=request_felt(receipt, seen.lines)) for receipt in own
+        msgspec.structs.replace(receipt, felt=request_felt(receipt, observed.lines))
+        for receipt in observed.receipts
+        if receipt.identity == write.identity
     ]
-    refusals = [
-        line for line in seen.lines if line.kind == "refused" and identity(line) == write.identity
+    detections = [
+        _detection(line)
+        for line in observed.lines
+        if line.kind == "refused" and identity(line) == write.identity
     ]
-    noticed = [_detection(line) for line in refusals]
-    by_client = {
-        s.reply.noticed_by
-        for s in (*seen.reads, *seen.scan)
-        if s.key == write.key and s.reply.noticed_by
-    }
+    detected_by = {detection.by for detection in detections}
+    for read in (*observed.reads, *observed.scan):
+        if read.key == write.key and read.reply.noticed_by:
+            detected_by.add(read.reply.noticed_by)
+
     evidence = Evidence(
-        delivered=any(r.delivered is not None for r in receipts),
-        host_ok=stored is not None and stored.verdict != "error" and not seen.spoiled,
-        adopted=stored is not None and stored.verdict in BAD,
-        detected_by=tuple(sorted({d.by for d in noticed} | by_client)),
-        recovered=seen.recovered_s is not None,
+        delivered=any(receipt.delivered is not None for receipt in receipts),
+        host_ok=stored is not None and stored.verdict != "error" and not observed.may_be_host_fault,
+        adopted=stored is not None and stored.verdict in DAMAGED_VERDICTS,
+        detected_by=tuple(sorted(detected_by)),
+        recovered=observed.recovered_s is not None,
     )
-    control, checksum = write.verdict == "control", MODES[write.mode].checksum
+    state = TrialState(
+        budgets=observed.budgets,
+        start=observed.started,
+        title=f"PUT {write.key}, {MODES[write.mode].checksum or 'no checksum'}",
+        replay=observed.replay,
+        host=observed.may_be_host_fault,
+        reverted=observed.started + observed.reverted_s,
+        recovered_s=None if observed.recovered_s is None else round(observed.recovered_s, 6),
+    )
     return trial_record(
         write.key,
         evidence,
-        TrialState(
-            budgets=seen.budgets,
-            start=seen.started,
-            title=f"PUT {write.key}, {checksum or 'no checksum'}",
-            replay=seen.replay,
-            host=seen.spoiled,
-            reverted=seen.started + seen.reverted_s,
-            recovered_s=None if seen.recovered_s is None else round(seen.recovered_s, 6),
-        ),
+        state,
         receipts,
-        noticed,
-        kind=TrialKind.CONTROL if control else TrialKind.FAULT,
-        expected=Outcome.MASKED if control else Outcome.DETECTED if checksum else Outcome.SILENT,
-        why=_why(evidence, seen, seen.replies[write.key], stored),
+        detections,
+        kind=TrialKind.CONTROL if write.verdict == "control" else TrialKind.FAULT,
+        expected=_expected_outcome(write),
+        why=_explain(evidence, observed, observed.replies[write.key], stored),
         flips=tuple(receipt.flip for receipt in receipts),
-        local=_local(evidence, noticed),
+        local=_local_effect(evidence, detections),
     )
+
+
+def _expected_outcome(write: PlannedWrite) -> Outcome:
+    if write.verdict == "control":
+        return Outcome.MASKED
+    if MODES[write.mode].checksum:
+        return Outcome.DETECTED
+    return Outcome.SILENT
 
 
 def _detection(refusal: Observation) -> Detection:
@@ -243,21 +277,30 @@ def _detection(refusal: Observation) -> Detection:
     )
 
 
-def _local(evidence: Evidence, noticed: Sequence[Detection]) -> Local:
+def _local_effect(evidence: Evidence, detections: Sequence[Detection]) -> Local:
+    """Return what the receiving node did with the write."""
     if not evidence.host_ok:
         return Local.UNKNOWN
-    return Local.STORED if evidence.adopted else Local.REFUSED if noticed else Local.IGNORED
+    if evidence.adopted:
+        return Local.STORED
+    if detections:
+        return Local.REFUSED
+    return Local.IGNORED
 
 
-def _why(evidence: Evidence, seen: Seen, reply: Reply, stored: Stored | None) -> str:
-    if seen.spoiled:
-        return seen.excuse
+def _explain(
+    evidence: Evidence, observed: JuneObservations, reply: Reply, stored: Stored | None
+) -> str:
+    if observed.may_be_host_fault:
+        return observed.excuse
     if not evidence.delivered:
         return "the request did not reach a storage node"
     answer = f"answered {reply.status} {reply.code}".strip()
     if stored is None or stored.verdict == "error":
         return f"{answer}; the scan could not read it"
-    return f"{answer}; the scan read {'it right' if stored.verdict == 'right' else stored.verdict}"
+    if stored.verdict == "right":
+        return f"{answer}; the scan read it right"
+    return f"{answer}; the scan read {stored.verdict}"
 
 
 def _expect(text: str, met: bool, detail: str) -> records.Expectation:

@@ -1,7 +1,4 @@
-"""Choose the faulty balancer of June 2008 and the writes that it damages, from topology and seed.
-
-Pure.
-"""
+"""Pure functions that choose the faulty balancer of June 2008 and the writes that it damages."""
 
 from __future__ import annotations
 
@@ -10,32 +7,35 @@ from collections import Counter
 
 import msgspec
 
+from straybit.targets.reference.service_names import names_of_kind
 from straybit.workload.checked_client import BUCKET
 from straybit.workload.s3_clients import MODES
 from straybit_faults.draw import Draw, draw
 from straybit_faults.wire import Direction
 from straybit_nodes.topology import ServiceKind, Topology
 
-RATE = 0.5
-"""Share of the bodies that the faulty balancer damages,
-high enough that `WRITES` are nearly always enough.
+DAMAGE_RATE = 0.5
+"""Share of the bodies that the faulty balancer damages.
+
+It is high enough that `MIN_WRITES` writes nearly always reach the other minimums.
 """
 CONTROL_RATE = 0.1
 """Share of the bodies that are controls: treated in the same way, but not changed."""
-WRITES = 240
+MIN_WRITES = 240
 """Minimum number of writes.
 
 Every third acknowledged one is read back, which makes more than 300 requests.
 The number is kept low because a demo has one minute for four runs.
 """
-DAMAGED = 24
-DAMAGED_PER_MODE = 2
-COVERED = 12
-"""Minimum number of damaged writes with a checksum:
-enough for `bad-digest-alarm` at any share of the traffic.
+MIN_DAMAGED = 24
+MIN_DAMAGED_PER_MODE = 2
+MIN_DAMAGED_WITH_CHECKSUM = 12
+"""Minimum number of damaged writes with a checksum.
+
+This many trigger `bad-digest-alarm`, whatever the balancer's share of the traffic.
 """
-CONTROLS = 2
-SIZES = (256, 4096)
+MIN_CONTROLS = 2
+OBJECT_BYTES_RANGE = (256, 4096)
 """Minimum and maximum size of an object, in bytes."""
 
 
@@ -58,7 +58,7 @@ class PlannedWrite(msgspec.Struct, frozen=True):
 
 
 class JunePlan(msgspec.Struct, frozen=True):
-    """`balancer` is the faulty one; `writes` are in the order in which they start."""
+    """The faulty `balancer`, and all `writes` in the order in which they start."""
 
     balancer: str
     seed: int
@@ -81,13 +81,13 @@ class JunePlan(msgspec.Struct, frozen=True):
 
     def lines(self) -> tuple[str, ...]:
         """Return what a dry run prints."""
-        head = (
+        summary = (
             f"{self.balancer} damages a {self.unit} of {len(self.damaged)} of "
             f"{len(self.writes)} writes"
         )
-        return (head, *(self._line(write) for write in self.damaged))
+        return (summary, *(self._describe_damage(write) for write in self.damaged))
 
-    def _line(self, write: PlannedWrite) -> str:
+    def _describe_damage(self, write: PlannedWrite) -> str:
         drawn = self.drawn(write)
         change = f"bit {drawn.bit()}" if self.unit == "bit" else f"mask {drawn.mask():#04x}"
         return (
@@ -102,11 +102,11 @@ class JuneMinimums(msgspec.Struct, frozen=True, kw_only=True):
     `covered` counts damaged writes with a checksum.
     """
 
-    writes: int = WRITES
-    damaged: int = DAMAGED
-    damaged_per_mode: int = DAMAGED_PER_MODE
-    covered: int = COVERED
-    controls: int = CONTROLS
+    writes: int = MIN_WRITES
+    damaged: int = MIN_DAMAGED
+    damaged_per_mode: int = MIN_DAMAGED_PER_MODE
+    covered: int = MIN_DAMAGED_WITH_CHECKSUM
+    controls: int = MIN_CONTROLS
 
 
 MINIMUMS = JuneMinimums()
@@ -120,29 +120,32 @@ def june_plan(
     `unit` is `byte`, as Amazon said, or `bit`, as some reports said.
     """
     rng = random.Random(f"june-2008/{seed}")
-    balancers = [s.name for s in topology.services() if s.kind is ServiceKind.BALANCER]
+    balancers = names_of_kind(topology, ServiceKind.BALANCER)
     faulty = rng.choice(balancers)
     writes: list[PlannedWrite] = []
     while len(writes) < at_least.writes or not _has_enough_damage(writes, at_least):
         number = len(writes) // len(balancers)
         for balancer in balancers:
             mode = list(MODES)[number % len(MODES)]
-            write = PlannedWrite(f"{mode}/{balancer}-{number}", mode, balancer, rng.randint(*SIZES))
+            write = PlannedWrite(
+                f"{mode}/{balancer}-{number}", mode, balancer, rng.randint(*OBJECT_BYTES_RANGE)
+            )
             if balancer == faulty:
-                verdict = draw(seed, Direction.UP, write.identity).verdict(RATE, CONTROL_RATE)
+                verdict = draw(seed, Direction.UP, write.identity).verdict(
+                    DAMAGE_RATE, CONTROL_RATE
+                )
                 write = msgspec.structs.replace(write, verdict=verdict)
             writes.append(write)
     return JunePlan(faulty, seed, unit, tuple(writes))
 
 
 def _has_enough_damage(writes: list[PlannedWrite], at_least: JuneMinimums) -> bool:
-    hit = Counter(write.mode for write in writes if write.verdict == "hit")
-    covered = sum(hit[mode.name] for mode in MODES.values() if mode.checksum)
-    spread = all(hit[mode] >= at_least.damaged_per_mode for mode in MODES)
+    damaged_by_mode = Counter(write.mode for write in writes if write.verdict == "hit")
+    with_checksum = sum(damaged_by_mode[mode.name] for mode in MODES.values() if mode.checksum)
     controls = sum(write.verdict == "control" for write in writes)
     return (
-        hit.total() >= at_least.damaged
-        and covered >= at_least.covered
-        and spread
+        damaged_by_mode.total() >= at_least.damaged
+        and with_checksum >= at_least.covered
+        and all(damaged_by_mode[mode] >= at_least.damaged_per_mode for mode in MODES)
         and controls >= at_least.controls
     )

@@ -1,6 +1,4 @@
-"""The reference cluster: the storage and gossip nodes of 2008,
-and the code that runs and observes them.
-"""
+"""Run and observe the reference cluster, a small model of Amazon S3 in 2008."""
 
 from straybit_nodes.topology import Topology
 

@@ -38,7 +38,7 @@ class ClusterBackend(ABC):
     A busy machine needs many times as long as an idle one.
     """
     is_cramped = False
-    """Whether this machine is too small to play a heavy scenario at full speed."""
+    """Whether this machine is too small to run a heavy scenario at full speed."""
 
     def __init__(self) -> None:
         self._clusters: list[Cluster] = []
@@ -74,13 +74,14 @@ class ClusterBackend(ABC):
         except (ControlError, ProxyError, OSError) as error:
             raise BackendError(f"the cluster did not start: {error}") from error
         cluster.system = ClusterSystem(cluster)
-        self._clusters = [*(c for c in self._clusters if not c.closed), cluster]
+        self._clusters = [earlier for earlier in self._clusters if not earlier.closed]
+        self._clusters.append(cluster)
         return cluster
 
     def close(self) -> None:
         """Stop every cluster that this backend started; safe to call twice.
 
-        It defers KeyboardInterrupt.
+        KeyboardInterrupt is deferred until this has finished.
         """
         with HeldBack(), ExitStack() as stack:  # all are closed, even if one of them raises
             stack.callback(self._release)

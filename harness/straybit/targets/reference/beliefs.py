@@ -1,8 +1,9 @@
 """Find wrong values in views: values that their owner never announced about itself.
 
-An owner states its address, status and generation,
+A view has one entry per member, and that member is the entry's *owner*.
+An owner announces its address, status and generation,
 as set by the topology, at start or by a control command.
-It also states versions, up to its own count of heartbeats.
+It also announces versions, up to its own count of heartbeats.
 If an owner adopts a wrong value by merging and then repeats it, the value still counts as wrong.
 Load and timing are not compared.
 """
@@ -28,9 +29,9 @@ class Entry(msgspec.Struct, frozen=True):
 
 
 class Originated(msgspec.Struct, frozen=True):
-    """What an owner says about itself.
+    """What an owner announces about itself.
 
-    `earlier` contains every pair of generation and status that it has stated.
+    `earlier` contains every pair of generation and status that it has announced before.
     """
 
     address: int
@@ -41,8 +42,7 @@ class Originated(msgspec.Struct, frozen=True):
 
 
 class Oracle:
-    """Remembers everything that each owner has said about itself,
-    even if the owner no longer answers.
+    """Remembers what each owner has announced about itself, even after it stops answering.
 
     `beat_s` is the heartbeat interval. An owner that stopped answering may still count heartbeats,
     so one more version per interval since its last answer is accepted as right.
@@ -50,29 +50,28 @@ class Oracle:
 
     def __init__(self, beat_s: float) -> None:
         self._beat_s = beat_s
-        self._heard: dict[str, float] = {}
+        self._last_heard_at: dict[str, float] = {}
         self.said: dict[str, Originated] = {}
 
     def hear(self, owner: str, now: Originated, at: float) -> None:
-        """Record what an owner says about itself at time `at`,
-        on the same clock as in `allowing`.
-        """
+        """Record the announcement `now`, which `owner` made at time `at`."""
         before = self.said.get(owner, now)
         earlier = before.earlier | now.earlier | {(before.generation, before.status)}
         heartbeats = max(before.heartbeats, now.heartbeats)
         self.said[owner] = msgspec.structs.replace(now, heartbeats=heartbeats, earlier=earlier)
-        self._heard[owner] = at
+        self._last_heard_at[owner] = at
 
     def allowing(self, answered: Iterable[str], at: float) -> dict[str, Originated]:
-        """Return what was said, plus the heartbeats that owners not
-        in `answered` may have counted until `at`.
+        """Return the announcements, allowing for heartbeats that could not be observed.
+
+        Each owner that is not in `answered` gets the heartbeats it may have counted until `at`.
         """
         allowed = dict(self.said)
         for owner in allowed.keys() - answered:
-            unheard = 1 + int(max(0.0, at - self._heard[owner]) / self._beat_s)
-            allowed[owner] = msgspec.structs.replace(
-                allowed[owner], heartbeats=allowed[owner].heartbeats + unheard
-            )
+            silent_s = max(0.0, at - self._last_heard_at[owner])
+            missed_beats = 1 + int(silent_s / self._beat_s)
+            heartbeats = allowed[owner].heartbeats + missed_beats
+            allowed[owner] = msgspec.structs.replace(allowed[owner], heartbeats=heartbeats)
         return allowed
 
 
@@ -106,60 +105,62 @@ class Wrong(msgspec.Struct, frozen=True, order=True):
 
 
 def wrong_values(
-    views: Mapping[str, Beliefs], said: Mapping[str, Originated], *, outdated: bool = False
+    views: Mapping[str, Beliefs], announced: Mapping[str, Originated], *, outdated: bool = False
 ) -> tuple[Wrong, ...]:
     """Return every wrong value in the views, sorted.
 
     With `outdated`, include values that were right earlier.
     Fetch the views before asking the owners. Otherwise, a fresh heartbeat looks wrong.
     """
-    return tuple(sorted(_wrong(views, said, outdated)))
+    return tuple(sorted(_find_wrong(views, announced, outdated)))
 
 
 def wrong_state(holders: Iterable[str], values: Iterable[Wrong], *, silent: Iterable[str]) -> State:
-    """Return the wrong values of each holder as its facts,
-    and None for the holders that do not answer.
-    """
+    """Return a `State` with each holder's wrong values, or None for a holder that is `silent`."""
     state: dict[str, dict[str, object]] = {name: {} for name in holders}
     for wrong in values:
         state[wrong.holder][wrong.fact] = wrong.description
     return {**state, **dict.fromkeys(silent)}
 
 
-def disagreements(holder: str, view: Beliefs, said: Mapping[str, Originated]) -> tuple[str, ...]:
-    """Return a line for each member that `view` lacks,
-    and for each value that its owner does not say now.
-    """
-    lines = [f"{holder}'s view lacks {owner}" for owner in sorted(said.keys() - view.keys())]
-    for wrong in wrong_values({holder: view}, said, outdated=True):
+def disagreements(
+    holder: str, view: Beliefs, announced: Mapping[str, Originated]
+) -> tuple[str, ...]:
+    """Return a line for each member that `view` lacks, and for each wrong or outdated value."""
+    lines = [f"{holder}'s view lacks {owner}" for owner in sorted(announced.keys() - view.keys())]
+    for wrong in wrong_values({holder: view}, announced, outdated=True):
         value = f"{wrong.owner}.{wrong.field} = {wrong.value}"
         lines.append(f"{holder}'s view has {value}, which its owner does not announce")
     return tuple(lines)
 
 
-def _wrong(
-    views: Mapping[str, Beliefs], said: Mapping[str, Originated], outdated: bool
+def _find_wrong(
+    views: Mapping[str, Beliefs], announced: Mapping[str, Originated], outdated: bool
 ) -> Iterable[Wrong]:
     for holder, view in views.items():
         for owner, entry in view.items():
-            truth = said.get(owner)
+            truth = announced.get(owner)
             if truth is None:
                 yield Wrong(holder, owner, "owner", 0)
                 continue
             if entry.address != truth.address:
                 yield Wrong(holder, owner, "address", entry.address)
             if entry.status != truth.status or entry.generation != truth.generation:
-                earlier = frozenset[tuple[int, int]]() if outdated else truth.earlier
-                for field in _never_said(entry, earlier | {(truth.generation, truth.status)}):
+                valid_pairs = {(truth.generation, truth.status)}
+                if not outdated:
+                    valid_pairs |= truth.earlier
+                for field in _unannounced_fields(entry, valid_pairs):
                     yield Wrong(holder, owner, field, getattr(entry, field))
             if entry.version > truth.heartbeats:
                 yield Wrong(holder, owner, "version", entry.version)
 
 
-def _never_said(entry: Entry, pairs: frozenset[tuple[int, int]]) -> Iterable[str]:
-    """Yield the fields of `entry` that match no pair of generation and status."""
-    statuses = {status for generation, status in pairs if generation == entry.generation}
+def _unannounced_fields(entry: Entry, valid_pairs: set[tuple[int, int]]) -> Iterable[str]:
+    """Yield the fields of `entry` that match no valid pair of generation and status."""
+    statuses = {status for generation, status in valid_pairs if generation == entry.generation}
     if not statuses:
         yield "generation"
-    if entry.status not in (statuses or {status for _, status in pairs}):
+        # The status may still be right, so compare it with those of all generations.
+        statuses = {status for _, status in valid_pairs}
+    if entry.status not in statuses:
         yield "status"

@@ -1,14 +1,11 @@
-"""A running reference cluster, as trials, scenarios and users see it.
-
-It is the same for every backend.
-"""
+"""The interface to a running reference cluster, which is the same on every backend."""
 
 from __future__ import annotations
 
 import itertools
 import threading
 from abc import ABC, abstractmethod
-from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from contextlib import AbstractContextManager, contextmanager
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Protocol, Self, TypeVar
@@ -24,11 +21,8 @@ from straybit.backends.threads import HeldBack
 from straybit.compat.clusters import ClusterMethods, compares_versions
 from straybit.target import Exit, System
 from straybit.targets.reference.beliefs import (
-    Oracle,
     Originated,
     Wrong,
-    disagreements,
-    wrong_values,
 )
 from straybit.targets.reference.control import Control, ControlError, View
 from straybit.targets.reference.host_faults import (
@@ -37,9 +31,15 @@ from straybit.targets.reference.host_faults import (
     StorageFault,
     inject_host_fault,
 )
+from straybit.targets.reference.inspector import (
+    ViewInspector,
+    error_messages,
+    find_not_running,
+    without_errors,
+)
 from straybit.targets.reference.network_toxics import Shown, network_toxic
 from straybit.targets.reference.partition import Partition, cut_links
-from straybit.targets.reference.service_names import names_of_kind
+from straybit.targets.reference.service_names import names_of_kind, service_names
 from straybit.targets.reference.with_blocks import WithBlocks
 from straybit.workload.s3_clients import CHECKSUMS, DEFAULT_CHECKSUM, MODES, S3, checksum_name
 from straybit_faults.client import ProxyError, ProxyServer, Stream
@@ -54,9 +54,9 @@ if TYPE_CHECKING:
     from straybit.trial.trial import Trial
     from straybit_faults.flip import Flip
 
-WORKERS = 8
-"""Maximum number of concurrent control calls; on few cores, more would only wait for each other."""
-OWN_BUCKETS = "straybit-"
+MAX_CONTROL_CALLS = 8
+"""Maximum number of concurrent control calls. More would not be faster on a few cores."""
+OWN_BUCKET_PREFIX = "straybit-"
 """Name prefix of the buckets that trials and probes write to.
 
 Their objects do not disturb other tests.
@@ -64,7 +64,11 @@ Their objects do not disturb other tests.
 
 
 class Spec(msgspec.Struct, frozen=True, kw_only=True):
-    """The specification that a cluster is started from."""
+    """Everything that is needed to start a cluster.
+
+    `ticks` turns the nodes' timers on. `keep` keeps their data after the cluster is closed.
+    `keys` are the S3 access key and secret key.
+    """
 
     topology: Topology
     defences: frozenset[str] = frozenset()
@@ -116,22 +120,23 @@ class OperatedSystem(System, ABC):
 class Cluster(ClusterMethods):
     """A running cluster. Every link passes through `proxy`, and every service has a control port.
 
-    `run` is the label of its containers, if it has any.
-    `proxy` flips bits. `network` injects network toxics:
-    it is Toxiproxy if that runs in front, otherwise `proxy`.
-    `folder` contains `logs/<service>.ndjson`,
-    and `logs/<service>.err` with the standard streams of a process.
-    `observers` read those logs, by default from their beginning.
-    `serials` numbers its trials, and `struck` has the receipts of all host faults.
-    Usable from several threads; close it, or use it as a context manager.
+    It can be used from several threads. Close it, or use it as a context manager.
+
+    - `proxy` flips bits.
+    - `network` applies network toxics. It is Toxiproxy if that runs in front, otherwise `proxy`.
+    - `folder` contains `logs/<service>.ndjson`, and each process's output in `logs/<service>.err`.
+    - `observers` read those logs, by default from their beginning.
+    - `run` is the label of the containers, if there are any.
+    - `serials` numbers the trials.
+    - `struck` has the receipts of all host faults so far.
     """
 
     system: OperatedSystem
     """The system that trials run on; set by the code that started the cluster."""
     s3_network: Callable[..., Any] | None = None
-    """What answers the requests of S3 clients instead of the machine's own network; see `S3`."""
+    """A transport that replaces the real network for S3 clients; see `S3`."""
     restart_s = 0.4
-    """Expected time to restart one service, for the time limits of operations that restart many."""
+    """Expected time to restart one service, from which time limits for restarts are derived."""
 
     def __init__(
         self,
@@ -155,21 +160,20 @@ class Cluster(ClusterMethods):
         self.run = run
         self.proxy = proxy
         self.network = network or proxy
-        self.observers = observers or Observers(
-            Follower({n: self.logs / f"{n}.ndjson" for n in controls}), clock
-        )
+        log_files = {name: self.logs / f"{name}.ndjson" for name in controls}
+        self.observers = observers or Observers(Follower(log_files), clock)
         self.clock = clock
-        self._servers = {service.name: service.member for service in spec.topology.services()}
         self.serials = itertools.count()
         self.struck: list[HostReceipt] = []
+
+        self._member_of = {service.name: service.member for service in spec.topology.services()}
         self._services = services
         self._controls = dict(controls)
         self._endpoints = dict(endpoints)
         self._taken_out: set[str] = set()
-        self._oracle = Oracle(spec.rules.heartbeat_interval_s)
-        self._frozen: dict[str, View] = {}
-        self._workers = clock.workers(WORKERS, "straybit-control")
-        self._kept: dict[str, Closeable] = {}
+        self._inspector = ViewInspector(self, spec.rules.heartbeat_interval_s)
+        self._workers = clock.workers(MAX_CONTROL_CALLS, "straybit-control")
+        self._resources: dict[str, Closeable] = {}
         self._lock = threading.Lock()
         self._closed = False
 
@@ -178,6 +182,8 @@ class Cluster(ClusterMethods):
 
     def __exit__(self, *_: object) -> None:
         self.close()
+
+    # Faults and recovery
 
     def trial(
         self,
@@ -210,8 +216,7 @@ class Cluster(ClusterMethods):
         return self.system.with_blocks.track("expect_recovery", manager)
 
     def restore(self, *, batch: int = 2, within_s: float | str = 60.0) -> None:
-        """Stop all services, clear what they know about each other,
-        and start them again, `batch` servers at a time.
+        """Stop all services, clear their gossip state, and resume `batch` servers at a time.
 
         Objects are kept. Raises TrialFailed if a stage fails,
         or if all stages take longer than `within_s` seconds.
@@ -219,12 +224,12 @@ class Cluster(ClusterMethods):
         self.system.restore(batch=batch, within_s=within_s)
 
     def take_out(self, balancer: str) -> None:
-        """Take a load balancer out of `endpoints`, as out of DNS:
-        trials and probes send it no more uploads.
+        """Remove a load balancer from `endpoints`, as an operator would remove it from DNS.
 
+        Trials and probes then send it no more uploads.
         Raises ValueError for an unknown balancer, and for the last one of its region.
         """
-        self.endpoint(balancer)
+        self.endpoint(balancer)  # validates the name
         region = self.topology.service(balancer).region
         others = [name for name in self.endpoints() if name != balancer]
         if not any(self.topology.service(name).region == region for name in others):
@@ -255,17 +260,18 @@ class Cluster(ClusterMethods):
     def toxic(
         self, kind: str, *links: str, stream: Stream = "upstream", **attributes: object
     ) -> AbstractContextManager[tuple[Shown, ...]]:
-        """Return a context manager that adds a toxic to links:
-        `toxic("latency", "lb-1:storage-1", latency=200)`.
+        """Return a context manager that adds a toxic to links.
+
+        For example: `toxic("latency", "lb-1:storage-1", latency=200)`.
         """
         manager = network_toxic(self.network, kind, attributes, links, stream=stream)
         return self.system.with_blocks.track("toxic", manager)
 
     def partition(self, *links: str) -> AbstractContextManager[Partition]:
-        """Return a context manager that cuts links:
-        `partition("gossip-1:gossip-2", "gossip-2:gossip-1")`.
+        """Return a context manager that cuts links.
 
-        Their proxies on `network` are disabled on entry, which closes their connections,
+        For example: `partition("gossip-1:gossip-2", "gossip-2:gossip-1")`.
+        The links' proxies on `network` are disabled on entry, which closes their connections,
         and enabled again on exit.
         The simulator resets each connection instead.
         A link is directed: cut both to separate two services.
@@ -276,22 +282,25 @@ class Cluster(ClusterMethods):
         manager = cut_links(self.network, self.topology, links, is_simulated=self.backend == "sim")
         return self.system.with_blocks.track("partition", manager)
 
+    # Properties and clients
+
     @property
     def links(self) -> Topology:
         """The links of the cluster. Each has a proxy."""
         return self.topology
 
     def server(self, service: str) -> str:
-        """Return the name of the member on the service's machine.
+        """Return the name of the gossip member that runs on the same server as `service`.
 
-        A client has a machine of its own.
+        For a client, return its own name.
         """
-        return self._servers.get(service, service)
+        return self._member_of.get(service, service)
 
     @property
     def fronted(self) -> bool:
-        """Whether Toxiproxy runs in front of the proxy,
-        which hides whether a caller received a message.
+        """Whether Toxiproxy runs in front of the proxy.
+
+        If so, the proxy cannot tell whether a caller received a message.
         """
         return self.network is not self.proxy
 
@@ -315,7 +324,7 @@ class Cluster(ClusterMethods):
 
         Raises ValueError for an unknown name, and lists the known ones.
         """
-        return self._controls[self._named(name)]
+        return self._controls[self._checked_name(name)]
 
     def endpoint(self, balancer: str) -> str:
         """Return the URL at which clients reach a balancer through the proxy. Raises ValueError."""
@@ -329,38 +338,43 @@ class Cluster(ClusterMethods):
     ) -> S3:
         """Return a new boto3 client for a balancer, with the timeout of the cluster's rules.
 
-        Raises ValueError.
         `checksum` is the only checksum that it sends with uploads:
         `md5`, `crc32`, `crc32c`, `sha256`, or None.
         By default, it sends what boto3 does today: a CRC32 and a signed SHA-256.
-        Instead of that, `mode` can name one of the clients of the scenario `june-2008`.
+        Alternatively, `mode` can name one of the clients of the scenario `june-2008`.
+        Raises ValueError for an unknown balancer, checksum or mode.
         """
         name = checksum_name(checksum)
         if mode not in MODES:
             raise ValueError(f"unknown mode {mode!r}; pass a checksum such as checksum='md5'")
-        kind = MODES[mode] if name == DEFAULT_CHECKSUM else CHECKSUMS[name]
-        url, deadline_s = self.endpoint(balancer), self.spec.rules.deadline_s
-        return S3(url, kind, deadline_s=deadline_s, keys=self.spec.keys, answer=self.s3_network)
+        client_mode = MODES[mode] if name == DEFAULT_CHECKSUM else CHECKSUMS[name]
+        return S3(
+            self.endpoint(balancer),
+            client_mode,
+            deadline_s=self.spec.rules.deadline_s,
+            keys=self.spec.keys,
+            answer=self.s3_network,
+        )
 
     def watch_host(self) -> HostWatch:
-        """Return a watch on the machine, with a limit that depends on the cluster's timeouts."""
+        """Return a context manager that detects machine stalls long enough to cause timeouts."""
         return self.clock.watch_host(STALL * self.spec.rules.connect_timeout_s)
 
     def endpoints(self) -> dict[str, str]:
         """Return the endpoint of every balancer that is in service and was not taken out."""
-        usable = (
-            name
-            for name in self._endpoints
+        return {
+            name: url
+            for name, url in self._endpoints.items()
             if self.in_service(name) and name not in self._taken_out
-        )
-        return {name: self._endpoints[name] for name in usable}
+        }
 
     def services(self) -> tuple[Service, ...]:
-        """Return the services that have not ended and are not paused."""
-        return tuple(s for s in self.topology.services() if self.in_service(s.name))
+        """Return the services that have not exited and are not paused."""
+        services = self.topology.services()
+        return tuple(service for service in services if self.in_service(service.name))
 
     def in_service(self, name: str) -> bool:
-        """Return whether the service has not ended and is not paused."""
+        """Return whether the service has not exited and is not paused."""
         return self._services.running(name)
 
     def side_by_side(self, work: Callable[[str], T], names: Iterable[str]) -> dict[str, T]:
@@ -368,174 +382,109 @@ class Cluster(ClusterMethods):
 
         Raises the first error.
         """
-        chosen = list(names)
-        return dict(zip(chosen, self._workers.each(work, chosen), strict=True))
+        names = list(names)
+        results = self._workers.each(work, names)
+        return dict(zip(names, results, strict=True))
 
     def each(
         self, call: Callable[[Control], T], names: Iterable[str] | None = None
     ) -> dict[str, T | ControlError]:
-        """Make a call to each named service concurrently (default:
-        all in service), and return results or errors.
+        """Make a control call to several services concurrently, and return results or errors.
+
+        `names` defaults to all services that are in service.
         """
 
-        def one(name: str) -> T | ControlError:
+        def call_service(name: str) -> T | ControlError:
             try:
                 return call(self._controls[name])
             except ControlError as error:
                 return error
 
-        return self.side_by_side(one, [s.name for s in self.services()] if names is None else names)
+        if names is None:
+            names = filter(self.in_service, service_names(self.topology))
+        return self.side_by_side(call_service, names)
+
+    # Health
 
     def views(self, names: Iterable[str] | None = None) -> dict[str, View | ControlError]:
         """Return the view of each named service (default: all in service), fetched concurrently.
 
         Each gap in a service's log counts as a line that could not be written.
         """
-
-        def look(control: Control) -> View:
-            view = control.view()
-            return msgspec.structs.replace(
-                view, unwritten=view.unwritten + self.observers.gaps[view.name]
-            )
-
-        views = self.each(look, names)
-        for view in views.values():
-            if isinstance(view, View) and view.originated is not None:
-                self._oracle.hear(view.name, view.originated, view.now)
-        return views
+        return self._inspector.fetch_views(names)
 
     @property
     def said(self) -> Mapping[str, Originated]:
-        """What each member last said about itself, and everything that it said before."""
-        return self._oracle.said
+        """What each member has announced about itself, now and earlier."""
+        return self._inspector.announced
 
     def wrong(self, seen: Mapping[str, View | ControlError] | None = None) -> tuple[Wrong, ...]:
         """Return the values in any view that their owner never announced.
 
         For a paused service, its last view is used.
-        `seen` are the current views of all services in service, if the caller already has them.
+        A caller that has just called `views()` can pass the result as `seen`.
         """
-        seen = self.views() if seen is None else seen
-        views = {name: view for name, view in seen.items() if isinstance(view, View)}
-        entries = {name: view.entries for name, view in (self._frozen | views).items()}
-        return tuple(self._confirm(lambda said: wrong_values(entries, said)))
+        return self._inspector.find_wrong_values(self.views() if seen is None else seen)
 
     @compares_versions
     def disagreements(
         self, names: Collection[str] | None = None, *, tolerate_away: bool = False
     ) -> tuple[str, ...]:
-        """Return a line for each service that does not answer,
-        and for each value that its owner does not say now.
+        """Return a line for each unresponsive service, and for each wrong or outdated value.
 
-        `names` are the services to check and to expect (default: all).
+        `names` are the services to check and to expect in views (default: all).
         With `tolerate_away`, services that are `away` are ignored.
         """
         views = self.views(names)
-        expected = [m.name for m in self.topology.members() if names is None or m.name in names]
-        lines = [str(view) for view in views.values() if isinstance(view, ControlError)]
-        lines += [
-            f"{name} has not announced itself yet" for name in expected if name not in self.said
-        ]
-        if not tolerate_away:
-            lines += self._away(views, names)
-
-        def compare(said: Mapping[str, Originated]) -> list[str]:
-            known = {name: said[name] for name in expected if name in said}
-            running = (
-                view
-                for view in views.values()
-                if isinstance(view, View) and view.state == "running"
-            )
-            return [
-                line for view in running for line in disagreements(view.name, view.entries, known)
-            ]
-
-        return (*lines, *self._confirm(compare))
+        return self._inspector.find_disagreements(views, names, tolerate_away=tolerate_away)
 
     def away(self) -> tuple[str, ...]:
-        """Return a line for each service that takes no part:
-        it has ended, or it is paused, held or stopped.
-        """
-        return tuple(self._away(self.views(), None))
-
-    def _away(
-        self, views: Mapping[str, View | ControlError], names: Collection[str] | None
-    ) -> Iterator[str]:
-        if names is None:
-            yield from (
-                f"{s.name} is not in service"
-                for s in self.topology.services()
-                if not self.in_service(s.name)
-            )
-        for name, view in views.items():
-            if isinstance(view, View) and view.state != "running":
-                yield f"{name} is {view.state}"
-
-    def _confirm(self, compare: Callable[[Mapping[str, Originated]], Sequence[T]]) -> Sequence[T]:
-        """Return the findings of `compare`.
-
-        If there are any, ask the owners again and compare once more.
-        """
-        found = compare(self.said)
-        if found:
-            members = self.views(m.name for m in self.topology.members() if self.in_service(m.name))
-            answered = {name for name, view in members.items() if isinstance(view, View)}
-            found = compare(self._oracle.allowing(answered, self.clock.now()))
-        return found
+        """Return a line for each service that has exited, or is paused, held or stopped."""
+        views = self.views()
+        return (*self._inspector.find_out_of_service(), *find_not_running(views))
 
     def doubts(self) -> tuple[str, ...]:
-        """Return the reasons why no trial can begin:
-        toxics, services that are away or marked, and wrong views.
+        """Return the reasons why no trial can begin.
+
+        These are leftover toxics, services that are away or marked as failed, and wrong views.
         """
-        lines: list[str] = []
+        reasons: list[str] = []
         try:
-            for server in dict.fromkeys((self.proxy, self.network)):
-                lines += server.doubts()
+            reasons += self.proxy.doubts()
+            if self.fronted:
+                reasons += self.network.doubts()
         except ProxyError as error:
-            return (*lines, str(error))
-        return (*lines, *self.marks(), *self.disagreements())
+            return (*reasons, str(error))
+        return (*reasons, *self.marks(), *self.disagreements())
 
     def marks(self) -> tuple[str, ...]:
         """Return a line for each member that another one has marked as failed."""
-        views = [view for view in self.views().values() if isinstance(view, View)]
-        return tuple(
-            f"{view.name} has marked {peer} as failed" for view in views for peer in view.marked
-        )
+        lines = []
+        for view in without_errors(self.views()).values():
+            for peer in view.marked:
+                lines.append(f"{view.name} has marked {peer} as failed")
+        return tuple(lines)
 
     def traces(self) -> Iterator[str]:
-        """Yield a line for each change that an earlier test left behind,
-        and for each service that does not answer.
-        """
-        stores = (
-            s.name
-            for s in self.topology.services()
-            if s.kind is ServiceKind.STORAGE and self.in_service(s.name)
-        )
-        views, stored = self.views(), self.each(lambda control: control.objects(), stores)
-        yield from (
-            str(answer)
-            for answer in (*views.values(), *stored.values())
-            if isinstance(answer, ControlError)
-        )
-        yield from (
-            f"{v.name}: {change}"
-            for v in views.values()
-            if isinstance(v, View)
-            for change in v.changed
-        )
-        yield from (
-            f"{name} announces status {s.status}" for name, s in self.said.items() if s.status != UP
-        )
-        yield from (f"{name} was taken out" for name in sorted(self._taken_out))
-        for name, objects in stored.items():
-            buckets = (
-                set() if isinstance(objects, ControlError) else {each.bucket for each in objects}
-            )
-            yield from (
-                f"{name} keeps the bucket {b}"
-                for b in sorted(buckets)
-                if not b.startswith(OWN_BUCKETS)
-            )
+        """Yield a line for each unresponsive service, and each change left by an earlier test."""
+        views = self.views()
+        storage_nodes = filter(self.in_service, names_of_kind(self.topology, ServiceKind.STORAGE))
+        objects_by_node = self.each(lambda control: control.objects(), storage_nodes)
+        yield from error_messages(views).values()
+        yield from error_messages(objects_by_node).values()
+
+        for view in without_errors(views).values():
+            for change in view.changed:
+                yield f"{view.name}: {change}"
+        for name, announced in self.said.items():
+            if announced.status != UP:
+                yield f"{name} announces status {announced.status}"
+        for name in sorted(self._taken_out):
+            yield f"{name} was taken out"
+        for name, objects in without_errors(objects_by_node).items():
+            for bucket in sorted({stored.bucket for stored in objects}):
+                if not bucket.startswith(OWN_BUCKET_PREFIX):
+                    yield f"{name} keeps the bucket {bucket}"
 
     def prove_clean(self) -> bool:
         """Return whether this cluster is as good as a new one.
@@ -544,66 +493,55 @@ class Cluster(ClusterMethods):
         """
         return not self._closed and not self.doubts() and not any(self.traces())
 
+    # Starting and stopping
+
     def kill(self, name: str) -> None:
-        """Kill a service immediately, as SIGKILL does, and return when it is gone."""
-        self._take_last_view(name)
+        """Kill a service immediately, as SIGKILL does, and wait until it has exited."""
+        self._inspector.before_stop(self._checked_name(name))
         self._services.kill(name)
 
     def pause(self, name: str) -> None:
         """Suspend a service; its connections stay open, but it does not answer."""
-        self._frozen |= self._take_last_view(name)
+        self._inspector.before_pause(self._checked_name(name))
         self._services.pause(name)
 
     def unpause(self, name: str) -> None:
         """Resume a paused service."""
-        self._services.unpause(self._named(name))
-        self._frozen.pop(name, None)
+        self._services.unpause(self._checked_name(name))
+        self._inspector.after_unpause(name)
 
     def terminate(self, name: str) -> None:
-        """Stop a service with SIGTERM, or kill it if that takes too long.
-
-        Return when it is gone.
-        """
-        self._take_last_view(name)
+        """Stop a service with SIGTERM and wait for it. Kill it if that takes too long."""
+        self._inspector.before_stop(self._checked_name(name))
         self._services.terminate(name)
 
     def restart(self, name: str) -> None:
-        """Stop a service, whatever its state, and start it again with the same ports and data,
-        but empty memory.
+        """Stop a service, whatever its state, and start it again with the same ports and data.
 
         Returns when its control port reports that it is running. Raises BackendError.
         """
         self.terminate(name)
         self._services.start(name)
 
-    def _take_last_view(self, name: str) -> dict[str, View]:
-        """Record what a service says before it stops answering,
-        and return its view if there is one.
-        """
-        self._frozen.pop(self._named(name), None)
-        views = self.views([name] if self.in_service(name) else [])
-        return {name: view for name, view in views.items() if isinstance(view, View)}
-
     def pid(self, name: str) -> int:
         """Return the process id of a service, or of the proxy server if `name` is `proxy`."""
-        return self._services.pid(name if name == PROXY else self._named(name))
+        if name != PROXY:
+            name = self._checked_name(name)
+        return self._services.pid(name)
 
     def exits(self) -> tuple[Exit, ...]:
-        """Return the services that ended without being asked to, in order.
-
-        This includes the proxy server.
-        """
+        """Return the unexpected exits of services and of the proxy server, in order."""
         return self._services.exits()
 
     def keep(self, name: str, make: Callable[[], C]) -> C:
-        """Return the object called `name`.
+        """Return the shared resource called `name`, such as a client.
 
-        On first use, create it with `make`; it is closed with this cluster.
+        `make` creates it on first use, and it is closed with this cluster.
         """
         with self._lock:
-            if name not in self._kept:
-                self._kept[name] = make()
-            return self._kept[name]  # type: ignore[return-value]  # callers use one type for each name
+            if name not in self._resources:
+                self._resources[name] = make()
+            return self._resources[name]  # type: ignore[return-value]  # callers use one type for each name
 
     def close(self, *, keep: bool | None = None) -> None:
         """Stop every service, then remove its data unless `keep` is set (default: as in the spec).
@@ -617,23 +555,25 @@ class Cluster(ClusterMethods):
                 if self._closed:
                     return
                 self._closed = True
+            if keep is None:
+                keep = self.spec.keep
             try:
-                self._take_down(self.spec.keep if keep is None else keep)
+                self._shut_down(keep)
             except BackendError as error:
-                error.left = error.left or (
-                    f"containers of the run {self.run}" if self.run else "processes"
-                )
+                if not error.left:
+                    error.left = f"containers of the run {self.run}" if self.run else "processes"
                 raise
 
-    def _take_down(self, keep: bool) -> None:
+    def _shut_down(self, keep_data: bool) -> None:
         try:
             self._services.end()
         finally:
             self.observers.catch_up()
             self._workers.close()
-            for kept in (*self._kept.values(), *self._controls.values()):
-                kept.close()
-            self._services.clean(keep)
+            for resource in (*self._resources.values(), *self._controls.values()):
+                resource.close()
+            self._services.clean(keep_data)
 
-    def _named(self, name: str) -> str:
+    def _checked_name(self, name: str) -> str:
+        """Return `name`. Raises ValueError if the cluster has no such service."""
         return self.topology.service(name).name

@@ -15,7 +15,7 @@ ClusterConfig = tuple[str, Spec]
 
 
 def wanted_cluster(backend: str, topology: Topology, defences: str, seed: int) -> ClusterConfig:
-    """Return what to ask `Clusters` for. Raises ValueError for an unknown defence."""
+    """Return the argument for `Clusters.cluster`. Raises ValueError for an unknown defence."""
     return backend, Spec(topology=topology, defences=parse_defences(defences), seed=seed)
 
 
@@ -36,17 +36,17 @@ class Clusters(Pool):
             self._backends.clear()
             super().close()
 
-    def cluster(self, wanted: ClusterConfig) -> Cluster:
-        """Return the running cluster of that kind if it is clean; otherwise, start a new one.
+    def cluster(self, config: ClusterConfig) -> Cluster:
+        """Return the running cluster with this configuration if it is clean, or start a new one.
 
         Raises BackendError.
         """
-        return self.get(wanted, lambda: self.launch(wanted))
+        return self.get(config, lambda: self.launch(config))
 
-    def launch(self, wanted: ClusterConfig) -> Cluster:
+    def launch(self, config: ClusterConfig) -> Cluster:
         """Start a cluster that the caller closes. Raises BackendError."""
-        name, spec = wanted
-        key = wanted if name == "sim" else name  # each simulated backend has only one cluster
+        name, spec = config
+        key = config if name == "sim" else name  # each simulated backend has only one cluster
         if key not in self._backends:
             self._backends[key] = self._stack.enter_context(open_backend(name))
         return self._backends[key].launch(spec)

@@ -1,7 +1,4 @@
-"""Generate compose.yaml from a topology: one container per service, and two proxies on each link.
-
-Pure.
-"""
+"""Generate compose.yaml for a topology, with a container per service and two proxies per link."""
 
 from __future__ import annotations
 

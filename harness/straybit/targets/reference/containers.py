@@ -22,11 +22,12 @@ from straybit.targets.reference.control import Control, ControlError
 from straybit.targets.reference.readiness import resume_restarted
 from straybit_nodes.contained import BACK, CONTROL, FRONT
 
-LOGS_S = 3.0
+LOG_FLUSH_S = 3.0
 """Time for the last lines of all logs to arrive."""
 RESTART_S = 20.0
-ENDING = 2
-"""Containers to stop at a time.
+"""Time limit for a restarted node to answer on its control port."""
+MAX_CONCURRENT_STOPS = 2
+"""Maximum number of containers to stop at a time.
 
 Engine 20.10 may deadlock if many leave a network at once (moby 46661).
 """
@@ -39,7 +40,7 @@ class ClusterContainers(Containers):
     Usable from several threads.
     `home` is the folder for compose.yaml and the logs;
     if it `is_temporary`, it is removed with the containers.
-    A container whose log has ended must itself end within `gone_s`.
+    A container whose log has ended must exit within `gone_s`.
     """
 
     def __init__(
@@ -84,9 +85,8 @@ class ClusterContainers(Containers):
             try:
                 self._guardian.do(up, undo=[Removal(self.run)])
             except EngineError as error:
-                if "overlaps" not in str(
-                    error
-                ):  # another process took the addresses after the check
+                # Try the next network if another process has just taken these addresses.
+                if "overlaps" not in str(error):
                     raise
             else:
                 self.find()
@@ -97,10 +97,14 @@ class ClusterContainers(Containers):
         """Write every container's output to the log folder, and follow the engine's events."""
         self.on_exit = on_exit
         self.watch()
-        for name, id in self._containers.items():
-            extensions = ("log", "log") if name in _PROXIES else ("ndjson", "err")
-            log, errors = (self.home / "logs" / f"{name}.{extension}" for extension in extensions)
-            self._followers[name] = LogFollower(self._engine, id, log, errors)
+        logs = self.home / "logs"
+        for name, container_id in self._containers.items():
+            if name in _PROXIES:
+                stdout = stderr = logs / f"{name}.log"
+            else:
+                stdout = logs / f"{name}.ndjson"
+                stderr = logs / f"{name}.err"
+            self._followers[name] = LogFollower(self._engine, container_id, stdout, stderr)
             self._follow_log(name)
 
     def _follow_log(self, name: str) -> None:
@@ -108,13 +112,13 @@ class ClusterContainers(Containers):
 
         If it ends too early, no verdict is possible.
         """
-        start = self.starts(name)
+        start_count = self.starts(name)
 
-        def ended(why: str) -> None:
-            if not self.wait_past(name, start, self._gone_s):
-                self.lose(name, f"its log cannot be followed any more: {why}")
+        def on_log_end(reason: str) -> None:
+            if not self.wait_past(name, start_count, self._gone_s):
+                self.lose(name, f"its log cannot be followed any more: {reason}")
 
-        self._followers[name].follow(ended)
+        self._followers[name].follow(on_log_end)
 
     def start(self, name: str) -> None:
         """See Services.start."""
@@ -127,7 +131,7 @@ class ClusterContainers(Containers):
     def end(self) -> None:
         """See Services.end.
 
-        Stops all traffic, then `ENDING` containers at a time, and waits for their logs.
+        Stops all traffic, then the containers, a few at a time, and waits for their logs.
         """
         self.closing()
         self._stop_traffic()
@@ -143,11 +147,11 @@ class ClusterContainers(Containers):
                 errors.append(str(error))
 
         if self._events is not None and not self.lost:  # without events, `clean` stops them
-            with closing(Workers(ENDING, "straybit-containers")) as workers:
+            with closing(Workers(MAX_CONCURRENT_STOPS, "straybit-containers")) as workers:
                 workers.each(stop, names)
-        until = time.monotonic() + LOGS_S
+        deadline = time.monotonic() + LOG_FLUSH_S
         for follower in self._followers.values():
-            follower.close(max(0.0, until - time.monotonic()))
+            follower.close(max(0.0, deadline - time.monotonic()))
         if errors:
             raise BackendError("; ".join(errors[:3]))
 
@@ -174,12 +178,12 @@ class ClusterContainers(Containers):
         try:
             self._guardian.close()
         except EngineError as error:
-            failed = BackendError(
+            failure = BackendError(
                 f"{error}; what is left of this run carries the label {RUN}={self.run}: "
                 "`straybit sweep` removes it once the engine answers"
             )
-            failed.left = f"containers of the run {self.run}"
-            raise failed from None
+            failure.left = f"containers of the run {self.run}"
+            raise failure from None
         finally:
             if self._is_temporary and not keep:
                 rmtree(self.home, ignore_errors=True)

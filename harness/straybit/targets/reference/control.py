@@ -18,8 +18,9 @@ ANSWER_S = 2.0
 A longer one only delays the error when a node hangs.
 """
 QUIESCE_S = 10.0
-"""Time limit for /stop, which waits for work in flight,
-and for an exchange with a peer that never answers.
+"""Time limit for calls that may wait.
+
+/stop waits for work in flight, and an exchange may wait for a peer that never answers.
 """
 
 _T = TypeVar("_T")
@@ -51,12 +52,15 @@ class Health(msgspec.Struct, frozen=True):
 class View(msgspec.Struct, frozen=True):
     """One node's view of the cluster.
 
-    `now` is on the monotonic clock; only members have `originated`.
-    `busy` and `queued` count exchanges that run and wait, `inflight` requests being served,
-    `exchanges` ok and failed.
-    `changed` lists settings that a test or a fault changed;
-    `unwritten` counts log lines that could not be written.
-    `suspected` lists the storage nodes that the node asks last, because they failed recently.
+    - `now` is on the monotonic clock.
+    - `marked` lists the peers that the node has marked as failed.
+    - `originated` is what the node announces about itself; only members have it.
+    - `busy` and `queued` count the exchanges that are running and waiting.
+    - `exchanges` counts the finished exchanges by result: ok or failed.
+    - `inflight` counts the requests that are being served.
+    - `changed` lists the settings that a test or a fault has changed.
+    - `unwritten` counts the log lines that could not be written.
+    - `suspected` lists the storage nodes that the node asks last, because they failed recently.
     """
 
     name: str
@@ -113,26 +117,24 @@ class StoredObject(msgspec.Struct, frozen=True):
 
 
 class Scrubbed(msgspec.Struct, frozen=True):
-    """The result of one scrubber pass:
-    the number of files that it checked, and how many of them were damaged.
-    """
+    """The result of one scrubber pass: the numbers of files checked and found damaged."""
 
     looked: int
     damaged: int
 
 
 class Mended(msgspec.Struct, frozen=True):
-    """The state of repairs: whether all are `done`,
-    and how many keys or comparisons are `waiting`.
-    """
+    """Whether all repairs are `done`, and how many keys or comparisons are still `waiting`."""
 
     done: bool
     waiting: int
 
 
 class StoreHealth(msgspec.Struct, frozen=True):
-    """The number of quarantined files that are not repaired yet,
-    and of keys or comparisons that wait for repair.
+    """A storage node's outstanding repairs.
+
+    `damaged` counts the quarantined files that are not repaired yet.
+    `waiting` counts the keys or comparisons that wait for repair.
     """
 
     damaged: int
@@ -161,7 +163,7 @@ _STORE_HEALTH = msgspec.json.Decoder(StoreHealth)
 class Control:
     """The control port of the node `name`.
 
-    Usable from several threads. Every call raises ControlError.
+    Usable from several threads. Every call can raise ControlError.
     `answer_s` is the time limit for calls that the node answers at once.
     """
 
@@ -176,9 +178,10 @@ class Control:
 
     def move(self, address: tuple[str, int]) -> None:
         """Use a new address, after the node was restarted."""
-        old, self.address = self._pool, address
+        old_pool = self._pool
+        self.address = address
         self._pool = self._new_pool()
-        old.close()
+        old_pool.close()
 
     def _new_pool(self) -> urllib3.HTTPConnectionPool:
         return urllib3.HTTPConnectionPool(
@@ -195,17 +198,18 @@ class Control:
     def metrics(self) -> list[MetricSample]:
         """Return every sample of /metrics."""
         text = self._send("GET", "/metrics").decode()
-        families = text_string_to_metric_families(text)
-        return [
-            MetricSample(s.name, s.labels, s.value) for family in families for s in family.samples
-        ]
+        samples = []
+        for family in text_string_to_metric_families(text):
+            for sample in family.samples:
+                samples.append(MetricSample(sample.name, sample.labels, sample.value))
+        return samples
 
     def metric(self, name: str, **labels: str) -> float:
-        """Return the sum of the samples with this name whose labels include `labels`,
-        or 0 if there are none.
-        """
+        """Return the sum of the samples that have this name and at least these labels."""
         return sum(
-            s.value for s in self.metrics() if s.name == name and labels.items() <= s.labels.items()
+            sample.value
+            for sample in self.metrics()
+            if sample.name == name and labels.items() <= sample.labels.items()
         )
 
     def view(self) -> View:
@@ -280,30 +284,28 @@ class Control:
         return self._call("POST", "/scrub", _SCRUBBED, wait_s=QUIESCE_S)
 
     def mend(self) -> Mended:
-        """Make a storage node copy data now to the places where it knows the data to be missing."""
+        """Make a storage node repair all copies that it knows to be missing, now."""
         return self._call("POST", "/mend", _MENDED, wait_s=QUIESCE_S)
 
     def health(self) -> StoreHealth:
-        """Return what a storage node knows about damaged and missing copies,
-        its own and its neighbours'.
-        """
+        """Return the damaged and missing copies that a storage node knows of, on any node."""
         return self._call("GET", "/health", _STORE_HEALTH)
 
     def close(self) -> None:
-        """Close the kept connections."""
+        """Close the pooled connections."""
         self._pool.close()
 
     def _call(
         self,
         method: str,
         path: str,
-        answer: msgspec.json.Decoder[_T],
+        decoder: msgspec.json.Decoder[_T],
         body: dict[str, Any] | None = None,
         wait_s: float | None = None,
     ) -> _T:
         data = self._send(method, path, body, wait_s)
         try:
-            return answer.decode(data)
+            return decoder.decode(data)
         except msgspec.DecodeError as error:
             raise ControlError(
                 f"{self.name}: {method} {path} returned an unreadable reply: {error}"
@@ -327,26 +329,28 @@ class Control:
             data: bytes = reply.data
         except urllib3.exceptions.HTTPError as error:
             raise NodeSilentError(
-                f"{self.name}: no answer to {method} {path}: {_reason(error)}"
+                f"{self.name}: no answer to {method} {path}: {_short_reason(error)}"
             ) from None
         if reply.status >= 400:
             raise NodeRefusedError(
-                f"{self.name}: {method} {path} was refused with {reply.status}: {_error(data)}",
+                f"{self.name}: {method} {path} was refused with {reply.status}: "
+                f"{_error_message(data)}",
                 reply.status,
             )
         return data
 
 
-def _reason(error: Exception) -> str:
+def _short_reason(error: Exception) -> str:
     """Return the last and plainest part of urllib3's nested messages."""
     if isinstance(error, urllib3.exceptions.NewConnectionError):
-        return str(error).rpartition("] ")[2].lower()  # without the number of the error
+        return str(error).rpartition("] ")[2].lower()  # drop "[Errno 111] "
     if isinstance(error, urllib3.exceptions.TimeoutError):
         return "timeout"
     return " ".join(str(error.args[-1]).split())
 
 
-def _error(data: bytes) -> str:
+def _error_message(data: bytes) -> str:
+    """Return the error message in the body of a reply, on one line."""
     try:
         return str(_DICT.decode(data)["error"])
     except (msgspec.DecodeError, KeyError):

@@ -6,6 +6,7 @@ from collections.abc import Iterable, Iterator
 
 import msgspec
 
+from straybit.targets.reference.service_names import names_of_kind
 from straybit.trial.flips import Toxic
 from straybit_faults.flip import Flip, FlipIdError
 from straybit_faults.names import suggest_alternatives
@@ -22,15 +23,11 @@ class FaultyBalancer(msgspec.Struct, frozen=True):
 
     def flips(self, topology: Topology) -> tuple[Flip, ...]:
         """Return the toxics. Raises FlipIdError if the cluster has no such balancer."""
-        balancers = [
-            service.name for service in topology.services() if service.kind is ServiceKind.BALANCER
-        ]
+        balancers = names_of_kind(topology, ServiceKind.BALANCER)
         if self.name not in balancers:
-            hint = (
-                suggest_alternatives(self.name, balancers, "there are")
-                if balancers
-                else "the cluster has none"
-            )
+            hint = "the cluster has none"
+            if balancers:
+                hint = suggest_alternatives(self.name, balancers, "there are")
             raise FlipIdError(f"there is no load balancer {self.name!r}; {hint}")
         links = [link.name for link in topology.links(self.name) if link.wire == "http1"]
         aim = {"message": "request", "identity": "PUT /*/*", "field": "body", "every": 1}
@@ -47,12 +44,11 @@ def expand(faults: Iterable[Flip | FaultyBalancer], topology: Topology) -> Itera
 
 
 def is_faulty_balancer(flips: Iterable[Flip], topology: Topology) -> bool:
-    """Return whether the flips include all toxics of a faulty balancer,
-    as those of a replay command may.
+    """Return whether the flips include all toxics of a faulty balancer.
+
+    A replay command lists these toxics instead of the `FaultyBalancer` itself.
     """
-    given = set(flips)
-    callers = {flip.link.caller for flip in given}
-    balancers = [
-        s.name for s in topology.services() if s.kind is ServiceKind.BALANCER and s.name in callers
-    ]
-    return any(given.issuperset(FaultyBalancer(name).flips(topology)) for name in balancers)
+    all_flips = set(flips)
+    callers = {flip.link.caller for flip in all_flips}
+    balancers = callers.intersection(names_of_kind(topology, ServiceKind.BALANCER))
+    return any(all_flips.issuperset(FaultyBalancer(name).flips(topology)) for name in balancers)

@@ -1,5 +1,4 @@
-"""Faults at a host: a slow, full or corrupted disk, a wrong clock,
-or a killed, paused or restarted process.
+"""Host faults: a slow, full or corrupted disk, a wrong clock, or an interrupted process.
 
 `strike` applies a fault and returns its receipt; `heal` reverts the fault.
 Slow and full disks and wrong clocks are simulated inside the node's process,
@@ -92,8 +91,9 @@ HostFault = StorageFault | Kill | Pause | Restart
 
 
 class HostReceipt(msgspec.Struct, frozen=True):
-    """Proof that a fault was applied, at time `at` on the monotonic clock,
-    with the values before and after.
+    """Proof that a fault was applied, with the affected value before and after.
+
+    `at` is on the monotonic clock.
     """
 
     fault: HostFault

@@ -1,4 +1,4 @@
-"""Toxics of the network: on Toxiproxy if it runs in front, otherwise on straybit's own proxy."""
+"""Apply network toxics, on Toxiproxy if it runs in front and otherwise on straybit's proxy."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from straybit_faults.client import ProxyServer, Stream
 Shown = tuple[str, str, str, str]
 """Link, type, stream and attributes of a toxic, as the server's API lists it."""
 
-_SERIAL = itertools.count()
+_TOXIC_NUMBERS = itertools.count()
 
 
 @contextmanager
@@ -26,21 +26,20 @@ def network_toxic(
 ) -> Iterator[tuple[Shown, ...]]:
     """Keep a toxic on each of `links` during the block. Yields the toxics as the server lists them.
 
-    Raises ProxyError after removing all of them, except those that cannot be removed.
+    If a call to the server fails, removes as many toxics as possible and raises ProxyError.
     """
-    name = f"network-{next(_SERIAL)}"
+    name = f"network-{next(_TOXIC_NUMBERS)}"
     with ExitStack() as stack:
         for link in links:
             server.add_toxic(link, kind, attributes, stream=stream, name=name)
             stack.callback(server.remove_toxic, link, name)
-        yield tuple(
-            (
-                link,
-                toxic.type,
-                toxic.stream,
-                ", ".join(f"{k}={v}" for k, v in sorted(toxic.attributes.items())),
-            )
-            for link, proxy in server.proxies().items()
-            for toxic in proxy.toxics
-            if toxic.name == name
-        )
+        yield tuple(_list_toxics(server, name))
+
+
+def _list_toxics(server: ProxyServer, name: str) -> Iterator[Shown]:
+    """Yield the toxics called `name` on all links."""
+    for link, proxy in server.proxies().items():
+        for toxic in proxy.toxics:
+            if toxic.name == name:
+                pairs = [f"{key}={value}" for key, value in sorted(toxic.attributes.items())]
+                yield link, toxic.type, toxic.stream, ", ".join(pairs)

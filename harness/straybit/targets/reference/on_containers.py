@@ -1,4 +1,5 @@
-"""Run services as containers:
+"""Run services as containers.
+
 `docker compose` starts them, and the Docker SDK controls and watches them.
 """
 
@@ -27,13 +28,15 @@ from straybit.targets.reference.compose_file import compose_yaml
 from straybit.targets.reference.containers import ClusterContainers
 from straybit.targets.reference.control import Control
 from straybit.targets.reference.readiness import make_ready
+from straybit.targets.reference.service_names import service_names
 from straybit_faults.client import ProxyServer
 from straybit_nodes.contained import API, BACK, CONTROL, FRONT, Layout
 from straybit_nodes.topology import CLIENT
 
 RESTART_S = 5.0
-"""Time to restart one server (two containers at once) on two cores,
-while the July scenario's load is running.
+"""Expected time to restart the two containers of one server.
+
+This holds for two cores, under the load of the July scenario.
 """
 LOOK_EVERY_S = 0.2
 """Polling interval during the start. Polling a container costs more than polling a process."""
@@ -41,9 +44,9 @@ HOST = "127.0.0.1"
 
 
 class DockerBackend(ClusterBackend):
-    """Runs each cluster as its own compose project;
-    containers, networks and volumes carry the run's label.
+    """Runs each cluster as a compose project of its own.
 
+    Containers, networks and volumes carry the run's label.
     If this process dies, even by SIGKILL, a `Guardian` removes them.
     """
 
@@ -68,7 +71,8 @@ class DockerBackend(ClusterBackend):
             return self._engine
 
     def _launch(self, spec: Spec, folder: Path | None) -> Cluster:
-        engine, token = self.engine, secrets.token_hex(16)
+        engine = self.engine
+        token = secrets.token_hex(16)
         try:
             text = compose_yaml(spec.topology)
         except ValueError as error:
@@ -80,10 +84,10 @@ class DockerBackend(ClusterBackend):
             containers.up(text, _environment(spec, token))
             cluster = _connect(spec, containers, token)
         with clean_up_on_error(cluster.close):
-            patience = {"budget_s": self.start_s, "every_s": LOOK_EVERY_S}
-            await_proxy(cluster.network, FRONT, containers, **patience)
-            await_proxy(cluster.proxy, BACK, containers, **patience)
-            make_ready(cluster, containers, **patience)
+            polling = {"budget_s": self.start_s, "every_s": LOOK_EVERY_S}
+            await_proxy(cluster.network, FRONT, containers, **polling)
+            await_proxy(cluster.proxy, BACK, containers, **polling)
+            make_ready(cluster, containers, **polling)
         return cluster
 
     def _release(self) -> None:
@@ -110,10 +114,10 @@ def _environment(spec: Spec, token: str) -> dict[str, str]:
 
 
 def _connect(spec: Spec, containers: ClusterContainers, token: str) -> Cluster:
-    """Return the cluster in containers that were started, and follow their logs and events."""
-    names = [service.name for service in spec.topology.services()]
+    """Connect to started containers, and follow their logs and events."""
     containers.controls = {
-        name: Control(name, (HOST, containers.port(name, CONTROL)), token) for name in names
+        name: Control(name, (HOST, containers.port(name, CONTROL)), token)
+        for name in service_names(spec.topology)
     }
     cluster = connect_cluster(
         spec,
@@ -137,7 +141,7 @@ def connect_cluster(
 ) -> Cluster:
     """Return a cluster that runs in containers.
 
-    `port(name, inner)` is where a container's port is published.
+    `port(name, container_port)` returns the host port on which a container's port is published.
     """
     link_ports = Layout(spec.topology).ports
     cluster = Cluster(

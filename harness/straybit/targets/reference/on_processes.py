@@ -17,13 +17,14 @@ from straybit.targets.reference.readiness import make_ready, resume_restarted
 from straybit.targets.reference.wiring import configs, ports_needed, share_out
 
 RESTART_S = 10.0
+"""Time limit for a restarted node to answer on its control port."""
 PROGRAMS = ["straybit.backends.processes.programs", "straybit.targets.reference.programs"]
 
 
 class ProcessBackend(ClusterBackend):
-    """Runs the services of all clusters as children of one fork server,
-    which starts with the first cluster.
+    """Runs the services of all clusters as children of one fork server.
 
+    The fork server starts with the first cluster.
     If this process dies, even by SIGKILL, the fork server stops every service.
     """
 
@@ -37,7 +38,8 @@ class ProcessBackend(ClusterBackend):
         host = ProcessHost(
             self._fork_server.get(), folder, ports=1 + ports_needed(spec.topology), keep=spec.keep
         )
-        wiring, token = share_out(spec.topology, host.ports[1:]), secrets.token_hex(16)
+        wiring = share_out(spec.topology, host.ports[1:])  # the first port is the proxy's API
+        token = secrets.token_hex(16)
         controls = {
             name: Control(name, (HOST, ports.control), token)
             for name, ports in wiring.services.items()
@@ -54,9 +56,8 @@ class ProcessBackend(ClusterBackend):
         host.on_exit = cluster.observers.exited
         with clean_up_on_error(cluster.close):
             host.proxy.populate(wiring.proxies())
-            for name, config in configs(
-                spec, wiring, token=token, data=host.data, logs=host.logs
-            ).items():
+            node_configs = configs(spec, wiring, token=token, data=host.data, logs=host.logs)
+            for name, config in node_configs.items():
                 Path(config.data_dir).mkdir(parents=True, exist_ok=True)
                 resume = partial(resume_restarted, controls[name], host, budget_s=RESTART_S)
                 host.fork(name, f"{PROGRAMS[-1]}:node", config, ready=resume)

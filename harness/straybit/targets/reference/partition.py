@@ -28,7 +28,9 @@ def cut_links(
     network: ProxyServer, topology: Topology, names: Sequence[str], *, is_simulated: bool
 ) -> Iterator[Partition]:
     """Cut links, or cut off regions, during the block; see `Cluster.partition`."""
-    links = [link for name in names for link in _links_at_border(topology, name) or [name]]
+    links: list[str] = []
+    for name in names:
+        links += _links_at_border(topology, name) or [name]  # a region, or else a link
     _check_links(links, topology.wires())
     links = list(dict.fromkeys(links))
     cut = _reset_connections if is_simulated else _disable_proxies
@@ -59,11 +61,10 @@ def _check_links(links: Sequence[str], known: Collection[str]) -> None:
             )
         if link not in known:
             closest = get_close_matches(link, known, n=1)
-            advice = (
-                f"did you mean {closest[0]!r}?"
-                if closest
-                else f"a link is CALLER:CALLEE, such as {example!r}."
-            )
+            if closest:
+                advice = f"did you mean {closest[0]!r}?"
+            else:
+                advice = f"a link is CALLER:CALLEE, such as {example!r}."
             raise ValueError(
                 f"this cluster has no link {link!r}; {advice} `straybit list links` lists them"
             )
@@ -73,15 +74,14 @@ def _check_links(links: Sequence[str], known: Collection[str]) -> None:
 def _disable_proxies(server: ProxyServer, links: Sequence[str]) -> Iterator[None]:
     """Disable the proxies of `links`.
 
-    One that is already disabled stays so afterwards, so that partitions nest.
+    A proxy that is already disabled stays disabled afterwards, so that partitions can be nested.
     """
     proxies = server.proxies()
     with ExitStack() as stack:
         for link in links:
             if proxies[link].enabled:
-                stack.callback(
-                    server.enable, link
-                )  # first, because a call that times out may still take effect
+                # Register the undo first, because a call that times out may still take effect.
+                stack.callback(server.enable, link)
                 server.enable(link, False)
         yield
 

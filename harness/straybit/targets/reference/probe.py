@@ -1,5 +1,6 @@
-"""Check whether a reference cluster is steady:
-requests succeed, and every view matches what its owners say.
+"""Check whether a reference cluster is steady.
+
+It is steady if requests succeed and every view matches what the members announce.
 """
 
 from __future__ import annotations
@@ -45,15 +46,13 @@ def probe_steady(
     """Probe once, and return a line for everything that is wrong; nothing if all is well.
 
     Write and read an object through each balancer in service,
-    and compare each view with what the members say.
+    and compare each view with what the members announce.
     A service that is paused, dead or stopped counts as wrong, unless `tolerate_away` is set.
     """
     balancers = [name for name in cluster.endpoints() if names is None or name in names]
-    failed = cluster.side_by_side(lambda name: _put_and_get(cluster, name), balancers)
-    return (
-        *(line for line in failed.values() if line),
-        *cluster.disagreements(names, tolerate_away=tolerate_away),
-    )
+    results = cluster.side_by_side(lambda name: _put_and_get(cluster, name), balancers)
+    failures = [failure for failure in results.values() if failure]
+    return (*failures, *cluster.disagreements(names, tolerate_away=tolerate_away))
 
 
 class _Prober:
@@ -73,29 +72,28 @@ class _Prober:
             if not self._has_bucket:
                 created = self._s3.create_bucket(BUCKET)
                 if not created.ok:
-                    return self._line("create bucket", created)
+                    return self._describe_failure("create bucket", created)
                 self._has_bucket = True
             put = self._s3.put(BUCKET, self._balancer, body)
             if not put.ok:
-                return self._line("put", put)
-            got = self._s3.get(BUCKET, self._balancer)
-            if not got.ok:
-                return self._line("get", got)
-            if got.body != body:
+                return self._describe_failure("put", put)
+            fetched = self._s3.get(BUCKET, self._balancer)
+            if not fetched.ok:
+                return self._describe_failure("get", fetched)
+            if fetched.body != body:
                 return f"a get through {self._balancer} returned a different body than was written"
             return ""
 
     def close(self) -> None:
         self._s3.close()
 
-    def _line(self, what: str, reply: Reply) -> str:
+    def _describe_failure(self, operation: str, reply: Reply) -> str:
         return (
-            f"{what} through {self._balancer} failed: "
+            f"{operation} through {self._balancer} failed: "
             f"{reply.status or 'no reply'} {reply.code or reply.noticed_by}"
         )
 
 
 def _put_and_get(cluster: Cluster, balancer: str) -> str:
-    return cluster.keep(
-        f"steady:{balancer}", lambda: _Prober(balancer, cluster.s3(balancer))
-    ).probe()
+    prober = cluster.keep(f"steady:{balancer}", lambda: _Prober(balancer, cluster.s3(balancer)))
+    return prober.probe()

@@ -3,34 +3,36 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from itertools import dropwhile
 
 from straybit.backends import BackendError
 from straybit.backends.readiness import POLL_S, Watched, await_call
 from straybit.targets.reference.cluster import Cluster
 from straybit.targets.reference.control import Control, ControlError, NodeSilentError
+from straybit.targets.reference.service_names import member_names, service_names
 from straybit.targets.reference.stepped.script import introductions
 from straybit.trial.steady import await_nothing_wrong
+
+MAX_PROBLEMS_SHOWN = 3
 
 
 def await_held(
     control: Control, watched: Watched, *, budget_s: float, every_s: float = POLL_S
 ) -> None:
-    """Return when a service has started and waits to be resumed.
+    """Wait until a service has started and is ready to be resumed.
 
-    Raises BackendError if it dies or `budget_s` pass.
+    Raises BackendError if it exits or takes longer than `budget_s`.
     """
 
-    def look() -> None:
+    def require_held() -> None:
         state = control.healthz().state
         if state != "held":
             raise NodeSilentError(f"{control.name} is {state}, not held")
 
-    await_call(look, control.name, watched, budget_s, every_s, NodeSilentError)
+    await_call(require_held, control.name, watched, budget_s, every_s, NodeSilentError)
 
 
 def resume_restarted(control: Control, watched: Watched, *, budget_s: float) -> None:
-    """Wait for a service that was started again, and let it run.
+    """Wait for a service that was restarted, and resume it.
 
     Raises BackendError and ControlError.
     """
@@ -39,60 +41,70 @@ def resume_restarted(control: Control, watched: Watched, *, budget_s: float) -> 
 
 
 def await_agreement(cluster: Cluster, *, budget_s: float) -> None:
-    """Return when every view lists every member as that member describes itself.
+    """Wait until every view lists every member as that member describes itself.
 
     Raises BackendError.
     """
-    behind = [service.name for service in cluster.topology.services()]
+    member_count = len(cluster.topology.members())
+    incomplete = service_names(cluster.topology)
 
-    def lists_all(name: str) -> bool:
+    def lists_all_members(name: str) -> bool:
         view = cluster.views([name])[name]
-        return not isinstance(view, ControlError) and len(view.entries) >= len(
-            cluster.topology.members()
-        )
+        return not isinstance(view, ControlError) and len(view.entries) >= member_count
 
     def probe() -> Sequence[str]:
-        behind[:] = dropwhile(
-            lists_all, behind
-        )  # comparing all views at every look would take most of the start
-        return behind or cluster.disagreements()
+        # Comparing all views is slow, so first wait until each of them is complete.
+        while incomplete and lists_all_members(incomplete[0]):
+            del incomplete[0]
+        return incomplete or cluster.disagreements()
 
     is_late = await_nothing_wrong(
         probe, cluster.clock, budget_s, give_up=cluster.exits, every_s=POLL_S
     )
-    if is_late and (lines := cluster.disagreements()):
-        crashed = [f"{exit.service} ended with {exit.status}" for exit in cluster.exits()]
-        lines = (*crashed, *lines)
-        more = f" and {len(lines) - 3} more" if len(lines) > 3 else ""
-        what = (
-            "could not reach agreement"
-            if crashed
-            else f"did not reach agreement within {budget_s:g} s"
+    if is_late and (disagreements := cluster.disagreements()):
+        raise _agreement_error(cluster, disagreements, budget_s)
+
+
+def _agreement_error(
+    cluster: Cluster, disagreements: Sequence[str], budget_s: float
+) -> BackendError:
+    crashes = [f"{exit.service} ended with {exit.status}" for exit in cluster.exits()]
+    problems = [*crashes, *disagreements]
+    details = "; ".join(problems[:MAX_PROBLEMS_SHOWN])
+    if len(problems) > MAX_PROBLEMS_SHOWN:
+        details += f" and {len(problems) - MAX_PROBLEMS_SHOWN} more"
+
+    if crashes:
+        error = BackendError(f"the cluster could not reach agreement: {details}")
+    else:
+        error = BackendError(
+            f"the cluster did not reach agreement within {budget_s:g} s: {details}"
         )
-        error = BackendError(f"the cluster {what}: {'; '.join(lines[:3])}{more}")
-        error.slow = not crashed
-        raise error
+    error.slow = not crashes
+    return error
 
 
 def make_ready(
     cluster: Cluster, watched: Watched, *, budget_s: float, every_s: float = POLL_S
 ) -> None:
-    """Wait until every service answers, then let them run. Raises BackendError and ControlError."""
-    names = [service.name for service in cluster.topology.services()]
-    cluster.side_by_side(
-        lambda n: await_held(cluster.control(n), watched, budget_s=budget_s, every_s=every_s), names
-    )
-    let_run(cluster, budget_s=budget_s)
+    """Wait until every service answers, then resume all. Raises BackendError and ControlError."""
+
+    def await_service(name: str) -> None:
+        await_held(cluster.control(name), watched, budget_s=budget_s, every_s=every_s)
+
+    cluster.side_by_side(await_service, service_names(cluster.topology))
+    resume_all(cluster, budget_s=budget_s)
 
 
-def let_run(cluster: Cluster, *, budget_s: float) -> None:
-    """Let all services run, and return when their views agree.
+def resume_all(cluster: Cluster, *, budget_s: float) -> None:
+    """Resume all services, and wait until their views agree.
 
     Raises BackendError and ControlError.
     """
-    names = [service.name for service in cluster.topology.services()]
+    names = service_names(cluster.topology)
     cluster.side_by_side(lambda name: cluster.control(name).resume(), names)
     if not cluster.spec.ticks:
-        for caller, peer in introductions([member.name for member in cluster.topology.members()]):
+        # Without timers, members do not contact each other by themselves.
+        for caller, peer in introductions(member_names(cluster.topology)):
             cluster.control(caller).exchange(peer)
     await_agreement(cluster, budget_s=budget_s)

@@ -1,6 +1,4 @@
-"""What receivers did with messages:
-when they read them (`felt` in a receipt), and which they rejected. Pure.
-"""
+"""Pure functions that tell when a receiver read a message, and which messages it rejected."""
 
 from __future__ import annotations
 
@@ -19,13 +17,14 @@ BYTE_CHECKS = LUCK | {"gossip-crc", "content-checksum"}
 def felt(receipt: Receipt, frames: Iterable[Frame]) -> float | None:
     """Return when the receiver read the gossip frame, even if it rejected it.
 
-    `frames` is its list of frames.
+    `frames` are those that the receiver lists as received. Return None if it is not among them.
     """
     if receipt.sent is None:
         return None
-    return next(
-        (f.t for f in frames if f"{f.crc:08x}" == receipt.crc and f.t >= receipt.sent), None
-    )
+    for frame in frames:
+        if f"{frame.crc:08x}" == receipt.crc and frame.t >= receipt.sent:
+            return frame.t
+    return None
 
 
 def request_felt(receipt: Receipt, lines: Iterable[Observation]) -> float | None:
@@ -34,20 +33,27 @@ def request_felt(receipt: Receipt, lines: Iterable[Observation]) -> float | None
     Either the receiver logs the request,
     or the balancer in front of it logs that the receiver answered it.
     """
+    if receipt.sent is None:
+        return None
     caller, _, callee = receipt.proxy.partition(":")
+    times = []
+    for line in lines:
+        if identity(line) != receipt.identity or line.t < receipt.sent:
+            continue
+        is_logged_by_callee = line.source == callee and line.kind in {"refused", "request"}
+        if is_logged_by_callee or _reports_answer(line, caller, callee):
+            times.append(line.t)
+    return min(times, default=None)
 
-    def shows(line: Observation) -> bool:
-        if identity(line) != receipt.identity or receipt.sent is None or line.t < receipt.sent:
-            return False
-        answered = (
-            line.kind == "request"
-            and line.source == caller
-            and line.fields.get("coordinator") == callee
-        )
-        answered = answered and (line.fields.get("status") != 400 or bool(line.fields.get("code")))
-        return answered or (line.kind in {"refused", "request"} and line.source == callee)
 
-    return min((line.t for line in lines if shows(line)), default=None)
+def _reports_answer(line: Observation, balancer: str, coordinator: str) -> bool:
+    """Return whether `balancer` logged in this line that `coordinator` answered a request."""
+    if line.kind != "request" or line.source != balancer:
+        return False
+    if line.fields.get("coordinator") != coordinator:
+        return False
+    # A 400 without an S3 error code means that the request could not even be parsed.
+    return line.fields.get("status") != 400 or bool(line.fields.get("code"))
 
 
 def identity(line: Observation) -> str:
@@ -55,29 +61,32 @@ def identity(line: Observation) -> str:
     return f"{line.fields.get('method')} {line.fields.get('target')}"
 
 
+def notices_in(lines: Iterable[Observation], *, is_sure: bool = False) -> list[Notice]:
+    """Return the rejections and parse errors that these log lines report."""
+    notices = (notice_of(line, is_sure=is_sure) for line in lines)
+    return [notice for notice in notices if notice is not None]
+
+
 def notice_of(line: Observation, *, is_sure: bool = False) -> Notice | None:
     """Return the notice in a log line, or None if the line is about something else."""
     if line.kind not in {"refused", "parse-error"}:
         return None
-    by = "parse" if line.kind == "parse-error" else str(line.fields["defence"])
+    check = "parse" if line.kind == "parse-error" else str(line.fields["defence"])
     crc = line.fields.get("crc")
     about = str(line.fields.get("target")) if crc is None else f"crc {crc:08x}"
     return Notice(
-        by=by,
+        by=check,
         service=line.source,
         at=line.t,
         about=about,
-        is_damage=by in BYTE_CHECKS,
+        is_damage=check in BYTE_CHECKS,
         is_sure=is_sure,
         algorithm=algorithm_of(line),
     )
 
 
 def algorithm_of(line: Observation) -> str:
-    """Return the checksum that did not match, according to a log line about a rejection.
-
-    Empty if there is none.
-    """
+    """Return the checksum algorithm that a logged rejection names, or "" if it names none."""
     if line.fields.get("defence") == "gossip-crc":
         return "crc32c"
     return str(line.fields.get("algorithm", ""))

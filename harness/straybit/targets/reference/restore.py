@@ -10,10 +10,10 @@ If a node still remembers anything, the restore names it and resumes nothing.
 After that, the nodes resume in batches, the smallest region first,
 and talk only to nodes that have resumed.
 No step has a fixed duration:
-each gate waits for its condition, and all gates share one time budget.
-A restore can end at any point: at a gate, by Ctrl-C or by SIGKILL.
-Every stage can be repeated, so the next restore
-starts from the beginning, whether it finds nodes stopped, cleared, half resumed or dead.
+a *gate* waits for the condition that ends a stage, and all gates share one time budget.
+A restore can be cut short at any point: by a gate's timeout, by Ctrl-C or by SIGKILL.
+Every stage can be repeated, so the next restore simply starts from the beginning,
+whether it finds nodes stopped, cleared, half resumed or dead.
 """
 
 from __future__ import annotations
@@ -29,14 +29,17 @@ from straybit.backends import BackendError
 from straybit.target import Time
 from straybit.targets.reference.beliefs import disagreements
 from straybit.targets.reference.cluster import Cluster
-from straybit.targets.reference.control import Control, ControlError
+from straybit.targets.reference.control import Control, ControlError, View
+from straybit.targets.reference.inspector import error_messages
 from straybit.targets.reference.probe import wait_steady
 from straybit.targets.reference.restore_plan import RestoreStep, servers, staged_plan
+from straybit.targets.reference.service_names import member_names
 from straybit.trial.steady import NotSteadyError
 
 Recovery = Literal["none", "rolling", "staged"]
 
-LOOK_EVERY_S = 0.05
+POLL_INTERVAL_S = 0.05
+MAX_PROBLEMS_SHOWN = 3
 
 
 class StageResult(msgspec.Struct, frozen=True):
@@ -60,7 +63,7 @@ class Restored(msgspec.Struct, frozen=True):
 
 
 class RestoreError(RuntimeError):
-    """A gate did not open.
+    """A stage of a restore failed.
 
     `stages` ends with the failed stage; `culprits` are the nodes to blame.
     """
@@ -85,26 +88,26 @@ def restore(
     `batch` is the number of servers that resume at a time.
     `keep_state` names services that are not cleared,
     so that a test can have one that keeps its old state.
-    Raises RestoreError if a gate does not open, and ValueError for an unknown recovery.
+    Raises RestoreError if a stage fails, and ValueError for an unknown recovery.
     """
     if recovery not in get_args(Recovery):
         raise ValueError(
             f"unknown recovery {recovery!r}; choose from {', '.join(get_args(Recovery))}"
         )
-    log = _Stages(cluster.clock, budget_s, on_stage)
+    runner = _StageRunner(cluster.clock, budget_s, on_stage)
     try:
         if recovery == "rolling":
-            _restart_in_turn(cluster, log)
+            _restart_in_turn(cluster, runner)
         elif recovery == "staged":
-            _restore_in_stages(cluster, log, batch, keep_state)
+            _restore_in_stages(cluster, runner, batch, keep_state)
     except RestoreError as error:
-        error.stages = tuple(log.stages)
+        error.stages = tuple(runner.stages)
         raise
-    return Restored(recovery, tuple(log.stages))
+    return Restored(recovery, tuple(runner.stages))
 
 
-class _Stages:
-    """The stages so far, and the time that is left."""
+class _StageRunner:
+    """Runs the stages of a restore within one time budget, and collects their results."""
 
     def __init__(
         self, clock: Time, budget_s: float, on_stage: Callable[[StageResult], None]
@@ -121,87 +124,87 @@ class _Stages:
     def stage(self, name: str, work: Callable[[], str]) -> None:
         """Run one stage; `work` returns its note."""
         began = self._clock.now()
+        failure = None
         try:
-            note, failure = work(), None
+            note = work()
         except RestoreError as error:
-            note, failure = str(error), error
+            note = str(error)
+            failure = error
         stage = StageResult(name, began, self._clock.now(), failure is None, note)
         self.stages.append(stage)
         self._on_stage(stage)
         if failure is not None:
             raise failure
 
-    def gate(self, what: str, find_problems: Callable[[], dict[str, str]]) -> None:
-        """Wait until `find_problems` reports no service.
+    def gate(self, failure: str, find_problems: Callable[[], dict[str, str]]) -> None:
+        """Wait until `find_problems`, which returns problems by service name, finds none.
 
-        Raises RestoreError if the budget runs out first.
+        If the budget runs out first, raises RestoreError with a message that begins with `failure`.
         """
-        found: dict[str, str] = {}
+        problems: dict[str, str] = {}
 
         def is_open() -> bool:
-            found.clear()
-            found.update(find_problems())
-            return not found
+            nonlocal problems
+            problems = find_problems()
+            return not problems
 
-        if not self._clock.wait_until(is_open, self.left_s, every_s=LOOK_EVERY_S):
-            raise RestoreError(f"{what}: {'; '.join(list(found.values())[:3])}", tuple(found))
+        if not self._clock.wait_until(is_open, self.left_s, every_s=POLL_INTERVAL_S):
+            details = "; ".join(list(problems.values())[:MAX_PROBLEMS_SHOWN])
+            raise RestoreError(f"{failure}: {details}", tuple(problems))
 
 
-def _restart_in_turn(cluster: Cluster, log: _Stages) -> None:
+def _restart_in_turn(cluster: Cluster, runner: _StageRunner) -> None:
     """Restart one server after another, until the budget runs out.
 
     A server's storage node and gossip node restart together, as on a real server.
     """
     for server in servers(cluster.topology):
         names = [service.name for service in server]
-        if not log.left_s:
+        if not runner.left_s:
             raise RestoreError(f"the rolling restart ran out of time before {names[0]}", ())
-        log.stage(f"restart {' and '.join(names)}", partial(_restart, cluster, names))
+        runner.stage(f"restart {' and '.join(names)}", partial(_restart, cluster, names))
 
 
 def _restart(cluster: Cluster, names: list[str]) -> str:
     failed: dict[str, str] = {}
 
-    def one(name: str) -> None:
+    def restart_service(name: str) -> None:
         try:
             cluster.restart(name)
         except BackendError as error:
             failed[name] = str(error)
 
-    cluster.side_by_side(one, names)
+    cluster.side_by_side(restart_service, names)
     if failed:
         raise RestoreError("; ".join(failed.values()), tuple(failed))
     return ""
 
 
 def _restore_in_stages(
-    cluster: Cluster, log: _Stages, batch: int, keep_state: Collection[str]
+    cluster: Cluster, runner: _StageRunner, batch: int, keep_state: Collection[str]
 ) -> None:
     resumed: list[str] = []
 
-    def perform(step: RestoreStep) -> str:
+    def run_step(step: RestoreStep) -> str:
         names = list(step.services)
         match step.what:
             case "stop":
                 return _stop(cluster, names)
             case "silence":
-                return _wait_silent(cluster, log, names)
+                return _wait_silent(cluster, runner, names)
             case "clear":
-                return _call_all(
-                    cluster,
-                    lambda control: control.clear(),
-                    [n for n in names if n not in keep_state],
-                )
+                to_clear = [name for name in names if name not in keep_state]
+                return _call_all(cluster, lambda control: control.clear(), to_clear)
             case "cleared":
                 return _check_cleared(cluster, names)
             case "batch":
                 resumed.extend(names)
-                return _resume(cluster, log, names, tuple(resumed))
+                return _resume(cluster, runner, names, tuple(resumed))
             case "region":
-                return _wait_healthy(cluster, log, tuple(resumed))
+                return _wait_healthy(cluster, runner, tuple(resumed))
 
     for step in staged_plan(cluster.topology, batch):
-        log.stage(step.name, partial(perform, step))
+        runner.stage(step.name, partial(run_step, step))
 
 
 def _stop(cluster: Cluster, names: list[str]) -> str:
@@ -209,87 +212,96 @@ def _stop(cluster: Cluster, names: list[str]) -> str:
 
     Restart those that are out of service first, because they may have state on disk.
     """
-    absent = [name for name in names if not cluster.in_service(name)]
-    _restart(cluster, absent)
+    out_of_service = [name for name in names if not cluster.in_service(name)]
+    _restart(cluster, out_of_service)
     _call_all(cluster, lambda control: control.stop(), names)
-    return f"restarted first: {', '.join(absent)}" if absent else ""
+    return f"restarted first: {', '.join(out_of_service)}" if out_of_service else ""
 
 
 def _call_all(cluster: Cluster, call: Callable[[Control], None], names: list[str]) -> str:
-    failed = {
-        n: str(error)
-        for n, error in cluster.each(call, names).items()
-        if isinstance(error, ControlError)
-    }
+    failed = error_messages(cluster.each(call, names))
     if failed:
         raise RestoreError("; ".join(failed.values()), tuple(failed))
     return f"{len(names)} services"
 
 
-def _wait_silent(cluster: Cluster, log: _Stages, names: list[str]) -> str:
-    """Wait until nothing runs, nothing is in flight,
-    and two checks in a row count the same frames.
-    """
-    before: dict[str, float] = {}
+def _wait_silent(cluster: Cluster, runner: _StageRunner, names: list[str]) -> str:
+    """Wait until all services are stopped and idle, and their frame counts no longer change."""
+    frame_counts: dict[str, float] = {}
+
+    def read_activity(control: Control) -> tuple[View, float]:
+        return control.view(), control.metric("straybit_frames_total")
 
     def find_problems() -> dict[str, str]:
-        found: dict[str, str] = {}
-        looks = cluster.each(
-            lambda control: (control.view(), control.metric("straybit_frames_total")), names
-        )
-        for name, look in looks.items():
-            if isinstance(look, ControlError):
-                found[name] = str(look)
+        problems: dict[str, str] = {}
+        for name, reply in cluster.each(read_activity, names).items():
+            if isinstance(reply, ControlError):
+                problems[name] = str(reply)
                 continue
-            view, frames = look
+            view, frame_count = reply
             if view.state != "stopped" or view.inflight:
-                found[name] = f"{name} is {view.state} with {view.inflight} requests in flight"
-            elif before.get(name) != frames:
-                found[name] = f"{name} still gossips"
-            before[name] = frames
-        return found
+                problems[name] = f"{name} is {view.state} with {view.inflight} requests in flight"
+            elif frame_counts.get(name) != frame_count:
+                problems[name] = f"{name} still gossips"
+            frame_counts[name] = frame_count
+        return problems
 
-    log.gate("traffic did not stop", find_problems)
-    return f"no new messages after {sum(before.values()):.0f}"
+    runner.gate("traffic did not stop", find_problems)
+    return f"no new messages after {sum(frame_counts.values()):.0f}"
 
 
 def _check_cleared(cluster: Cluster, names: list[str]) -> str:
     """Check once that no service remembers other members, or wrong values of its own."""
-    kept: dict[str, str] = {}
+    problems: dict[str, str] = {}
     for name, view in cluster.views(names).items():
-        owner = cluster.server(name)
-        own = {n: said for n, said in cluster.said.items() if n == owner}
         if isinstance(view, ControlError):
-            kept[name] = str(view)
-        elif others := sorted(view.entries.keys() - {owner}):
-            kept[name] = f"{name} still remembers {', '.join(others)}"
-        elif view.entries and (lines := disagreements(name, view.entries, own)):
-            kept[name] = lines[0]
-    if kept:
-        raise RestoreError(f"not cleared: {'; '.join(kept.values())}", tuple(kept))
+            problems[name] = str(view)
+        elif leftover := _describe_leftover_state(cluster, name, view):
+            problems[name] = leftover
+    if problems:
+        raise RestoreError(f"not cleared: {'; '.join(problems.values())}", tuple(problems))
     return f"{len(names)} services know only themselves"
 
 
-def _resume(cluster: Cluster, log: _Stages, group: list[str], so_far: tuple[str, ...]) -> str:
-    """Let `group` talk to the services resumed `so_far`,
-    which include the group, until their views agree.
+def _describe_leftover_state(cluster: Cluster, name: str, view: View) -> str:
+    """Return what the service `name` should have forgotten, or "" if its view is clear."""
+    if not view.entries:
+        return ""
+    own_member = cluster.server(name)
+    others = sorted(view.entries.keys() - {own_member})
+    if others:
+        return f"{name} still remembers {', '.join(others)}"
+
+    announced = {}
+    if own_member in cluster.said:
+        announced[own_member] = cluster.said[own_member]
+    differences = disagreements(name, view.entries, announced)
+    return differences[0] if differences else ""
+
+
+def _resume(
+    cluster: Cluster, runner: _StageRunner, group: list[str], resumed: tuple[str, ...]
+) -> str:
+    """Resume `group`, and wait until the views of all `resumed` services agree.
+
+    `resumed` includes the group, which may contact only these services.
     """
-    members = {s.name for s in cluster.topology.members()}
-    contacts = [name for name in so_far if name in members]
+    members = member_names(cluster.topology)
+    contacts = [name for name in resumed if name in members]
     _call_all(cluster, lambda control: control.resume(contacts), group)
 
     def find_problems() -> dict[str, str]:
         # each line begins with the name of a service
-        return {re.split(r"[ :']", line)[0]: line for line in cluster.disagreements(so_far)}
+        return {re.split(r"[ :']", line)[0]: line for line in cluster.disagreements(resumed)}
 
-    log.gate("the batch does not agree", find_problems)
+    runner.gate("the batch does not agree", find_problems)
     return f"{len(contacts)} members agree"
 
 
-def _wait_healthy(cluster: Cluster, log: _Stages, so_far: tuple[str, ...]) -> str:
+def _wait_healthy(cluster: Cluster, runner: _StageRunner, resumed: tuple[str, ...]) -> str:
     """Wait until requests succeed through every resumed balancer, five probes in a row."""
     try:
-        wait_steady(cluster, budget_s=log.left_s, names=so_far)
+        wait_steady(cluster, budget_s=runner.left_s, names=resumed)
     except NotSteadyError as error:
         raise RestoreError(str(error), ()) from None
     return "steady"

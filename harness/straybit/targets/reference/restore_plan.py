@@ -1,4 +1,4 @@
-"""The order in which services are restarted or resumed, and the gates between the stages. Pure."""
+"""Pure functions that plan a restore: the order of its stages, and the gates between them."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from straybit_nodes.topology import Region, Service, ServiceKind, Topology
 
 Action = Literal["stop", "silence", "clear", "cleared", "batch", "region"]
 
-_DOES_AND_GATE: dict[Action, tuple[str, str]] = {
+_DESCRIPTIONS: dict[Action, tuple[str, str]] = {
     "stop": (
         "start dead or paused services, then stop all gossip and all requests",
         "every service has confirmed it",
@@ -38,8 +38,9 @@ _DOES_AND_GATE: dict[Action, tuple[str, str]] = {
 
 
 class RestoreStep(msgspec.Struct, frozen=True):
-    """One stage of a staged restore:
-    its services, what is done to them, and the condition for the next stage.
+    """One stage of a staged restore.
+
+    `does` describes what is done to `services`, and `gate` the condition that ends the stage.
     """
 
     name: str
@@ -50,24 +51,28 @@ class RestoreStep(msgspec.Struct, frozen=True):
 
 
 def servers(topology: Topology) -> Iterator[tuple[Service, ...]]:
-    """Yield the services that restart together:
-    a storage node and the gossip node on its server, or a balancer.
+    """Yield the groups of services that restart together.
+
+    A group is either a server's storage node and gossip node, or one balancer.
     """
     for member in topology.members():
         yield tuple(service for service in topology.services() if service.member == member.name)
 
 
 def batches(topology: Topology, size: int) -> Iterator[tuple[Region, tuple[Service, ...]]]:
-    """Yield the services that resume together:
-    `size` servers at a time, the smallest region first, balancers last.
+    """Yield the groups of services that resume together, `size` servers at a time.
+
+    The smallest region comes first. Within a region, the balancers come last.
     """
     for region in sorted(topology.regions, key=lambda region: (region.servers, region.name)):
-        services = [s for s in topology.services() if s.region == region.name]
-        members = [s.name for s in services if s.kind is ServiceKind.GOSSIP]
-        for at in range(0, len(members), size):
-            yield region, tuple(s for s in services if s.member in members[at : at + size])
+        services = _services_in(topology, region)
+        members = [service.name for service in services if service.kind is ServiceKind.GOSSIP]
+        for start in range(0, len(members), size):
+            batch = members[start : start + size]
+            yield region, tuple(service for service in services if service.member in batch)
         if region.balancers:
-            yield region, tuple(s for s in services if s.kind is ServiceKind.BALANCER)
+            balancers = [service for service in services if service.kind is ServiceKind.BALANCER]
+            yield region, tuple(balancers)
 
 
 def staged_plan(topology: Topology, batch: int) -> tuple[RestoreStep, ...]:
@@ -84,17 +89,19 @@ def staged_plan(topology: Topology, batch: int) -> tuple[RestoreStep, ...]:
     ]
     for region, groups in itertools.groupby(batches(topology, batch), key=lambda pair: pair[0]):
         for _, group in groups:
-            span = " to ".join(dict.fromkeys((group[0].name, group[-1].name)))
-            steps.append(_step(f"start {span}", "batch", group))
-        steps.append(
-            _step(
-                f"region {region.name}", "region", (s for s in services if s.region == region.name)
-            )
-        )
+            name = f"start {group[0].name}"
+            if len(group) > 1:
+                name += f" to {group[-1].name}"
+            steps.append(_step(name, "batch", group))
+        steps.append(_step(f"region {region.name}", "region", _services_in(topology, region)))
     return tuple(steps)
 
 
-def _step(name: str, what: Action, services: Iterable[Service]) -> RestoreStep:
-    return RestoreStep(
-        name, what, tuple(service.name for service in services), *_DOES_AND_GATE[what]
-    )
+def _services_in(topology: Topology, region: Region) -> list[Service]:
+    return [service for service in topology.services() if service.region == region.name]
+
+
+def _step(name: str, action: Action, services: Iterable[Service]) -> RestoreStep:
+    does, gate = _DESCRIPTIONS[action]
+    names = tuple(service.name for service in services)
+    return RestoreStep(name, action, names, does, gate)

@@ -1,12 +1,9 @@
-"""The settings of runs and trials on a reference cluster:
-read from options, and written to replay commands.
-"""
+"""The settings of a run on a reference cluster, and the commands that repeat such a run."""
 
 from __future__ import annotations
 
 import shlex
 from collections.abc import Iterable
-from contextlib import suppress
 from typing import Any
 
 import msgspec
@@ -17,44 +14,46 @@ from straybit.workload.s3_clients import DEFAULT_CHECKSUM
 from straybit_nodes.defences import DEFENCES, GROUPS
 from straybit_nodes.topology import ServiceKind, Topology
 
-_USUAL = Topology()
+_DEFAULT_TOPOLOGY = Topology()
 
 
 def defences_word(names: Iterable[str]) -> str:
     """Return the value of `--defences` for these names: the name of a group, if one matches."""
-    wanted = frozenset(names)
-    return next(
-        (word for word, group in GROUPS.items() if group == wanted), ",".join(sorted(wanted))
-    )
+    defences = frozenset(names)
+    for group_name, group in GROUPS.items():
+        if group == defences:
+            return group_name
+    return ",".join(sorted(defences))
 
 
 def describe_defences(names: Iterable[str]) -> str:
-    """Return these defences in words."""
-    word = defences_word(names)
-    known = {"none": "no defences", "2008": "the defences of 2008", "all": "all defences"}
-    return known.get(word, word.replace(",", ", "))
+    """Return a description of these defences for a report, such as "no defences"."""
+    option = defences_word(names)
+    descriptions = {"none": "no defences", "2008": "the defences of 2008", "all": "all defences"}
+    return descriptions.get(option, option.replace(",", ", "))
 
 
 def describe_cluster(topology: Topology, defences: Iterable[str]) -> dict[str, Any]:
-    """Return the members of a journal's `RunStarted` that describe the cluster."""
-    on = frozenset(defences)
-    regions = [region.name for region in topology.regions]
-    services = sorted(topology.services(), key=lambda service: regions.index(service.region))
-    together = (
-        {ServiceKind.BALANCER},
-        {ServiceKind.BALANCER, ServiceKind.GOSSIP},
-        {ServiceKind.BALANCER, ServiceKind.STORAGE},
-    )
+    """Return the fields of a journal's `RunStarted` that describe the cluster."""
+    enabled = frozenset(defences)
     return {
-        "defences": tuple(sorted(on)),
-        "defended": describe_defences(on),
-        "off": tuple(name for name in DEFENCES if name not in on),
+        "defences": tuple(sorted(enabled)),
+        "defended": describe_defences(enabled),
+        "off": tuple(name for name in DEFENCES if name not in enabled),
         "servers": sizes_of(topology),
-        "services": tuple(
-            tuple(service.name for service in services if service.kind in kinds)
-            for kinds in together
+        "services": (
+            _names_by_region(topology, {ServiceKind.BALANCER}),
+            _names_by_region(topology, {ServiceKind.BALANCER, ServiceKind.GOSSIP}),
+            _names_by_region(topology, {ServiceKind.BALANCER, ServiceKind.STORAGE}),
         ),
     }
+
+
+def _names_by_region(topology: Topology, kinds: set[ServiceKind]) -> tuple[str, ...]:
+    """Return the names of the services of these kinds, ordered by region."""
+    regions = [region.name for region in topology.regions]
+    services = sorted(topology.services(), key=lambda service: regions.index(service.region))
+    return tuple(service.name for service in services if service.kind in kinds)
 
 
 def sizes_of(topology: Topology) -> dict[str, tuple[int, int]]:
@@ -66,10 +65,10 @@ def sizes_of(topology: Topology) -> dict[str, tuple[int, int]]:
 
 
 class Settings(msgspec.Struct, frozen=True, kw_only=True):
-    """What a run or a set of flips is played with, except for the scenario or the flips.
+    """The settings of a scenario run or of a replay.
 
-    With `pace` 2, everything takes twice as long, including budgets:
-    slow motion, for hosts that stall at times.
+    `pace` slows the run down for hosts that sometimes stall:
+    with 2, all intervals, timeouts and budgets are twice as long.
     `checksum` is what the S3 clients of a single trial send.
     """
 
@@ -85,35 +84,41 @@ class Settings(msgspec.Struct, frozen=True, kw_only=True):
     def run_command(self, source: str) -> str:
         """Return the command that runs this scenario, given by name or by file.
 
-        Empty if no command can.
+        Return "" if the options cannot express the topology.
         """
         return self._command("run", source, "--recovery", self.recovery)
 
     def replay_command(self, flips: Iterable[object]) -> str:
-        """Return the command that injects these flips together; empty if no command can."""
+        """Return the command that injects these flips together, or "" as `run_command` does."""
         checksum = () if self.checksum == DEFAULT_CHECKSUM else ("--checksum", self.checksum)
         return self._command("replay", *map(str, flips), *checksum)
 
     def _command(self, *words: str) -> str:
-        with suppress(ValueError):
-            usual = options_of(self.backend, self.seed, self.budgets)
-            options = ["--defences", defences_word(self.defences), *usual, *_size(self.topology)]
-            return shlex.join(["straybit", *words, *options])
-        return ""
+        try:
+            topology_options = _topology_options(self.topology)
+        except ValueError:
+            return ""
+        defence_options = ["--defences", defences_word(self.defences)]
+        common_options = options_of(self.backend, self.seed, self.budgets)
+        return shlex.join(
+            ["straybit", *words, *defence_options, *common_options, *topology_options]
+        )
 
 
-def _size(topology: Topology) -> list[str]:
+def _topology_options(topology: Topology) -> list[str]:
     """Return the options for a topology. Raises ValueError if no option can express it."""
-    if topology == _USUAL:
+    if topology == _DEFAULT_TOPOLOGY:
         return []
     sizes = sizes_of(topology)
-    if not topology.storage and len(sizes) == 1:
-        (servers, _), *_ = sizes.values()
-        if topology == Topology.gossip_only(servers):
-            return ["--gossip-only", str(servers)]
+    servers = [region.servers for region in topology.regions]
+    balancers = [region.balancers for region in topology.regions]
+    is_one_gossip_region = not topology.storage and len(servers) == 1
+    if is_one_gossip_region and topology == Topology.gossip_only(servers[0]):
+        return ["--gossip-only", str(servers[0])]
     if sizes.keys() != {"eu", "us"} or topology != Topology.sized(**sizes):
         raise ValueError(f"no option stands for a cluster of {sizes}")
-    words = ["--servers", *(str(servers) for servers, _ in sizes.values())]
-    balancers = [count for _, count in sizes.values()]
-    usual = [region.balancers for region in _USUAL.regions]
-    return words if balancers == usual else [*words, "--balancers", *map(str, balancers)]
+
+    options = ["--servers", *map(str, servers)]
+    if balancers != [region.balancers for region in _DEFAULT_TOPOLOGY.regions]:
+        options += ["--balancers", *map(str, balancers)]
+    return options

@@ -1,14 +1,10 @@
-"""A reference cluster as trials see it, through its control ports, logs and clients."""
+"""The `System` through which trials drive and observe a reference cluster."""
 
 from __future__ import annotations
 
-import math
-import sys
-from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, suppress
 from copy import copy
-from functools import partial
 
 from straybit.compat.traffic import today
 from straybit.journal.records import Recovery
@@ -16,24 +12,25 @@ from straybit.outcome import LUCK
 from straybit.target import Answer, Notice, State, Step
 from straybit.targets.reference.alarms import BadDigestMonitor
 from straybit.targets.reference.beliefs import wrong_state
+from straybit.targets.reference.bit_rot import read_rotten_objects
 from straybit.targets.reference.cluster import Cluster, OperatedSystem
-from straybit.targets.reference.control import ControlError, NodeSilentError, View
+from straybit.targets.reference.control import ControlError, NodeSilentError
 from straybit.targets.reference.faulty_balancer import FaultyBalancer, expand, is_faulty_balancer
-from straybit.targets.reference.host_faults import BitRot, HostReceipt
+from straybit.targets.reference.inspector import without_errors
 from straybit.targets.reference.probe import probe_steady
-from straybit.targets.reference.receivers import felt, notice_of, request_felt
 from straybit.targets.reference.restore import RestoreError, restore
+from straybit.targets.reference.service_names import service_names
 from straybit.targets.reference.settings import Settings
 from straybit.targets.reference.traffic import CustomerTraffic, Traffic, traffic_for
+from straybit.targets.reference.trial_logs import TrialLogs
 from straybit.targets.reference.with_blocks import WithBlocks
-from straybit.trial.attribution import receiver_of
 from straybit.trial.budgets import budgets_with
 from straybit.trial.errors import TrialFailed
 from straybit.trial.recovery import expect_recovery, find_budget, to_seconds
 from straybit.trial.trial import Trial
 from straybit.trial.trials import Trials
 from straybit.workload.s3_clients import CHECKSUMS, DEFAULT_CHECKSUM, checksum_name
-from straybit_faults.flip import Flip, Link
+from straybit_faults.flip import Flip
 from straybit_faults.receipt import Receipt
 from straybit_nodes.defences import DEFENCES
 from straybit_nodes.storage.digests import ALGORITHMS
@@ -43,11 +40,11 @@ from straybit_nodes.topology import CLIENT
 class ClusterSystem(OperatedSystem):
     """The `System` of a reference cluster.
 
-    `traffic` replaces the default traffic for the flipped link,
-    and `steady` the probe of the cluster.
+    `traffic` replaces the default traffic for the flipped link.
+    `steady` replaces the default health probe.
     `checksum` is what the clients of the default traffic send.
-    `keys` is the prefix of the keys that trials write, which decide where objects are stored.
-    By default, each trial has a new prefix.
+    `keys` is the prefix of the keys that trials write; by default, each trial has a new one.
+    An object's key determines which nodes store it.
     """
 
     trials: Trials
@@ -63,19 +60,24 @@ class ClusterSystem(OperatedSystem):
         steady: Callable[[Cluster], Iterable[str]] | None = None,
         keys: str = "",
     ) -> None:
-        self.backend = self._cluster = cluster
-        self._wires = cluster.topology.wires()
-        self._own_traffic = self._traffic = today(traffic)
-        self._own_steady = steady
+        self.backend = cluster
+        # Custom traffic can report checks of any name, so none are listed for it.
         self.checks = () if traffic else (*DEFENCES, *LUCK, "client:checksum", "md5", *ALGORITHMS)
-        self._keys = keys
-        self._checksum = checksum
-        self._monitor: BadDigestMonitor | None = None
-        self._frames: dict[str, int] = {}
-        self._unwritten: Mapping[str, int] = {}
-        self._first_line = self._first_unread = self._first_fault = 0
         self.trials = Trials(self)
         self.with_blocks = WithBlocks()
+
+        self._cluster = cluster
+        self._wires = cluster.topology.wires()
+        self._custom_traffic = today(traffic)
+        self._custom_probe = steady
+        self._key_prefix = keys
+        self._checksum = checksum
+
+        # `prepare` replaces these for each trial.
+        self._traffic = self._custom_traffic
+        self._monitor: BadDigestMonitor | None = None
+        self._logs = TrialLogs(cluster)
+        self._first_host_fault = 0
 
     def trial(
         self,
@@ -87,7 +89,7 @@ class ClusterSystem(OperatedSystem):
         """See `Cluster.trial`."""
         variant = copy(self)
         variant._checksum = checksum_name(checksum)
-        if self._own_traffic and variant._checksum != DEFAULT_CHECKSUM:
+        if self._custom_traffic and variant._checksum != DEFAULT_CHECKSUM:
             raise ValueError(
                 "checksum= is for the default traffic; in straybit_workload, pass it to cluster.s3"
             )
@@ -116,19 +118,19 @@ class ClusterSystem(OperatedSystem):
 
         return expect_recovery(
             self._cluster,
-            self._problems,
+            self._find_recovery_problems,
             test=self.trials.id,
             budget_s=budget_s,
             on_measured=record,
         )
 
-    def _problems(self) -> tuple[str, ...]:
-        """Return what keeps the cluster from having recovered.
+    def _find_recovery_problems(self) -> tuple[str, ...]:
+        """Return the reasons why the cluster has not recovered yet.
 
-        Unlike in a trial, a missing service counts.
+        Unlike `steady`, this also reports services that are paused or stopped.
         """
-        if self._own_steady:
-            return tuple(self._own_steady(self._cluster))
+        if self._custom_probe:
+            return tuple(self._custom_probe(self._cluster))
         return (*probe_steady(self._cluster), *self._cluster.marks())
 
     def apart(self) -> ClusterSystem:
@@ -136,93 +138,86 @@ class ClusterSystem(OperatedSystem):
         return copy(self)
 
     def replay_command(self, flips: Sequence[Flip], budgets: Mapping[str, float]) -> str:
-        """Return the replay line.
+        """Return the command that replays these flips.
 
-        Empty if no command can express the test's own traffic, probe or topology.
+        Return "" if no command can express the test's own traffic, probe or topology.
         """
-        if self._own_traffic or self._own_steady:
+        if self._custom_traffic or self._custom_probe:
             return ""
-        spec, backend = self._cluster.spec, self._cluster.backend
-        played = Settings(
+        spec = self._cluster.spec
+        settings = Settings(
             defences=spec.defences,
-            backend=backend,
+            backend=self._cluster.backend,
             seed=spec.seed,
             topology=spec.topology,
             budgets=dict(budgets),
             checksum=self._checksum,
         )
-        return played.replay_command(flips)
+        return settings.replay_command(flips)
 
     def prepare(self, flips: Sequence[Flip]) -> Iterable[str]:
-        """Return the reasons why no trial can begin:
-        toxics, marks, services that are away, and wrong views.
+        """Set up the traffic and the observers of a trial, and return why it cannot begin."""
+        targets_http = any(self._wires[str(flip.link)] == "http1" for flip in flips)
+        obstacles = self._find_obstacles()
+        if targets_http and not obstacles:
+            obstacles = self._find_avoided_nodes()
 
-        Also record the current position in the logs and in the receivers' lists of frames,
-        and the count of lost lines.
-        """
-        if self._own_steady is None:
-            doubts = self._cluster.doubts()
-        else:  # existing damage would count as this trial's
-            doubts = (*self._own_steady(self._cluster), *map(str, self._cluster.wrong()))
-        is_about_objects = any(self._wires[str(flip.link)] == "http1" for flip in flips)
-        if is_about_objects and not doubts:
-            doubts = self._detours()
-        if self._own_traffic is None and not doubts:
+        if self._custom_traffic is None and not obstacles:
             self._traffic = self._default_traffic(flips)
-        if is_about_objects:
+        if targets_http:
             self._monitor = BadDigestMonitor(self._cluster, clock=self._cluster.clock.now)
             self._monitor.ignore_past()
-        self._frames = {
-            name: self._next_frame(name) for name in {flip.receiver for flip in flips} - {CLIENT}
-        }
-        self._unwritten = self._count_unwritten()
-        self._first_line = self._first_unread = self._cluster.observers.mark()
-        self._first_fault = len(self._cluster.struck)
-        return doubts
+        self._logs = TrialLogs(self._cluster)
+        self._logs.skip_past(receivers={flip.receiver for flip in flips} - {CLIENT})
+        self._first_host_fault = len(self._cluster.struck)
+        return obstacles
 
-    def _detours(self) -> tuple[str, ...]:
-        """Return a line for each storage node that requests still avoid
-        because of an earlier fault.
-        """
-        views = [view for view in self._cluster.views().values() if isinstance(view, View)]
-        avoided = ((view.name, node) for view in views for node in view.suspected)
-        return tuple(
-            f"{name} still avoids {node}"
-            for name, node in avoided
-            if self._cluster.in_service(node)
-        )
+    def _find_obstacles(self) -> tuple[str, ...]:
+        """Return the reasons why no trial can begin."""
+        if self._custom_probe is None:
+            return self._cluster.doubts()
+        # A custom probe may miss wrong values, which would then be blamed on this trial.
+        return (*self._custom_probe(self._cluster), *map(str, self._cluster.wrong()))
+
+    def _find_avoided_nodes(self) -> tuple[str, ...]:
+        """Return a line for each storage node that requests still avoid after an earlier fault."""
+        lines = []
+        for view in without_errors(self._cluster.views()).values():
+            for node in view.suspected:
+                if self._cluster.in_service(node):
+                    lines.append(f"{view.name} still avoids {node}")
+        return tuple(lines)
 
     def _default_traffic(self, flips: Sequence[Flip]) -> Traffic:
-        name = self._keys or f"t{next(self._cluster.serials):05}"
+        cluster = self._cluster
+        prefix = self._key_prefix or f"t{next(cluster.serials):05}"
         link = flips[0].link
-        if (
-            is_faulty_balancer(flips, self._cluster.topology)
-            and link.caller in self._cluster.endpoints()
-        ):
-            return CustomerTraffic(self._cluster, link.caller, name=name, checksum=self._checksum)
-        return traffic_for(self._cluster, link, name=name, checksum=self._checksum)
+        if is_faulty_balancer(flips, cluster.topology) and link.caller in cluster.endpoints():
+            return CustomerTraffic(cluster, link.caller, name=prefix, checksum=self._checksum)
+        return traffic_for(cluster, link, name=prefix, checksum=self._checksum)
 
     def alarms(self) -> Iterator[tuple[str, str]]:
-        """Yield the alarms about balancers, then those that gossip nodes raised."""
+        """Yield the name and culprit of each alarm, starting with those about balancers."""
         if self._monitor is not None:
             self._monitor.look()
-            yield from ((alarm.name, alarm.culprit) for alarm in self._monitor.alarms)
-        for line in self._cluster.observers.seen("alarm", since=self._first_line):
+            for alarm in self._monitor.alarms:
+                yield alarm.name, alarm.culprit
+        for line in self._logs.alarms():
             yield str(line.fields["defence"]), str(line.fields["culprit"])
 
     def why_blind(self, check: str) -> str:
-        """Return why a check cannot have noticed:
-        its defence is off, or the trial's clients do not send it.
-        """
+        """Return why `check` could not detect anything in this trial, or "" if it could."""
         defences = self._cluster.defences
         if check in DEFENCES:
             return "" if check in defences else f"The defence {check} is off."
-        if check not in CHECKSUMS or self._monitor is None:  # no checksum of an upload
+
+        # What remains are upload checksums, which matter only in trials on HTTP links.
+        if check not in CHECKSUMS or self._monitor is None:
             return ""
         if "content-checksum" not in defences:
             return "The defence content-checksum is off, so storage nodes ignore checksums."
-        sent = ("crc32", "sha256") if self._checksum == DEFAULT_CHECKSUM else (self._checksum,)
-        if self._own_traffic or check in sent:
+        in_use = ("crc32", "sha256") if self._checksum == DEFAULT_CHECKSUM else (self._checksum,)
+        if self._custom_traffic or check in in_use:
             return ""
         return (
             f'The clients of this trial send no {check}: pass checksum="{check}" to cluster.trial.'
@@ -230,128 +225,54 @@ class ClusterSystem(OperatedSystem):
 
     def steady(self) -> Iterable[str]:
         """Return what is wrong, ignoring services that a test paused or stopped."""
-        return (
-            self._own_steady(self._cluster)
-            if self._own_steady
-            else probe_steady(self._cluster, tolerate_away=True)
-        )
+        if self._custom_probe:
+            return self._custom_probe(self._cluster)
+        return probe_steady(self._cluster, tolerate_away=True)
 
     def drive(self, link: str) -> Iterator[Answer]:
-        """Send traffic.
-
-        Ignore a control port that does not answer, because the trial detects that itself.
-        """
-        with suppress(ControlError):
-            yield from (self._traffic.step() or ()) if self._traffic is not None else ()
+        """Send one step of traffic, and yield the answers."""
+        if self._traffic is None:
+            return
+        with suppress(ControlError):  # the trial detects unresponsive nodes by itself
+            yield from self._traffic.step() or ()
 
     def reread(self) -> Iterator[Answer]:
-        """Read again what the traffic wrote,
-        and each object in which a bit rotted during the trial.
-        """
-        yield from () if self._traffic is None else self._traffic.reread() or ()
-        for rot, after in _find_rotten(self._cluster.struck, self._first_fault):
-            yield from self._read_rotten(rot, after)
-
-    def _read_rotten(self, rot: BitRot, after: int) -> Iterator[Answer]:
-        """Read an object through every balancer. It is damaged if it has the byte that rotted."""
-        for balancer in self._cluster.endpoints():
-            client = self._cluster.keep(f"rot:{balancer}", partial(self._cluster.s3, balancer))
-            reply = client.get(rot.bucket, rot.key)
-            is_rotten = reply.ok and reply.body[rot.offset : rot.offset + 1] == bytes([after])
-            yield Answer(
-                request=f"GET /{rot.bucket}/{rot.key}",
-                wrong="was answered with a byte that rotted on a disk" if is_rotten else "",
-                noticed_by=reply.noticed_by,
-                link=str(Link(CLIENT, balancer)),
-            )
+        """Read back what the traffic wrote, and the objects hit by bit rot during the trial."""
+        if self._traffic is not None:
+            yield from self._traffic.reread() or ()
+        yield from read_rotten_objects(self._cluster, since=self._first_host_fault)
 
     def golden(self) -> State:
-        """Return every service with no facts, because `state` contains only what is wrong."""
-        return {service.name: {} for service in self._cluster.topology.services()}
+        """Return the baseline state, which has no facts because `state` lists only wrong values."""
+        return {name: {} for name in service_names(self._cluster.topology)}
 
     def state(self) -> State:
-        """Return the values that a member holds and their owners never announced:
-        none while nothing is wrong.
-        """
+        """Return, for each service, the values in its view that their owners never announced."""
         views = self._cluster.views()
-        silent = [name for name, view in views.items() if isinstance(view, NodeSilentError)]
-        return wrong_state(self.golden(), self._cluster.wrong(views), silent=silent)
+        unresponsive = [name for name, view in views.items() if isinstance(view, NodeSilentError)]
+        return wrong_state(self.golden(), self._cluster.wrong(views), silent=unresponsive)
 
     def notices(self) -> Iterable[Notice]:
         """Return what nodes rejected or could not parse, according to their logs."""
-        new = self._cluster.observers.seen(since=self._first_unread)
-        self._first_unread += len(new)
-        return [notice for line in new if (notice := notice_of(line)) is not None]
+        return self._logs.new_notices()
 
     def felt(self, receipt: Receipt) -> float | None:
-        """Return when the receiver read the message.
-
-        Every member lists the gossip frames that it has read.
-        """
+        """Return when the receiver read the message."""
         if self._wires.get(receipt.proxy) == "http1":
-            return request_felt(receipt, self._cluster.observers.seen(since=self._first_line))
-        name = receiver_of(receipt)
-        with suppress(ControlError):
-            frames = self._cluster.control(name).frames(self._frames.get(name, 0)).frames
-            return found if (found := felt(receipt, frames)) is not None else math.inf
-        return math.inf
+            return self._logs.when_request_was_read(receipt)
+        return self._logs.when_frame_was_read(receipt)
 
     def came(self, link: str) -> str:
-        """Return how many gossip frames of each kind the receiver read from the other end."""
-        found: Counter[str] = Counter()
-        for name, since in self._frames.items():
-            with suppress(ControlError):
-                frames = (
-                    self._cluster.control(name).frames(since).frames
-                    if name in link.split(":")
-                    else ()
-                )
-                found.update(
-                    frame.kind or "unreadable"
-                    for frame in frames
-                    if frame.sender in (*link.split(":"), "")
-                )
-        return ", ".join(f"{count} {kind}" for kind, count in sorted(found.items()))
+        """Return how many gossip frames of each kind were received on `link`, as text."""
+        counts = self._logs.count_frames(link)
+        return ", ".join(f"{count} {kind}" for kind, count in sorted(counts.items()))
 
     def lost(self) -> Iterable[str]:
         """Return a line for each node that could not write log lines since `prepare`."""
-        for name, count in self._count_unwritten().items():
-            before = self._unwritten.get(name, 0)
-            if (
-                lost := count - before if count >= before else count
-            ):  # a restarted node counts from 0
-                yield f"{name}: {lost} log lines are missing"
+        return self._logs.describe_gaps()
 
     def aftershock(self) -> Iterator[Step]:
         """Restart every service, one after another."""
-        for service in self._cluster.topology.services():
-            self._cluster.restart(service.name)
+        for name in service_names(self._cluster.topology):
+            self._cluster.restart(name)
             yield None
-
-    def _next_frame(self, name: str) -> int:
-        try:
-            return self._cluster.control(name).frames(sys.maxsize).next
-        except ControlError:
-            return 0
-
-    def _count_unwritten(self) -> dict[str, int]:
-        return {
-            name: view.unwritten
-            for name, view in self._cluster.views().items()
-            if isinstance(view, View)
-        }
-
-
-def _find_rotten(receipts: Sequence[HostReceipt], since: int) -> Iterator[tuple[BitRot, int]]:
-    """Yield each rot from receipt number `since` on with the byte that it left,
-    unless it undid earlier rot.
-    """
-    originals: dict[tuple[object, int], int] = {}  # by the place of a rotten byte and its value
-    for number, receipt in enumerate(receipts):
-        rot = receipt.fault
-        if isinstance(rot, BitRot):
-            place = rot.host, rot.bucket, rot.key, rot.offset
-            original = originals.pop((place, receipt.before), receipt.before)
-            originals[place, receipt.after] = original
-            if number >= since and receipt.after != original:
-                yield rot, receipt.after

@@ -1,6 +1,4 @@
-"""Traffic over the link on which a trial changes a message,
-and the answers that its clients get.
-"""
+"""Generate traffic on the link that a trial targets, and judge the answers that clients get."""
 
 from __future__ import annotations
 
@@ -11,6 +9,7 @@ from typing import Protocol
 
 from straybit.target import Answer
 from straybit.targets.reference.cluster import Cluster
+from straybit.targets.reference.service_names import names_of_kind
 from straybit.workload.checked_client import LedgerClient
 from straybit.workload.ledger import Ledger
 from straybit.workload.s3_clients import DEFAULT_CHECKSUM, Reply
@@ -20,16 +19,18 @@ from straybit_nodes.storage.placement import holders
 from straybit_nodes.topology import CLIENT, ServiceKind
 
 BUCKET = "straybit-trial"
-"""A bucket of its own, because a trial may run beside a workload."""
-SIZE = 512
-"""Size of the objects that a trial writes, in bytes:
-enough bits to flip, and still short as a hexdump.
+"""Trials use a separate bucket, because they may run at the same time as a workload."""
+OBJECT_BYTES = 512
+"""Size of the objects that a trial writes, in bytes.
+
+It leaves enough bits to flip, and keeps a hexdump short.
 """
 CLIENTS_PER_BALANCER = 3
 """`bad-digest-alarm` ignores the rejections of the worst client, so it needs more than one."""
-NO_ANSWER = frozenset({"ServiceUnavailable", "SlowDown", "400"})
-"""Codes of replies that are no answer to the request. boto3 returns `400`
-if a node could not even read it.
+UNPROCESSED_CODES = frozenset({"ServiceUnavailable", "SlowDown", "400"})
+"""Error codes that mean that the request was not processed.
+
+boto3 reports the code `400` if a node could not even parse the request.
 """
 WRONG = {
     "wrong": "was answered with other bytes than were written",
@@ -49,9 +50,7 @@ class Traffic(Protocol):
 
 
 class GossipTraffic:
-    """Gossip exchanges from `caller` to `callee`, one per step,
-    started through the caller's control port.
-    """
+    """One gossip exchange per step on `link`, started through the caller's control port."""
 
     def __init__(self, cluster: Cluster, link: Link) -> None:
         self._control = cluster.control(link.caller)
@@ -74,9 +73,8 @@ class S3Traffic:
     """Writes and reads of new keys through the given balancers in turn, with unmodified boto3.
 
     `name` is the prefix of every key, and must be used only once in a cluster's life.
-    The written bytes do not
-    depend on it, so a replay on another cluster flips the same bit of the same body.
-    The clients send `checksum`. Traffic with another `client` number uses other connections.
+    The bodies do not depend on it, so a replay flips the same bit of the same body.
+    The clients send `checksum`. Each `client` number has its own connections.
     """
 
     def __init__(
@@ -94,52 +92,47 @@ class S3Traffic:
             connect = partial(cluster.s3, balancer, checksum=checksum)
             s3 = cluster.keep(f"trial:{balancer}:{checksum}:{client}", connect)
             self._clients[balancer] = LedgerClient(s3, self._ledger, bucket=BUCKET)
-        self._turns = itertools.cycle(self._clients)
+        self._balancer_cycle = itertools.cycle(self._clients)
         self._numbers = itertools.count()
-        self._name = name
-        next(iter(self._clients.values())).create_bucket()
+        self._key_prefix = name
+        first_client = next(iter(self._clients.values()))
+        first_client.create_bucket()
 
     def step(self) -> Iterator[Answer]:
         """Write one object and read it."""
         return self._write_and_read(next(self._numbers))
 
     def step_via(self, coordinator: str, nodes: Collection[str]) -> Iterator[Answer]:
-        """Write and read an object with a key for
-        which balancers ask `coordinator` before the other `nodes`.
-        """
-        fitting = (
-            n
-            for n in self._numbers
-            if holders(nodes, BUCKET, f"{self._name}/{n}")[0] == coordinator
-        )
-        return self._write_and_read(next(fitting))
+        """Write and read an object that balancers send to `coordinator`, one of `nodes`."""
+        while True:
+            number = next(self._numbers)
+            first_choice = holders(nodes, BUCKET, f"{self._key_prefix}/{number}")[0]
+            if first_choice == coordinator:
+                return self._write_and_read(number)
 
     def _write_and_read(self, number: int) -> Iterator[Answer]:
-        key = f"{self._name}/{number}"
-        balancer = next(self._turns)
-        reply = self._clients[balancer].put(key, self._ledger.payload("", SIZE, number))
+        key = f"{self._key_prefix}/{number}"
+        balancer = next(self._balancer_cycle)
+        reply = self._clients[balancer].put(key, self._ledger.payload("", OBJECT_BYTES, number))
         yield self._answer("PUT", key, balancer, reply)
         yield self._read(key, balancer)
 
     def reread(self) -> Iterator[Answer]:
         """Read every key that was written, through every balancer."""
-        yield from (
-            self._read(key, balancer)
-            for key in sorted(self._ledger.keys())
-            for balancer in self._clients
-        )
+        for key in sorted(self._ledger.keys()):
+            for balancer in self._clients:
+                yield self._read(key, balancer)
 
     def _read(self, key: str, balancer: str) -> Answer:
-        found = self._clients[balancer].get(key)
-        return self._answer("GET", key, balancer, found.reply, found.verdict)
+        stored = self._clients[balancer].get(key)
+        return self._answer("GET", key, balancer, stored.reply, stored.verdict)
 
     def _answer(
         self, method: str, key: str, balancer: str, reply: Reply, verdict: str = ""
     ) -> Answer:
-        is_lost = reply.is_lost or reply.code in NO_ANSWER
-        is_explained = reply.code in INTEGRITY_CODES or (
-            reply.status == 404 and verdict
-        )  # by a node, or by the ledger
+        is_lost = reply.is_lost or reply.code in UNPROCESSED_CODES
+        # Avoid reporting an error twice: nodes log failed checksums, and the ledger judges a 404.
+        is_explained = reply.code in INTEGRITY_CODES or (reply.status == 404 and verdict)
         return Answer(
             request=f"{method} /{BUCKET}/{key}",
             wrong=WRONG.get(verdict, ""),
@@ -150,10 +143,10 @@ class S3Traffic:
 
 
 class CustomerTraffic:
-    """Writes and reads of several clients through `balancer` and others,
-    so that the balancers can be compared.
+    """Traffic of several clients through several balancers, so that these can be compared.
 
-    The others are those of its region, or all if it is alone there. `name` is as for `S3Traffic`.
+    It uses the balancers in the region of `balancer`, or all balancers if that one is alone there.
+    `name` is the key prefix, as in `S3Traffic`.
     Each step uses the next client and the next storage node,
     so that a few steps use every link of a balancer.
     """
@@ -162,32 +155,32 @@ class CustomerTraffic:
         self._cluster = cluster
         topology = cluster.topology
         region = topology.service(balancer).region
-        near = [other for other in cluster.endpoints() if topology.service(other).region == region]
+        balancers = [
+            other for other in cluster.endpoints() if topology.service(other).region == region
+        ]
+        if len(balancers) <= 1:
+            balancers = list(cluster.endpoints())
+
         self._steps = itertools.count()
         self._clients: dict[str, list[S3Traffic]] = {}
-        for other in near if len(near) > 1 else cluster.endpoints():
-            self._clients[other] = [
-                S3Traffic(
-                    cluster,
-                    [other],
-                    name=f"{name}/{other}/{number}",
-                    checksum=checksum,
-                    client=number,
-                )
-                for number in range(CLIENTS_PER_BALANCER)
-            ]
+        for other in balancers:
+            self._clients[other] = []
+            for number in range(CLIENTS_PER_BALANCER):
+                prefix = f"{name}/{other}/{number}"
+                client = S3Traffic(cluster, [other], name=prefix, checksum=checksum, client=number)
+                self._clients[other].append(client)
 
     def step(self) -> Iterator[Answer]:
         """Write one object through each balancer that was not taken out, and read it."""
         step = next(self._steps)
         for balancer, clients in self._clients.items():
-            if balancer in self._cluster.endpoints():
-                nodes = [
-                    link.callee
-                    for link in self._cluster.topology.links(balancer)
-                    if link.wire == "http1"
-                ]
-                yield from clients[step % len(clients)].step_via(nodes[step % len(nodes)], nodes)
+            if balancer not in self._cluster.endpoints():
+                continue
+            links = self._cluster.topology.links(balancer)
+            storage_nodes = [link.callee for link in links if link.wire == "http1"]
+            client = clients[step % len(clients)]
+            coordinator = storage_nodes[step % len(storage_nodes)]
+            yield from client.step_via(coordinator, storage_nodes)
 
     def reread(self) -> Iterator[Answer]:
         """Read every key that was written."""
@@ -200,19 +193,15 @@ def traffic_for(
 ) -> Traffic:
     """Return traffic that sends messages over `link`. Its S3 clients send `checksum`."""
     services = {service.name: service for service in cluster.topology.services()}
-    caller, callee = services.get(link.caller), services[link.callee]
-    if (
-        caller is not None
-        and caller.kind is not ServiceKind.STORAGE
-        and callee.kind is not ServiceKind.STORAGE
-    ):
+    callee = services[link.callee]
+    caller = services.get(link.caller)  # None for a client
+    if caller is not None and ServiceKind.STORAGE not in (caller.kind, callee.kind):
         return GossipTraffic(cluster, link)
-    hit = next(
-        (s.name for s in (caller, callee) if s is not None and s.kind is ServiceKind.BALANCER), None
-    )
-    near = [
-        s.name
-        for s in services.values()
-        if s.kind is ServiceKind.BALANCER and s.region == callee.region
-    ]
-    return S3Traffic(cluster, [hit] if hit else near, name=name, checksum=checksum)
+
+    if caller is not None and caller.kind is ServiceKind.BALANCER:
+        balancers = [caller.name]
+    elif callee.kind is ServiceKind.BALANCER:
+        balancers = [callee.name]
+    else:
+        balancers = names_of_kind(cluster.topology, ServiceKind.BALANCER, callee.region)
+    return S3Traffic(cluster, balancers, name=name, checksum=checksum)

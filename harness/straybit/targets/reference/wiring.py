@@ -1,4 +1,4 @@
-"""Assign ports to a cluster, and derive its proxies and node configurations. Pure."""
+"""Pure functions that assign a cluster's ports, and derive its proxies and node configurations."""
 
 from __future__ import annotations
 
@@ -27,9 +27,9 @@ class Ports(msgspec.Struct, frozen=True):
 
     def for_role(self, role: ServiceKind) -> int:
         """Return the port on which the service is called in this role."""
-        return (
-            self.gossip if role is ServiceKind.GOSSIP and self.gossip is not None else self.listen
-        )
+        if role is ServiceKind.GOSSIP and self.gossip is not None:
+            return self.gossip
+        return self.listen
 
 
 class Wiring(msgspec.Struct, frozen=True):
@@ -40,28 +40,22 @@ class Wiring(msgspec.Struct, frozen=True):
     links: dict[str, int]
 
     def routes(self) -> dict[int, tuple[str, str, int]]:
-        """Return the name of each link, its wire and the port of its callee,
-        by the port that its caller dials.
-        """
-        return {
-            self.links[link.name]: (
-                link.name,
-                link.wire,
-                self.services[link.callee].for_role(link.role),
-            )
-            for link in self.topology.links()
-        }
+        """Map each port that a caller dials to the link's name, its wire and the callee's port."""
+        routes = {}
+        for link in self.topology.links():
+            callee_port = self.services[link.callee].for_role(link.role)
+            routes[self.links[link.name]] = (link.name, link.wire, callee_port)
+        return routes
 
     def proxies(self) -> list[NewProxy]:
         """Return the proxy of each link, in the form that `populate` expects."""
-        routes = self.routes().items()
         return [
-            NewProxy(name, f"{HOST}:{port}", f"{HOST}:{callee}", wire)
-            for port, (name, wire, callee) in routes
+            NewProxy(name, f"{HOST}:{proxy_port}", f"{HOST}:{callee_port}", wire)
+            for proxy_port, (name, wire, callee_port) in self.routes().items()
         ]
 
     def endpoints(self) -> dict[str, str]:
-        """Return the URL of each balancer for clients, which leads through the proxy."""
+        """Return the URL at which clients reach each balancer through the proxy."""
         return {
             link.callee: f"http://{HOST}:{self.links[link.name]}"
             for link in self.topology.links()
@@ -71,39 +65,45 @@ class Wiring(msgspec.Struct, frozen=True):
 
 def ports_needed(topology: Topology) -> int:
     """Return the number of ports that `share_out` needs."""
-    return sum(2 + (s.kind is ServiceKind.BALANCER) for s in topology.services()) + len(
-        topology.links()
-    )
+    count = len(topology.links())
+    for service in topology.services():
+        count += 3 if service.kind is ServiceKind.BALANCER else 2  # see `Ports`
+    return count
 
 
 def share_out(topology: Topology, free: Sequence[int]) -> Wiring:
     """Assign ports from `free` to each service and each link."""
-    left = iter(free)
-    services = {
-        s.name: Ports(
-            next(left), next(left), next(left) if s.kind is ServiceKind.BALANCER else None
-        )
-        for s in topology.services()
-    }
-    return Wiring(topology, services, {link.name: next(left) for link in topology.links()})
+    unused = iter(free)
+    service_ports = {}
+    for service in topology.services():
+        listen = next(unused)
+        control = next(unused)
+        gossip = next(unused) if service.kind is ServiceKind.BALANCER else None
+        service_ports[service.name] = Ports(listen, control, gossip)
+    link_ports = {link.name: next(unused) for link in topology.links()}
+    return Wiring(topology, service_ports, link_ports)
 
 
 def configs(
     spec: Spec, wiring: Wiring, *, token: str, data: Path, logs: Path
 ) -> dict[str, NodeConfig]:
-    """Return each service's configuration:
-    it starts held, with its data below `data` and its log in `logs`.
+    """Return each service's configuration, with its data below `data` and its log in `logs`.
+
+    Each service starts in the state `held`, and waits to be resumed.
     """
-    addresses = {s.name: s.address for s in spec.topology.services()}
+    addresses = {service.name: service.address for service in spec.topology.services()}
     members = spec.topology.members()
-    return {
-        service.name: NodeConfig(
+    config_by_name = {}
+    for service in spec.topology.services():
+        ports = wiring.services[service.name]
+        dials = tuple(
+            Dial(addresses[link.callee], link.role, HOST, wiring.links[link.name])
+            for link in spec.topology.links(service.name)
+        )
+        config_by_name[service.name] = NodeConfig(
             service=service,
             members=members,
-            dials=tuple(
-                Dial(addresses[link.callee], link.role, HOST, wiring.links[link.name])
-                for link in spec.topology.links(service.name)
-            ),
+            dials=dials,
             listen=(HOST, ports.listen),
             control=(HOST, ports.control),
             gossip_listen=None if ports.gossip is None else (HOST, ports.gossip),
@@ -117,5 +117,4 @@ def configs(
             secret_key=spec.keys[1],
             log=str(logs / f"{service.name}.ndjson"),
         )
-        for service, ports in zip(spec.topology.services(), wiring.services.values(), strict=True)
-    }
+    return config_by_name

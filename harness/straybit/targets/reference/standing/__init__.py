@@ -1,6 +1,6 @@
-"""A cluster that outlives the command that started it.
+"""Standing clusters, which outlive the command that started them.
 
-A keeper process runs it, and its folder identifies it.
+A background process, the *keeper*, runs each one. Its folder identifies it.
 """
 
 from straybit.targets.reference.standing.cluster_file import Card, NoClusterError, read_card

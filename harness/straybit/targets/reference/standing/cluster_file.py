@@ -1,4 +1,4 @@
-"""`cluster.json`: the addresses and the settings of a standing cluster."""
+"""Read and write `cluster.json`, the *card* with a standing cluster's addresses and settings."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from straybit.targets.reference.cluster import Cluster
 from straybit.targets.reference.settings import Settings
 
 FOLDER = Path("straybit-out/cluster")
-NAME = "cluster.json"
+FILE_NAME = "cluster.json"
 SCHEMA = 2
 KEYS = ("straybit", "straybit-secret")
 """The access key and the secret key for clients of a standing cluster."""
@@ -25,6 +25,7 @@ class NoClusterError(BackendError):
 class Card(msgspec.Struct, frozen=True, kw_only=True):
     """The contents of `cluster.json`.
 
+    `wanted` are the settings with which the cluster was started.
     `keeper` is the address of the keeper process;
     `token` gives access to it and to every control port.
     Ask the keeper for the control ports, since they change when a container restarts.
@@ -54,10 +55,10 @@ _VERSIONED = msgspec.json.Decoder(_Versioned)
 _CARD = msgspec.json.Decoder(Card)
 
 
-def make_card(cluster: Cluster, wanted: Settings, keeper: tuple[str, int], token: str) -> Card:
+def make_card(cluster: Cluster, settings: Settings, keeper: tuple[str, int], token: str) -> Card:
     """Return the card of a running cluster."""
     return Card(
-        wanted=wanted,
+        wanted=settings,
         pid=os.getpid(),
         keeper=keeper,
         token=token,
@@ -71,10 +72,12 @@ def make_card(cluster: Cluster, wanted: Settings, keeper: tuple[str, int], token
 
 def write_card(folder: Path, card: Card) -> None:
     """Write the card, readable only by its owner. Raises OSError."""
-    fresh = folder / f"{NAME}.new"
-    with os.fdopen(os.open(fresh, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o600), "wb") as file:
+    # Write and rename, so that readers never see half a file.
+    temporary = folder / f"{FILE_NAME}.new"
+    descriptor = os.open(temporary, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o600)
+    with os.fdopen(descriptor, "wb") as file:
         file.write(msgspec.json.format(msgspec.json.encode(card), indent=2))
-    fresh.replace(folder / NAME)
+    temporary.replace(folder / FILE_NAME)
 
 
 def read_card(folder: Path) -> Card:
@@ -83,30 +86,30 @@ def read_card(folder: Path) -> Card:
     Raises BackendError for a card of another schema, because its cluster may still be running.
     """
     try:
-        written = (folder / NAME).read_bytes()
+        content = (folder / FILE_NAME).read_bytes()
     except OSError:
-        why = (
+        message = (
             f"there is no cluster in {folder}; "
             "`straybit cluster up` starts one, --cluster names another folder"
         )
-        raise NoClusterError(why) from None
+        raise NoClusterError(message) from None
     try:
-        schema = _VERSIONED.decode(written).schema
+        schema = _VERSIONED.decode(content).schema
         if schema == SCHEMA:
-            return _CARD.decode(written)
+            return _CARD.decode(content)
     except msgspec.MsgspecError as error:
-        why = (
-            f"{folder / NAME} cannot be read: {error}; "
+        message = (
+            f"{folder / FILE_NAME} cannot be read: {error}; "
             "stop any remaining processes by hand and remove the file"
         )
-        raise NoClusterError(why) from None
-    why = f"{folder / NAME} has schema {schema}, and this straybit reads {SCHEMA}"
+        raise NoClusterError(message) from None
+    message = f"{folder / FILE_NAME} has schema {schema}, and this straybit reads {SCHEMA}"
     raise BackendError(
-        f"{why}; stop that cluster with the straybit version that started it, "
+        f"{message}; stop that cluster with the straybit version that started it, "
         "or remove the file if it is gone"
     )
 
 
 def remove_card(folder: Path) -> None:
     """Remove the card of a cluster that has stopped."""
-    (folder / NAME).unlink(missing_ok=True)
+    (folder / FILE_NAME).unlink(missing_ok=True)

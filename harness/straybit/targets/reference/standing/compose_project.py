@@ -1,6 +1,6 @@
-"""A cluster that plain `docker compose up` started.
+"""Connect to a cluster that plain `docker compose up` started.
 
-It has no keeper and no card: the engine knows all about it.
+It has no keeper and no `cluster.json`, so everything about it is read from the Docker engine.
 """
 
 from __future__ import annotations
@@ -25,6 +25,7 @@ from straybit.targets.reference.cluster import Cluster, Spec
 from straybit.targets.reference.containers import RESTART_S
 from straybit.targets.reference.control import Control, NodeSilentError
 from straybit.targets.reference.on_containers import HOST, LOOK_EVERY_S, connect_cluster
+from straybit.targets.reference.service_names import service_names
 from straybit.targets.reference.standing.cluster_file import NoClusterError
 from straybit.targets.reference.system import ClusterSystem
 from straybit_nodes.contained import BACK, CONTROL, DATA, FRONT, layout_from, node_config
@@ -33,13 +34,11 @@ DEFAULT_PROJECT = "straybit"
 """The `name` in compose.yaml."""
 PROJECT_LABEL = "com.docker.compose.project"
 NO_PORT = 0
-"""Stands for the control port of a container that has stopped, until it is started again."""
+"""Placeholder for the control port of a stopped container."""
 
 
 def project_name() -> str:
-    """Return the name of the project that `docker compose up` starts
-    from straybit's compose.yaml.
-    """
+    """Return the project name that `docker compose up` uses for straybit's compose.yaml."""
     return os.environ.get("COMPOSE_PROJECT_NAME") or DEFAULT_PROJECT
 
 
@@ -48,7 +47,7 @@ def attach_project(project: str) -> Iterator[Cluster]:
     """Connect to the cluster of a compose project for the duration of the block.
 
     It keeps running afterwards.
-    Its logs are a copy of their last lines, so it serves for a status and a restore,
+    Only the last lines of its logs are copied, which suffices for a status and a restore,
     but not for trials.
     Raises NoClusterError if there is no engine or no such cluster,
     and BackendError if it cannot be used.
@@ -70,20 +69,19 @@ def _find_engine_of(project: str) -> Engine:
         raise NoClusterError("no Docker engine answers") from None
     with ExitStack() as on_error:
         on_error.callback(engine.close)
-        summaries = engine.containers(f"{PROJECT_LABEL}={project}")
-        states = {
-            each["Labels"].get(SERVICE): each["State"]
-            for each in summaries
-            if RUN in each["Labels"]
-        }
+        states = {}
+        for container in engine.containers(f"{PROJECT_LABEL}={project}"):
+            labels = container["Labels"]
+            if RUN in labels:
+                states[labels.get(SERVICE)] = container["State"]
         if not {FRONT, BACK} <= states.keys() or "running" not in states.values():
             raise NoClusterError(f"the compose project {project} runs no cluster")
-        if doubt := explain_other_clock(engine.info()):
-            raise EngineError(doubt)
+        if clock_problem := explain_other_clock(engine.info()):
+            raise EngineError(clock_problem)
         for proxy in (FRONT, BACK):
             if states[proxy] != "running":
-                why = f"{proxy} of the compose project {project} is {states[proxy]}"
-                raise BackendError(f"{why}; `docker compose restart {proxy}` starts it again")
+                problem = f"{proxy} of the compose project {project} is {states[proxy]}"
+                raise BackendError(f"{problem}; `docker compose restart {proxy}` starts it again")
         on_error.pop_all()
     return engine
 
@@ -105,7 +103,7 @@ class ProjectContainers(Containers):
     def environment(self) -> dict[str, str]:
         """Return the variables that describe the cluster.
 
-        All nodes have the same ones as straybit's proxy.
+        They are read from straybit's proxy; all nodes have the same values.
         """
         pairs = (variable.partition("=") for variable in self.inspect(BACK)["Config"]["Env"])
         return {name: value for name, _, value in pairs}
@@ -117,7 +115,7 @@ class ProjectContainers(Containers):
     def start(self, name: str) -> None:
         """See Services.start.
 
-        Unless compose was told otherwise, a node does not wait to be resumed.
+        In such a project, a node does not wait to be resumed by default.
         """
         super().start(name)
         control = self.controls[name]
@@ -135,10 +133,12 @@ class ProjectContainers(Containers):
 def _connect(containers: ProjectContainers, folder: Path) -> Cluster:
     environment = containers.environment()
     spec = _read_spec(environment)
-    names = [service.name for service in spec.topology.services()]
+    names = service_names(spec.topology)
     if missing := [name for name in names if name not in set(containers)]:
-        why = f"the compose project {containers.project} has no container for {', '.join(missing)}"
-        raise BackendError(f"{why}; `docker compose up --wait` creates what is missing")
+        problem = (
+            f"the compose project {containers.project} has no container for {', '.join(missing)}"
+        )
+        raise BackendError(f"{problem}; `docker compose up --wait` creates what is missing")
     token = environment.get("STRAYBIT_TOKEN") or _read_shared_token(containers, names)
     containers.controls = {
         name: Control(name, containers.control_address(name), token) for name in names
@@ -171,8 +171,8 @@ def _read_shared_token(containers: ProjectContainers, names: list[str]) -> str:
     """Return the token that the nodes have agreed on, from their volume."""
     running = [name for name in names if containers.running(name)]
     if not running:
-        why = f"no node of the compose project {containers.project} is running"
-        raise BackendError(f"{why}; `docker compose up --wait` starts them")
+        problem = f"no node of the compose project {containers.project} is running"
+        raise BackendError(f"{problem}; `docker compose up --wait` starts them")
     return containers.execute(running[0], ["cat", f"{DATA}/token"])
 
 

@@ -1,12 +1,11 @@
-"""The process that keeps a standing cluster:
-it starts the cluster, controls it for other processes, and stops it.
+"""The keeper: a process that starts a standing cluster, controls it for others, and stops it.
 
-`python -m straybit.targets.reference.standing.keeper FOLDER`,
+Run it as `python -m straybit.targets.reference.standing.keeper FOLDER`,
 with the settings as JSON on standard input.
 It prints one line, `ready` or the reason for a failure, and nothing after that.
 
-Tolerates: the end of the terminal that started it, and callers that hang or send invalid requests.
-When it dies itself, even by SIGKILL, processes die with it;
+It survives the terminal that started it, and callers that hang or send invalid requests.
+If it dies, even by SIGKILL, the cluster's processes die with it;
 containers stay until `straybit sweep` removes them.
 """
 
@@ -29,6 +28,7 @@ import msgspec
 from straybit.backends import BackendError
 from straybit.targets.reference.backends import open_backend
 from straybit.targets.reference.cluster import Cluster
+from straybit.targets.reference.service_names import service_names
 from straybit.targets.reference.settings import Settings
 from straybit.targets.reference.standing.cluster_file import (
     KEYS,
@@ -38,7 +38,7 @@ from straybit.targets.reference.standing.cluster_file import (
 )
 from straybit.targets.reference.standing.remote import KeeperCall, KeeperReply
 
-CALLS = (
+ALLOWED_CALLS = (
     "kill",
     "pause",
     "unpause",
@@ -55,138 +55,132 @@ CALLS = (
 `controls` and `restart` return the addresses of control ports,
 which change whenever a container starts.
 """
-ASK_WITHIN_S = 5.0
-ASK_BYTES = 4096
+REQUEST_TIMEOUT_S = 5.0
+MAX_REQUEST_BYTES = 4096
 STOP_POLL_S = 0.05
-"""Interval at which the server checks whether it has to stop,
-which delays `straybit cluster down`.
-"""
+"""How often the server checks whether to stop. `straybit cluster down` waits up to this long."""
 
 _CALL = msgspec.json.Decoder(KeeperCall)
 
 
-class Door(socketserver.ThreadingTCPServer):
+class KeeperServer(socketserver.ThreadingTCPServer):
     """Answers callers that know the token. Closing it waits until every answer was sent.
 
-    `told` is set when a caller wants the cluster to end, and `gone` when it has;
-    `left` says what may remain.
+    `stop_requested` is set when a caller asks to stop the cluster,
+    and `stopped` when it has stopped.
+    `cleanup_error` is the error message if it could not be removed completely.
     """
 
     def __init__(self) -> None:
         super().__init__(("127.0.0.1", 0), _Handler)
         self.token = ""
         self.answer: Callable[[KeeperCall], Any] = lambda _: None
-        self.told = threading.Event()
-        self.gone = threading.Event()
-        self.left = ""
+        self.stop_requested = threading.Event()
+        self.stopped = threading.Event()
+        self.cleanup_error = ""
 
     def open(self, token: str, answer: Callable[[KeeperCall], Any]) -> None:
         """Answer calls on other threads, until `shutdown`."""
         self.token, self.answer = token, answer
         threading.Thread(
-            target=self.serve_forever, args=(STOP_POLL_S,), name="straybit-door", daemon=True
+            target=self.serve_forever, args=(STOP_POLL_S,), name="straybit-keeper", daemon=True
         ).start()
 
 
 class _Handler(socketserver.StreamRequestHandler):
-    timeout = ASK_WITHIN_S
-    server: Door
+    timeout = REQUEST_TIMEOUT_S
+    server: KeeperServer
 
     def handle(self) -> None:
         with contextlib.suppress(OSError):
-            self.wfile.write(
-                msgspec.json.encode(self._answer(self.rfile.readline(ASK_BYTES))) + b"\n"
-            )
+            reply = self._answer(self.rfile.readline(MAX_REQUEST_BYTES))
+            self.wfile.write(msgspec.json.encode(reply) + b"\n")
 
     def _answer(self, line: bytes) -> KeeperReply:
         try:
-            asked = _CALL.decode(line)
+            request = _CALL.decode(line)
         except msgspec.MsgspecError as error:
             return KeeperReply(error=f"not understood: {error}")
-        if not hmac.compare_digest(asked.token.encode(), self.server.token.encode()):
+        if not hmac.compare_digest(request.token.encode(), self.server.token.encode()):
             return KeeperReply(error="the token is wrong")
-        if asked.call not in CALLS:
+        if request.call not in ALLOWED_CALLS:
             return KeeperReply(
-                error=f"there is no call {asked.call!r}; there are {', '.join(CALLS)}"
+                error=f"there is no call {request.call!r}; there are {', '.join(ALLOWED_CALLS)}"
             )
-        if asked.call == "end":
-            self.server.told.set()
-            self.server.gone.wait()
-            return KeeperReply(error=self.server.left)
+        if request.call == "end":
+            self.server.stop_requested.set()
+            self.server.stopped.wait()
+            return KeeperReply(error=self.server.cleanup_error)
         try:
-            return KeeperReply(result=self.server.answer(asked))
+            return KeeperReply(result=self.server.answer(request))
         except (BackendError, ValueError, KeyError) as error:
             return KeeperReply(error=str(error))
 
 
-def keep(wanted: Settings, folder: Path, say: Callable[[str], None]) -> None:
+def keep(settings: Settings, folder: Path, report: Callable[[str], None]) -> None:
     """Run the cluster until a caller or a signal stops it, then clean up.
 
     Raises BackendError, OSError.
     """
     shutil.rmtree(folder / "logs", ignore_errors=True)  # logs of the previous cluster
-    with Door() as door:
-        for number in (signal.SIGTERM, signal.SIGINT):
-            signal.signal(number, lambda *_: door.told.set())
+    with KeeperServer() as server:
+        for signal_number in (signal.SIGTERM, signal.SIGINT):
+            signal.signal(signal_number, lambda *_: server.stop_requested.set())
         try:
-            with open_backend(wanted.backend) as backend:
+            with open_backend(settings.backend) as backend:
                 cluster = backend.start(
-                    wanted.topology,
-                    defences=wanted.defences,
-                    seed=wanted.seed,
+                    settings.topology,
+                    defences=settings.defences,
+                    seed=settings.seed,
                     folder=folder,
                     keys=KEYS,
                 )
-                token = next(
-                    cluster.control(service.name).token for service in cluster.topology.services()
-                )
-                door.open(token, lambda asked: _carry_out(cluster, asked))
-                write_card(
-                    folder, make_card(cluster, wanted, ("127.0.0.1", door.server_address[1]), token)
-                )
+                # All control ports share one token, and the keeper uses it too.
+                token = cluster.control(service_names(cluster.topology)[0]).token
+                server.open(token, lambda request: _dispatch(cluster, request))
+                address = ("127.0.0.1", server.server_address[1])
+                write_card(folder, make_card(cluster, settings, address, token))
                 try:
-                    say("ready")
-                    door.told.wait()
+                    report("ready")
+                    server.stop_requested.wait()
                 finally:
                     remove_card(folder)
-                    door.shutdown()
+                    server.shutdown()
         except BackendError as error:
-            door.left = str(error)
+            server.cleanup_error = str(error)
             raise
         finally:
-            door.gone.set()
+            server.stopped.set()
 
 
-def _carry_out(cluster: Cluster, asked: KeeperCall) -> object:
-    match asked.call:
+def _dispatch(cluster: Cluster, request: KeeperCall) -> object:
+    match request.call:
         case "controls":
-            return {
-                service.name: cluster.control(service.name).address
-                for service in cluster.topology.services()
-            }
+            names = service_names(cluster.topology)
+            return {name: cluster.control(name).address for name in names}
         case "restart":
-            cluster.restart(*asked.names)
-            return cluster.control(*asked.names).address
-    return getattr(cluster, asked.call)(*asked.names)
+            cluster.restart(*request.names)
+            return cluster.control(*request.names).address
+    return getattr(cluster, request.call)(*request.names)
 
 
 def main(arguments: list[str]) -> int:
     """Run the cluster that standard input describes, in the folder that the only argument names."""
-    wanted = msgspec.json.Decoder(Settings).decode(sys.stdin.buffer.read())
+    settings = msgspec.json.Decoder(Settings).decode(sys.stdin.buffer.read())
     try:
-        keep(wanted, Path(arguments[0]), _say)
+        keep(settings, Path(arguments[0]), _report_to_parent)
     except (BackendError, OSError) as error:
-        _say(" ".join(str(error).split()))
+        _report_to_parent(" ".join(str(error).split()))
         return 2
     return 0
 
 
-def _say(line: str) -> None:
+def _report_to_parent(line: str) -> None:
     """Send the parent process the one line that it waits for, and discard all later output."""
     with contextlib.suppress(OSError):
         os.write(1, line.encode() + b"\n")
-        silence = os.open(os.devnull, os.O_WRONLY)
-        os.dup2(silence, 1)
+        devnull = os.open(os.devnull, os.O_WRONLY)
+        os.dup2(devnull, 1)
 
 
 if __name__ == "__main__":

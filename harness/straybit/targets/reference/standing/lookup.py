@@ -1,6 +1,4 @@
-"""Find the cluster that a command means:
-that of `straybit cluster up`, or else that of `docker compose up`.
-"""
+"""Find the running cluster, whether `straybit cluster up` or `docker compose up` started it."""
 
 from __future__ import annotations
 
@@ -17,9 +15,9 @@ from straybit.targets.reference.standing.remote import attach
 def find_cluster(folder: Path, say: Callable[[str], None]) -> Iterator[Cluster]:
     """Connect to the cluster in `folder` for the duration of the block.
 
-    Raises NoClusterError and BackendError.
     If that is the default folder and has no cluster, connect to the compose project instead,
-    and `say` so.
+    and report this through `say`.
+    Raises NoClusterError and BackendError.
     """
     with ExitStack() as stack:
         try:

@@ -37,7 +37,7 @@ Stopping 21 containers takes 5 s, and much longer on a busy machine.
 
 
 class KeeperCall(msgspec.Struct, frozen=True):
-    """One call: a line of JSON."""
+    """A request to the keeper, sent as one line of JSON. `names` are the call's arguments."""
 
     token: str
     call: str
@@ -45,7 +45,7 @@ class KeeperCall(msgspec.Struct, frozen=True):
 
 
 class KeeperReply(msgspec.Struct, frozen=True):
-    """The result of a call: a line of JSON."""
+    """The keeper's reply, sent as one line of JSON."""
 
     result: Any = None
     error: str = ""
@@ -62,32 +62,36 @@ def ask(card: Card, call: str, *names: str, within_s: float = ANSWER_S) -> Any: 
     """
     try:
         with (
-            socket.create_connection(card.keeper, within_s) as line,
-            line.makefile("rb") as answers,
+            socket.create_connection(card.keeper, within_s) as connection,
+            connection.makefile("rb") as replies,
         ):
-            line.sendall(msgspec.json.encode(KeeperCall(card.token, call, names)) + b"\n")
-            answer = _REPLY.decode(answers.readline())
+            connection.sendall(msgspec.json.encode(KeeperCall(card.token, call, names)) + b"\n")
+            reply = _REPLY.decode(replies.readline())
     except TimeoutError:
-        then = "; `straybit sweep` then removes what is left" if card.run else ""
-        why = f"the keeper (process {card.pid}) did not answer {call} within {within_s:g} s"
-        raise BackendError(f"{why}; end it by hand{then}") from None
-    except (OSError, msgspec.MsgspecError) as error:
-        left = (
-            f"; `straybit sweep` removes its containers ({card.run})"
-            if card.run
-            else ", and the cluster with it"
+        message = (
+            f"the keeper (process {card.pid}) did not answer {call} within {within_s:g} s; "
+            "end it by hand"
         )
-        why = f"the keeper of the cluster is gone ({getattr(error, 'strerror', '') or error}){left}"
-        raise NoClusterError(f"{why}; `straybit cluster up` starts another") from None
-    if answer.error:
-        raise BackendError(answer.error)
-    return answer.result
+        if card.run:
+            message += "; `straybit sweep` then removes what is left"
+        raise BackendError(message) from None
+    except (OSError, msgspec.MsgspecError) as error:
+        reason = getattr(error, "strerror", "") or error
+        message = f"the keeper of the cluster is gone ({reason})"
+        if card.run:
+            message += f"; `straybit sweep` removes its containers ({card.run})"
+        else:
+            message += ", and the cluster with it"
+        raise NoClusterError(f"{message}; `straybit cluster up` starts another") from None
+    if reply.error:
+        raise BackendError(reply.error)
+    return reply.result
 
 
-def start(wanted: Settings, folder: Path) -> Card:
+def start(settings: Settings, folder: Path) -> Card:
     """Run a keeper in a new session, and wait for its cluster.
 
-    Raises BackendError, also if `folder` has one.
+    Raises BackendError if it fails to start, or if a cluster already runs in `folder`.
     """
     folder = folder.resolve()
     _prepare_folder(folder)
@@ -103,16 +107,16 @@ def start(wanted: Settings, folder: Path) -> Card:
     assert keeper.stdout is not None
     try:
         with keeper.stdin, keeper.stdout:
-            keeper.stdin.write(msgspec.json.encode(wanted))
+            keeper.stdin.write(msgspec.json.encode(settings))
             keeper.stdin.close()
-            said = keeper.stdout.readline().decode().strip()
+            first_line = keeper.stdout.readline().decode().strip()
     except KeyboardInterrupt:
         keeper.terminate()
         keeper.wait()
         raise
-    if said != "ready":
+    if first_line != "ready":
         raise BackendError(
-            said or f"the keeper exited without a message; see {folder / 'keeper.err'}"
+            first_line or f"the keeper exited without a message; see {folder / 'keeper.err'}"
         )
     return read_card(folder)
 
@@ -129,8 +133,10 @@ def _prepare_folder(folder: Path) -> None:
     except NoClusterError:
         remove_card(folder)
         return
-    why = f"a cluster is already running in {folder}"
-    raise BackendError(f"{why}; `straybit cluster down` stops it, --cluster names another folder")
+    problem = f"a cluster is already running in {folder}"
+    raise BackendError(
+        f"{problem}; `straybit cluster down` stops it, --cluster names another folder"
+    )
 
 
 def end(folder: Path) -> Card:
@@ -154,7 +160,7 @@ def attach(folder: Path) -> Cluster:
     """
     folder = folder.resolve()
     card = read_card(folder)
-    wanted = card.wanted
+    settings = card.wanted
     controls = {
         name: Control(name, tuple(address), card.token)
         for name, address in ask(card, "controls").items()
@@ -162,9 +168,9 @@ def attach(folder: Path) -> Cluster:
     logs = {name: folder / "logs" / f"{name}.ndjson" for name in controls}
     keys = card.access_key, card.secret_key
     cluster = Cluster(
-        Spec(topology=wanted.topology, defences=wanted.defences, seed=wanted.seed, keys=keys),
+        Spec(topology=settings.topology, defences=settings.defences, seed=settings.seed, keys=keys),
         folder,
-        backend=wanted.backend,
+        backend=settings.backend,
         services=Remote(card, controls),
         controls=controls,
         proxy=ProxyServer(*card.proxy),
@@ -175,9 +181,8 @@ def attach(folder: Path) -> Cluster:
     )
     cluster.system = ClusterSystem(cluster)
     cluster.restart_s = card.restart_s
-    cluster.serials = itertools.count(
-        time.monotonic_ns()
-    )  # earlier callers have left their receipts
+    # The proxy still has the receipts of earlier callers, so avoid their trial numbers.
+    cluster.serials = itertools.count(time.monotonic_ns())
     return cluster
 
 
@@ -190,7 +195,7 @@ def _connect_toxiproxy(host: str, port: int) -> ProxyServer:
 class Remote:
     """Implements Services for a standing cluster by forwarding every call to its keeper.
 
-    `controls` get the new address of a service that is restarted from here.
+    When this object restarts a service, it updates that service's address in `controls`.
     Other processes have to attach again.
     """
 

@@ -14,6 +14,7 @@ from straybit.backends.observers import Follower, Observers
 from straybit.targets.reference.alarms import BadDigestMonitor
 from straybit.targets.reference.cluster import Cluster
 from straybit.targets.reference.control import ControlError, View
+from straybit.targets.reference.service_names import service_names
 from straybit_nodes.topology import Service
 
 TAIL_BYTES = 1 << 20
@@ -23,11 +24,10 @@ RECENT_S = 60.0
 
 
 class NodeStatus(msgspec.Struct, frozen=True, kw_only=True):
-    """`state` is running, held or stopped, as the node reports it.
+    """The status of one node.
 
-    Otherwise `out of service` or `silent`.
-    `knows` is the number of members that it has an entry for,
-    `wrong` the number of values that no owner announced.
+    `state` is running, held or stopped if the node answers; otherwise `out of service` or `silent`.
+    `knows` counts the members in its view, and `wrong` the values that no owner announced.
     """
 
     name: str
@@ -41,9 +41,7 @@ class NodeStatus(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class RaisedAlarm(msgspec.Struct, frozen=True, kw_only=True):
-    """The alarm `name` about `culprit`, raised by the nodes `by`,
-    most recently `ago_s` seconds ago.
-    """
+    """An alarm about `culprit`, raised by the nodes in `by`, most recently `ago_s` seconds ago."""
 
     name: str
     culprit: str
@@ -52,7 +50,10 @@ class RaisedAlarm(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class Status(msgspec.Struct, frozen=True, kw_only=True):
-    """`ok`: every node runs, every view is correct, and no alarm was raised in the last minute."""
+    """The status of a cluster.
+
+    It is `ok` if every node runs, every view is correct, and no alarm is under a minute old.
+    """
 
     ok: bool
     backend: str
@@ -64,22 +65,24 @@ class Status(msgspec.Struct, frozen=True, kw_only=True):
 
 def read_status(cluster: Cluster) -> Status:
     """Return the current status, from every node's view and the end of its log."""
-    services = cluster.topology.services()
     views = cluster.views()
-    wrong = Counter(each.holder for each in cluster.wrong())
-    nodes = tuple(_node(s, views.get(s.name), wrong[s.name]) for s in services)
-    alarms = (
-        *read_alarms(cluster.logs, [s.name for s in services], time.monotonic()),
-        *_balancer_alarms(cluster),
+    wrong_counts = Counter(wrong.holder for wrong in cluster.wrong())
+    nodes = tuple(
+        _node_status(service, views.get(service.name), wrong_counts[service.name])
+        for service in cluster.topology.services()
     )
-    lines = cluster.disagreements(tolerate_away=True)
-    recent = [alarm for alarm in alarms if alarm.ago_s <= RECENT_S]
+    logged_alarms = read_alarms(cluster.logs, service_names(cluster.topology), time.monotonic())
+    alarms = (*logged_alarms, *_balancer_alarms(cluster))
+    disagreements = cluster.disagreements(tolerate_away=True)
+
+    has_recent_alarm = any(alarm.ago_s <= RECENT_S for alarm in alarms)
+    all_running = all(node.state == "running" for node in nodes)
     return Status(
-        ok=not lines and not recent and all(node.state == "running" for node in nodes),
+        ok=all_running and not disagreements and not has_recent_alarm,
         backend=cluster.backend,
         defences=tuple(sorted(cluster.defences)),
         nodes=nodes,
-        disagreements=lines,
+        disagreements=disagreements,
         alarms=alarms,
     )
 
@@ -89,29 +92,31 @@ def read_alarms(logs: Path, services: Iterable[str], now: float) -> tuple[Raised
 
     `now` is on the monotonic clock.
     """
-    found: dict[tuple[str, str], dict[str, float]] = {}
     files = {service: logs / f"{service}.ndjson" for service in services}
-    for line in Observers(Follower(files, news=True, tail_bytes=TAIL_BYTES)).seen("alarm"):
+    observers = Observers(Follower(files, news=True, tail_bytes=TAIL_BYTES))
+    # (name, culprit) -> when each node last raised that alarm
+    last_raised: dict[tuple[str, str], dict[str, float]] = {}
+    for line in observers.seen("alarm"):
         key = str(line.fields.get("defence")), str(line.fields.get("culprit"))
-        found.setdefault(key, {})[line.source] = line.t
-    return tuple(
-        RaisedAlarm(
-            name=name, culprit=culprit, by=tuple(sorted(by)), ago_s=round(now - max(by.values()), 1)
-        )
-        for (name, culprit), by in sorted(found.items())
-    )
+        last_raised.setdefault(key, {})[line.source] = line.t
+
+    alarms = []
+    for (name, culprit), times in sorted(last_raised.items()):
+        ago_s = round(now - max(times.values()), 1)
+        alarms.append(RaisedAlarm(name=name, culprit=culprit, by=tuple(sorted(times)), ago_s=ago_s))
+    return tuple(alarms)
 
 
 def _balancer_alarms(cluster: Cluster) -> tuple[RaisedAlarm, ...]:
     monitor = BadDigestMonitor(cluster, clock=time.monotonic)
     monitor.look()
     return tuple(
-        RaisedAlarm(name=a.name, culprit=a.culprit, by=("all balancers",), ago_s=0.0)
-        for a in monitor.alarms
+        RaisedAlarm(name=alarm.name, culprit=alarm.culprit, by=("all balancers",), ago_s=0.0)
+        for alarm in monitor.alarms
     )
 
 
-def _node(service: Service, view: View | ControlError | None, wrong: int) -> NodeStatus:
+def _node_status(service: Service, view: View | ControlError | None, wrong: int) -> NodeStatus:
     status = partial(NodeStatus, name=service.name, kind=str(service.kind), region=service.region)
     if not isinstance(view, View):
         return status(state="out of service" if view is None else "silent")

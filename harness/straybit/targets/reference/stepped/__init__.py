@@ -1,1 +1,1 @@
-"""Gossip in simulated steps: fast enough for campaigns."""
+"""Gossip that advances one scripted step at a time, which is fast enough for campaigns."""

@@ -1,13 +1,13 @@
 """Gossip cores on the simulator's loop and links, without the node programs around them.
 
 Theory of operation.
-A core is called with what arrived and the time, and then its effects are carried out.
+A core is called with what arrived and the time, and the effects that it returns are executed.
 Messages travel as objects.
 Only on a link with a toxic do they travel as bytes, through a `VirtualLine`.
 
 Stepped trials have the same outcomes on whole node programs (`on_cluster.py`),
 but take four times as long there.
-No single part is to blame: tasks, transports, control calls and encoding each take a share.
+The extra time is spread over tasks, transports, control calls and encoding.
 """
 
 from __future__ import annotations
@@ -39,21 +39,23 @@ from straybit_nodes.topology import GENERATION, Topology
 
 class _StrictLoop(VirtualLoop):
     def call_exception_handler(self, context: dict[str, Any]) -> None:
-        """Raise an error of a core, so that it is not taken for the effect of a flip."""
+        """Re-raise a core's exception, so that it is not mistaken for the effect of a flip."""
         raise context["exception"]
 
 
 @dataclass(slots=True, eq=False)
 class CoreHost:
-    """One member.
+    """The simulated host of one member.
 
-    `origin.kept` is its disk; `frames` says when it read each frame that came as bytes, by CRC32C.
+    `origin.kept` is its disk, and `ends` are its open connections by number.
+    `frames` maps the CRC32C of each frame that arrived as bytes to the time when it was read.
+    `alarm` is the scheduled call for the core's next timer.
     """
 
     origin: Origin
     core: Core
     up: bool = True
-    ends: dict[int, _End] = field(default_factory=dict)
+    ends: dict[int, _ConnectionEnd] = field(default_factory=dict)
     frames: dict[str, float] = field(default_factory=dict)
     alarm: ScheduledCall | None = None
 
@@ -81,18 +83,16 @@ class Cores:
         self.done: list[fx.Done] = []
         self.watched: tuple[str, Direction] | None = None
         self.sent: list[tuple[Message, str]] = []
-        self._rules, self._defences, self._seed, self._ticks = (
-            rules,
-            frozenset(defences),
-            seed,
-            ticks,
-        )
-        self._sealed = "gossip-crc" in self._defences
+        self._rules = rules
+        self._defences = frozenset(defences)
+        self._seed = seed
+        self._ticks = ticks
+        self._has_crc = "gossip-crc" in self._defences
         self._context = Context()
         self._random = Random(f"{seed}/noise").random
-        self._names = {member.address: member.name for member in topology.members()}
+        self._name_by_address = {member.address: member.name for member in topology.members()}
         self.hosts: dict[str, CoreHost] = {}
-        for address, name in self._names.items():
+        for address, name in self._name_by_address.items():
             self._boot(Origin(name=name, address=address, generation=GENERATION, key=key_of(seed)))
 
     def begin_exchange(self, name: str, peer: str) -> None:
@@ -100,7 +100,7 @@ class Cores:
         self.call(self.hosts[name], lambda core, now: core.jobs.round(now, peer, done=1))
 
     def kill(self, name: str) -> None:
-        """End a member at once, and reset its connections."""
+        """Kill a member immediately, and reset its connections."""
         host = self.hosts[name]
         host.up = False
         self._set_alarm(host, None)
@@ -113,18 +113,17 @@ class Cores:
 
     def encode(self, message: Message, sender: str) -> bytes:
         """Return the frame that a node sends for a message."""
-        return encode(message, sender, sealed=self._sealed)
+        return encode(message, sender, sealed=self._has_crc)
 
     def call(self, host: CoreHost, work: Callable[[Core, float], object]) -> None:
-        """If the member is up, call `work` with its core and the time,
-        and carry out the effects.
-        """
-        if host.up:
-            work(host.core, self.loop.time())
-            while effects := host.core.out.drain():
-                for effect in effects:
-                    self._carry_out(host, effect)
-            self._set_alarm(host, host.core.timers.next)
+        """If the member is up, call `work` with its core and the time, and execute the effects."""
+        if not host.up:
+            return
+        work(host.core, self.loop.time())
+        while effects := host.core.out.drain():
+            for effect in effects:
+                self._execute(host, effect)
+        self._set_alarm(host, host.core.timers.next)
 
     def deliver(self, host: CoreHost, work: Callable[[Core, float], object]) -> None:
         """Do the same as `call`, after the latency of a link."""
@@ -133,10 +132,13 @@ class Cores:
         )
 
     def _boot(self, origin: Origin) -> None:
-        others = {name: address for address, name in self._names.items() if name != origin.name}
+        others = {
+            name: address for address, name in self._name_by_address.items() if name != origin.name
+        }
         rng = Random(f"{self._seed}/{origin.name}")
         core = Core(origin, others, self._rules, self._defences, rng, now=self.loop.time())
-        self.hosts[origin.name] = host = CoreHost(origin, core)
+        host = CoreHost(origin, core)
+        self.hosts[origin.name] = host
         self.call(host, lambda core, now: core.resume(now, None, ticks=self._ticks))
 
     def _set_alarm(self, host: CoreHost, at: float | None) -> None:
@@ -144,20 +146,20 @@ class Cores:
             if host.alarm.at == at:
                 return
             host.alarm.cancel()
-        host.alarm = (
-            None
-            if at is None
-            else self.loop.call_at(at, self.call, host, Core.wake, context=self._context)
-        )
+        if at is None:
+            host.alarm = None
+        else:
+            host.alarm = self.loop.call_at(at, self.call, host, Core.wake, context=self._context)
 
-    def _carry_out(self, host: CoreHost, effect: fx.Effect) -> None:
+    def _execute(self, host: CoreHost, effect: fx.Effect) -> None:
         match effect:
             case fx.Send() if effect.id in host.ends:
                 host.ends[effect.id].write(effect.message)
             case fx.Close() if effect.id in host.ends:
                 host.ends.pop(effect.id).close()
             case fx.Connect():
-                self._dial(host, effect.id, self.hosts.get(self._names.get(effect.address, "")))
+                callee_name = self._name_by_address.get(effect.address, "")
+                self._dial(host, effect.id, self.hosts.get(callee_name))
             case fx.Done():
                 self.done.append(effect)
             case fx.Keep():
@@ -168,6 +170,10 @@ class Cores:
                 )
 
     def _dial(self, host: CoreHost, number: int, callee: CoreHost | None) -> None:
+        """Open connection `number` of `host`. `callee` is None if no member has the address.
+
+        With the rule `slow_failure`, an unknown address never answers, so the caller times out.
+        """
         if callee is not None and callee.up:
             self.deliver(
                 callee, lambda core, now: self._connect(host, number, callee, core.accepted(now))
@@ -177,35 +183,41 @@ class Cores:
 
     def _connect(self, caller: CoreHost, number: int, callee: CoreHost, accepted: int) -> None:
         name = f"{caller.origin.name}:{callee.origin.name}"
-        near = caller.ends[number] = _End(self, caller, number, (name, Direction.UP))
-        far = callee.ends[accepted] = _End(self, callee, accepted, (name, Direction.DOWN))
-        near.peer, far.peer = far, near
+        caller_end = _ConnectionEnd(self, caller, number, (name, Direction.UP))
+        callee_end = _ConnectionEnd(self, callee, accepted, (name, Direction.DOWN))
+        caller_end.peer = callee_end
+        callee_end.peer = caller_end
+        caller.ends[number] = caller_end
+        callee.ends[accepted] = callee_end
+
         link = self.proxies.links.get(name)
         if link is not None and link.toxics:
             conversation = WIRE.open()
-            for end in (near, far):
-                end.framer = Framer(checked=self._sealed)
-                end.line = VirtualLine(self.loop, end, end.way[1], link.number, self._random)
+            for end in (caller_end, callee_end):
+                end.framer = Framer(checked=self._has_crc)
+                end.line = VirtualLine(self.loop, end, end.route[1], link.number, self._random)
                 self.proxies.arm(link, end.line, WIRE, conversation)
             link.number += 1
         self.deliver(caller, lambda core, now: core.connected(number, now))
 
 
 @dataclass(slots=True, eq=False)
-class _End:
+class _ConnectionEnd:
     """One end of a connection, which its core knows by `number`. Implements `line.SendingEnd`."""
 
     cores: Cores
     host: CoreHost
     number: int
-    way: tuple[str, Direction]
+    route: tuple[str, Direction]
+    """The link and the direction in which this end sends."""
     line: VirtualLine | None = None
-    peer: _End = field(init=False)
+    peer: _ConnectionEnd = field(init=False)
     framer: Framer = field(init=False)
 
     def write(self, message: Message) -> None:
-        peer, name = self.peer, self.host.origin.name
-        if self.way == self.cores.watched:
+        peer = self.peer
+        name = self.host.origin.name
+        if self.route == self.cores.watched:
             self.cores.sent.append((message, name))
         if self.line is None:
             self.cores.deliver(
@@ -229,8 +241,8 @@ class _End:
 
         self.cores.deliver(self.peer.host, arrive)
 
-    def send_end(self, how: str = "closed") -> None:
-        self.cores.deliver(self.peer.host, lambda _, now: self.peer.lose(how, now))
+    def send_end(self, reason: str = "closed") -> None:
+        self.cores.deliver(self.peer.host, lambda _, now: self.peer.handle_close(reason, now))
 
     def reset(self) -> None:
         self.send_end("reset")
@@ -245,8 +257,10 @@ class _End:
         else:
             self.host.core.received(self.number, frame.sender, frame.message, now, frame.crc)
 
-    def lose(self, how: str, now: float) -> None:
-        if self.line is not None and (cut_short := self.framer.end()) is not None:
-            self.read(cut_short, now)
+    def handle_close(self, reason: str, now: float) -> None:
+        if self.line is not None:
+            partial_frame = self.framer.end()
+            if partial_frame is not None:
+                self.read(partial_frame, now)
         if self.host.ends.pop(self.number, None) is not None:
-            self.host.core.lost(self.number, now, how)
+            self.host.core.lost(self.number, now, reason)

@@ -15,19 +15,21 @@ from straybit.target import Notice
 from straybit.targets.reference.beliefs import Beliefs
 from straybit.targets.reference.cluster import Cluster
 from straybit.targets.reference.control import Control, ControlError, Frame, NodeSilentError, View
-from straybit.targets.reference.receivers import felt, notice_of
+from straybit.targets.reference.inspector import without_errors
+from straybit.targets.reference.receivers import felt, notices_in
 from straybit_faults.client import ProxyError
 from straybit_faults.flip import Link
 from straybit_faults.receipt import Receipt
 from straybit_faults.wire import Direction
 from straybit_nodes.gossip.messages import UP
-from straybit_nodes.topology import GENERATION
+from straybit_nodes.topology import GENERATION, Service
 
 SETTLE_S = 5.0
-"""Time limit for everything that an exchange starts:
-ten times the timeout of an unreachable peer.
+"""Time limit for everything that an exchange triggers.
+
+It is ten times the timeout of an unreachable peer.
 """
-LOOK_EVERY_S = 0.002
+POLL_INTERVAL_S = 0.002
 
 
 class ClusterMembers:
@@ -40,11 +42,11 @@ class ClusterMembers:
         self.backend = cluster
         self.topology = cluster.topology
         self._names = tuple(member.name for member in cluster.topology.members())
-        self._seen: dict[str, View | ControlError] | None = None
-        if doubts := self._clear():
-            raise BackendError(f"the cluster could not be cleared: {doubts[0]}")
+        self._cached_views: dict[str, View | ControlError] | None = None
+        if leftovers := self._clear():
+            raise BackendError(f"the cluster could not be cleared: {leftovers[0]}")
 
-    # -- as good as new ----------------------------------------------------------------------------
+    # Resetting between trials
 
     def prove_clean(self) -> bool:
         """Clear every member, and return whether all of them are as good as new."""
@@ -58,29 +60,20 @@ class ClusterMembers:
         for name in self._names:
             if not self.backend.in_service(name):
                 self.backend.restart(name)
-        for step in (Control.stop, Control.clear, Control.resume):
-            for answer in self.backend.each(step, self._names).values():
-                if isinstance(answer, ControlError):
-                    raise answer
-        self._seen = None
-        return [*self._doubts()]
+        for call in (Control.stop, Control.clear, Control.resume):
+            for reply in self.backend.each(call, self._names).values():
+                if isinstance(reply, ControlError):
+                    raise reply
+        self._cached_views = None
+        return [*self._find_leftovers()]
 
-    def _doubts(self) -> Iterator[str]:
+    def _find_leftovers(self) -> Iterator[str]:
         yield from self.backend.proxy.doubts()
         for member in self.topology.members():
-            view = self._look()[member.name]
+            view = self._current_views()[member.name]
             if isinstance(view, ControlError):
                 yield str(view)
-                continue
-            own = view.entries.get(member.name)
-            alone = own is not None and len(view.entries) == 1
-            said = own and (own.address, own.status, own.generation, own.version)
-            if (
-                not alone
-                or said != (member.address, UP, GENERATION, 0)
-                or view.marked
-                or view.state != "running"
-            ):
+            elif not _is_freshly_started(member, view):
                 yield (
                     f"{member.name} still knows {', '.join(view.entries)}; "
                     f"it marked {len(view.marked)} as failed"
@@ -88,15 +81,17 @@ class ClusterMembers:
 
     def watch(self, link: Link, direction: Direction) -> None:
         """See Members."""
-        self._mark = self.backend.observers.mark()
-        ends = (link.caller, link.callee)
-        self._sender, self._hit = ends if direction is Direction.UP else reversed(ends)
-        self._frames = self.backend.control(self._hit).frames(sys.maxsize).next
+        self._first_unread_line = self.backend.observers.mark()
+        if direction is Direction.UP:
+            self._sender, self._receiver = link.caller, link.callee
+        else:
+            self._sender, self._receiver = link.callee, link.caller
+        self._first_frame = self.backend.control(self._receiver).frames(sys.maxsize).next
 
-    # -- steps -------------------------------------------------------------------------------------
+    # Steps
 
     def exchange(self, caller: str, peer: str) -> bool:
-        """See Members. The exchange fails if the caller has ended or hangs."""
+        """See Members. The exchange fails if the caller has exited or hangs."""
         try:
             ok = self.backend.control(caller).exchange(peer).ok
         except NodeSilentError:
@@ -105,8 +100,8 @@ class ClusterMembers:
         return ok
 
     def heartbeat(self, name: str) -> None:
-        """See Members. Does nothing if the member has ended or hangs."""
-        self._seen = None
+        """See Members. Does nothing if the member has exited or hangs."""
+        self._cached_views = None
         with suppress(NodeSilentError):
             self.backend.control(name).heartbeat()
 
@@ -117,7 +112,7 @@ class ClusterMembers:
 
     def start(self, name: str) -> None:
         """See Members."""
-        self._seen = None
+        self._cached_views = None
         self.backend.restart(name)
 
     def _settle(self) -> None:
@@ -125,29 +120,31 @@ class ClusterMembers:
 
         One exchange may start another on a member that was already checked.
         """
-        needed = 1
+        idle_checks_needed = 1
 
-        def quiet() -> bool:
-            nonlocal needed
-            self._seen = None
-            busy = any(view.busy or view.queued or view.inflight for _, view in self._views())
-            needed = 2 if busy else needed - 1
-            return needed == 0
+        def is_settled() -> bool:
+            nonlocal idle_checks_needed
+            self._cached_views = None
+            if any(view.busy or view.queued or view.inflight for _, view in self._views()):
+                idle_checks_needed = 2
+            else:
+                idle_checks_needed -= 1
+            return idle_checks_needed == 0
 
-        if not self.backend.clock.wait_until(quiet, SETTLE_S, every_s=LOOK_EVERY_S):
+        if not self.backend.clock.wait_until(is_settled, SETTLE_S, every_s=POLL_INTERVAL_S):
             raise BackendError(f"the cluster did not become idle within {SETTLE_S:g} s")
 
-    # -- what is seen ------------------------------------------------------------------------------
+    # Observations
 
-    def _look(self) -> dict[str, View | ControlError]:
+    def _current_views(self) -> dict[str, View | ControlError]:
         """Return the members' views, which are cached until the next step."""
-        if self._seen is None:
-            up = [name for name in self._names if self.backend.in_service(name)]
-            self._seen = self.backend.each(Control.view, up)
-        return self._seen
+        if self._cached_views is None:
+            running = [name for name in self._names if self.backend.in_service(name)]
+            self._cached_views = self.backend.each(Control.view, running)
+        return self._cached_views
 
     def _views(self) -> Iterable[tuple[str, View]]:
-        return ((name, view) for name, view in self._look().items() if isinstance(view, View))
+        return without_errors(self._current_views()).items()
 
     def views(self) -> Mapping[str, Beliefs]:
         """See Members."""
@@ -160,29 +157,44 @@ class ClusterMembers:
     def silent(self) -> tuple[str, ...]:
         """See Members."""
         return tuple(
-            name for name, view in self._look().items() if isinstance(view, NodeSilentError)
+            name
+            for name, view in self._current_views().items()
+            if isinstance(view, NodeSilentError)
         )
 
     def came(self) -> Mapping[str, int]:
         """See Members. The receiver counts them."""
         return Counter(
             frame.kind or "unreadable"
-            for frame in self._received()
+            for frame in self._received_frames()
             if frame.sender in (self._sender, "")
         )
 
     def felt(self, receipt: Receipt) -> float | None:
         """See Members."""
-        return felt(receipt, self._received())
+        return felt(receipt, self._received_frames())
 
-    def _received(self) -> tuple[Frame, ...]:
+    def _received_frames(self) -> tuple[Frame, ...]:
         try:
-            return self.backend.control(self._hit).frames(self._frames).frames
+            return self.backend.control(self._receiver).frames(self._first_frame).frames
         except ControlError:
             return ()
 
     def notices(self) -> list[Notice]:
         """See Members. They come from the members' logs."""
-        lines = self.backend.observers.seen(since=self._mark)
-        self._mark += len(lines)
-        return [notice for line in lines if (notice := notice_of(line, is_sure=True)) is not None]
+        lines = self.backend.observers.seen(since=self._first_unread_line)
+        self._first_unread_line += len(lines)
+        return notices_in(lines, is_sure=True)
+
+
+def _is_freshly_started(member: Service, view: View) -> bool:
+    """Return whether `member` runs and knows only itself, with its initial values."""
+    if view.state != "running" or view.marked or view.entries.keys() != {member.name}:
+        return False
+    own = view.entries[member.name]
+    return (own.address, own.status, own.generation, own.version) == (
+        member.address,
+        UP,
+        GENERATION,
+        0,
+    )

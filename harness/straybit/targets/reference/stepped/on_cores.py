@@ -1,4 +1,4 @@
-"""Stepped gossip cores on virtual time, on which campaigns play their trials."""
+"""Stepped gossip cores on virtual time, on which campaigns run their trials."""
 
 from __future__ import annotations
 
@@ -10,7 +10,7 @@ from typing import cast
 from straybit.backends.stalls import HostWatch
 from straybit.target import Exit, Notice
 from straybit.targets.reference.beliefs import Beliefs
-from straybit.targets.reference.receivers import notice_of
+from straybit.targets.reference.receivers import notices_in
 from straybit.targets.reference.stepped.cores import Cores
 from straybit.targets.reference.stepped.script import STEPPED
 from straybit.trial.attribution import receiver_of
@@ -21,7 +21,7 @@ from straybit_nodes.gossip.messages import KIND_OF
 from straybit_nodes.topology import Topology
 
 SETTLE_S = 600.0
-"""Time limit for everything that a step starts, in virtual seconds."""
+"""Time limit for everything that a step triggers, in virtual seconds."""
 
 
 class CoreMembers:
@@ -33,8 +33,10 @@ class CoreMembers:
     fronted = False
 
     def __init__(self, nodes: int = 3, *, defences: Iterable[str] = (), seed: int = 0) -> None:
-        self.topology = self.links = Topology.gossip_only(nodes)
-        self.backend = self.clock = self
+        self.topology = Topology.gossip_only(nodes)
+        self.links = self.topology
+        self.backend = self
+        self.clock = self
         self.cores = Cores(self.topology, STEPPED, defences=defences, seed=seed, ticks=False)
         self.proxy = self.cores.proxies
         self.serials = itertools.count()
@@ -91,7 +93,7 @@ class CoreMembers:
         if not self.cores.loop.run_until(self.now() + SETTLE_S):
             raise RuntimeError(f"the cores did not become idle within {SETTLE_S:g} virtual seconds")
 
-    # What is seen
+    # Observations
 
     def server(self, service: str) -> str:
         """See Backend."""
@@ -111,11 +113,12 @@ class CoreMembers:
 
     def views(self) -> Mapping[str, Beliefs]:
         """See Members."""
-        hosts = self.cores.hosts.items()
-        # a core's entries have the fields of an oracle's;
-        # copying each would cost as much as the exchange
+        # A core's entries have the same fields as `beliefs.Entry`.
+        # Converting them would take as long as the exchange itself.
         return {
-            name: cast("Beliefs", dict(host.core.view.entries)) for name, host in hosts if host.up
+            name: cast("Beliefs", dict(host.core.view.entries))
+            for name, host in self.cores.hosts.items()
+            if host.up
         }
 
     def marked(self) -> Mapping[str, frozenset[str]]:
@@ -140,5 +143,6 @@ class CoreMembers:
 
     def notices(self) -> list[Notice]:
         """See Members."""
-        lines, self.cores.log = self.cores.log, []
-        return [notice for line in lines if (notice := notice_of(line, is_sure=True)) is not None]
+        notices = notices_in(self.cores.log, is_sure=True)
+        self.cores.log = []
+        return notices

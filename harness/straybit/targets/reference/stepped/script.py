@@ -1,4 +1,4 @@
-"""The order of a stepped trial: which member talks to which, drawn from the seed alone. Pure."""
+"""Pure functions that derive the order of a stepped trial's exchanges from the seed."""
 
 from __future__ import annotations
 
@@ -10,16 +10,16 @@ from straybit_nodes.gossip.rules import Rules
 Pair = tuple[str, str]
 
 STEPPED = Rules(connect_timeout_s=0.25, tell_count=0, verify_retries=0)
-"""Rules of stepped trials:
-nothing happens between two steps, so only their order decides the outcome.
+"""The rules of stepped trials.
 
+Nothing may happen between two steps, so that only their order decides the outcome.
 Rumours and retries are off, because timers start them. Scenarios test their effects.
 """
 
-LEGS_PER_TARGET = 2
+CALLERS_PER_TARGET = 2
 """Number of members that call each member after the flip, as requests would.
 
-With three nodes, all others.
+In a cluster of three nodes, these are all other members.
 """
 
 
@@ -38,28 +38,28 @@ def first_beats(members: Sequence[str]) -> dict[str, int]:
 
 
 def bystanders_first(members: Sequence[str], caller: str, callee: str) -> tuple[Pair, ...]:
-    """Return exchanges that update the caller on all but the callee,
-    so that its message carries every entry.
+    """Return exchanges in which every member except the callee calls the caller.
+
+    Afterwards, the caller's next message to the callee carries every entry.
     """
     return tuple((name, caller) for name in members if name not in (caller, callee))
 
 
 def ring(members: Sequence[str], seed: int, number: int) -> tuple[Pair, ...]:
-    """Return one round: every member calls the next one,
-    in an order that depends on seed and number.
-    """
+    """Return round `number`, in which every member calls the next one in a shuffled order."""
     order = list(members)
     Random(f"{seed}/round/{number}").shuffle(order)
     return tuple(zip(order, [*order[1:], order[0]], strict=True))
 
 
 def legs(members: Sequence[str], seed: int) -> tuple[Pair, ...]:
-    """Return the exchanges that requests would need: `LEGS_PER_TARGET` others call each member."""
+    """Return the exchanges that requests would need: a few others call each member."""
     order = list(members)
     Random(f"{seed}/legs").shuffle(order)
-    count = min(LEGS_PER_TARGET, len(order) - 1)
-    return tuple(
-        (order[(at + step) % len(order)], target)
-        for at, target in enumerate(order)
-        for step in range(1, count + 1)
-    )
+    count = min(CALLERS_PER_TARGET, len(order) - 1)
+    pairs = []
+    for index, target in enumerate(order):
+        for distance in range(1, count + 1):
+            caller = order[(index + distance) % len(order)]
+            pairs.append((caller, target))
+    return tuple(pairs)

@@ -1,16 +1,16 @@
-"""A reference cluster of gossip nodes alone, stepped through the same script on every backend.
+"""A gossip-only reference cluster that follows the same script of steps on every backend.
 
 Theory of operation.
-A message is the same in two runs only if everything before it was the same.
-So members are cleared, introduced and given heartbeats in a fixed order.
-Then one exchange carries the flip.
-Then rings of exchanges, in an order that the seed decides, give the damage its chances to spread,
-and all views are checked after each exchange.
-One more heartbeat of every owner shows whether it repeats a wrong value that it has adopted.
-The exchanges that requests need show which requests would fail,
-and a rolling restart shows which damage survives.
-If nothing was seen, a "bad day" reveals latent damage:
-the receiver is killed and restarted, and then all others.
+A message is identical in two runs only if everything before it was, so the order is fixed:
+
+1. Members are cleared, introduced to each other, and given heartbeats.
+2. One exchange carries the flip.
+3. Rings of exchanges, in an order drawn from the seed, let the damage spread.
+   All views are checked after each exchange.
+4. One more heartbeat of every owner shows whether it repeats a wrong value that it has adopted.
+5. The exchanges that requests depend on show which requests would fail.
+6. If there is damage, a rolling restart shows whether it survives.
+   Otherwise an *aftershock* reveals latent damage: the receiver is restarted, then all others.
 """
 
 from __future__ import annotations
@@ -46,33 +46,31 @@ class Members(Protocol):
         """The backend on which the members run."""
 
     def watch(self, link: Link, direction: Direction) -> None:
-        """Count messages and notices from now on; a flip on `link` follows, in that direction."""
+        """Start counting notices, and the messages on the link and direction to be flipped."""
 
     def exchange(self, caller: str, peer: str) -> bool:
-        """Carry out one exchange and everything it sets off; return False when it failed."""
+        """Run one exchange and everything that it triggers; return whether it succeeded."""
 
     def heartbeat(self, name: str) -> None:
         """Make a member increase its own version."""
 
     def kill(self, name: str) -> None:
-        """End a member at once, as SIGKILL does."""
+        """Kill a member immediately, as SIGKILL does."""
 
     def start(self, name: str) -> None:
         """Start a member again: same disk, empty memory."""
 
     def views(self) -> Mapping[str, Beliefs]:
-        """Return what each member that is up believes."""
+        """Return the view of each running member."""
 
     def marked(self) -> Mapping[str, frozenset[str]]:
-        """Return the peers that each member that is up has marked as failed."""
+        """Return the peers that each running member has marked as failed."""
 
     def silent(self) -> tuple[str, ...]:
-        """Return the members that are up and do not answer."""
+        """Return the running members that do not answer."""
 
     def came(self) -> Mapping[str, int]:
-        """Return how many messages of each kind passed on the watched link
-        in that direction since `watch`.
-        """
+        """Return how many messages of each kind passed the watched link since `watch`."""
 
     def felt(self, receipt: Receipt) -> float | None:
         """Return when the receiver read the flipped frame, or None if it never did."""
@@ -85,7 +83,7 @@ class SteppedSystem(System):
     """Gossip nodes that are stepped through the script. `members` must be as good as new.
 
     `seed` determines the order of the exchanges. After the flip, there are `rounds` rounds of them.
-    Without `aftershock`, the bad day is left out.
+    With `aftershock`, a trial that shows no damage ends with restarts that reveal latent damage.
     """
 
     is_own = is_stepped = True
@@ -95,33 +93,35 @@ class SteppedSystem(System):
     ) -> None:
         self.members = members
         self.backend = members.backend
-        self._said = {
-            m.name: Originated(m.address, UP, GENERATION, 0) for m in members.topology.members()
+        self._announced = {
+            member.name: Originated(member.address, UP, GENERATION, 0)
+            for member in members.topology.members()
         }
-        self._names = tuple(self._said)
+        self._names = tuple(self._announced)
         self._seed = seed
         self._rounds = rounds
-        self._aftershock = aftershock
-        self._hit = ""
-        self._driven: Step = ()
+        self._wants_aftershock = aftershock
+        self._receiver = ""
+        self._flipped_exchange: Step = ()
 
     def prepare(self, flips: Sequence[Flip]) -> Iterable[str]:
-        """Play the script up to the exchange that carries the first flip."""
-        link, self._hit = flips[0].link, flips[0].receiver
+        """Run the script up to the exchange that carries the first flip."""
+        link = flips[0].link
+        self._receiver = flips[0].receiver
         for pair in script.introductions(self._names):
             self.members.exchange(*pair)
         for name, count in script.first_beats(self._names).items():
             for _ in range(count):
-                self._beat(name)
+                self._heartbeat(name)
         for pair in script.bystanders_first(self._names, link.caller, link.callee):
             self.members.exchange(*pair)
         self.members.watch(link, flips[0].direction)
-        return map(str, self._wrong())
+        return map(str, self._wrong_values())
 
     def drive(self, link: str) -> Iterable[Answer]:
-        """Carry out one exchange over the link."""
+        """Run one exchange over the link."""
         caller, _, callee = link.partition(":")
-        self._driven = self._exchange(caller, callee)
+        self._flipped_exchange = self._exchange(caller, callee)
         return ()
 
     def golden(self) -> State:
@@ -130,16 +130,18 @@ class SteppedSystem(System):
 
     def state(self) -> State:
         """Return the values that a member holds and that their owners never announced."""
-        return wrong_state(self._names, self._wrong(), silent=self.members.silent())
+        return wrong_state(self._names, self._wrong_values(), silent=self.members.silent())
 
     def steady(self) -> Iterable[str]:
         """Return the members that do not answer, or have marked a healthy peer as failed."""
-        yield from (f"{name} does not answer" for name in self.members.silent())
+        for name in self.members.silent():
+            yield f"{name} does not answer"
         for name, marked in self.members.marked().items():
-            yield from (f"{name} has marked {peer} as failed" for peer in sorted(marked))
+            for peer in sorted(marked):
+                yield f"{name} has marked {peer} as failed"
 
     def notices(self) -> Iterable[Notice]:
-        """Return what members refused: nothing but the flips can have caused it."""
+        """Return what members rejected, which only the flips can have caused."""
         return self.members.notices()
 
     def felt(self, receipt: Receipt) -> float | None:
@@ -148,85 +150,80 @@ class SteppedSystem(System):
 
     def came(self, link: str) -> str:
         """Return how many messages of each kind passed the link."""
-        return (
-            ", ".join(f"{count} {kind}" for kind, count in sorted(self.members.came().items()))
-            or "nothing"
-        )
+        counts = sorted(self.members.came().items())
+        return ", ".join(f"{count} {kind}" for kind, count in counts) or "nothing"
 
     def go_on(self) -> Iterator[Step]:
-        """Carry out rings of exchanges, then a heartbeat of every owner and one ring more.
+        """Run rings of exchanges, then a heartbeat of every owner, then one more ring.
 
         The first step is the exchange that carried the flip.
         """
-        yield self._driven
+        yield self._flipped_exchange
         for number in range(self._rounds):
             yield from self._ring(number)
         for name in self._names:
-            self._beat(name)
+            self._heartbeat(name)
         yield from self._ring(self._rounds)
 
     def reread(self) -> Iterable[Answer]:
-        """Carry out the exchanges that requests would wait for."""
+        """Run the exchanges that requests would depend on."""
         silent = self.members.silent()
         for caller, peer in script.legs(self._names, self._seed):
             if caller not in silent:
-                yield Answer(
-                    request=f"{caller} to {peer}", lost=not self.members.exchange(caller, peer)
-                )
+                succeeded = self.members.exchange(caller, peer)
+                yield Answer(request=f"{caller} to {peer}", lost=not succeeded)
 
     def aftershock(self) -> Iterator[Step]:
-        """Restart all members if any holds a wrong value.
-
-        Otherwise play a bad day to reveal latent damage.
-        """
-        if self._wrong():
+        """Restart all members, to see whether damage survives or latent damage appears."""
+        if self._wrong_values():
             yield from self._restart(self._names)
-        elif self._aftershock:
-            yield from self._bad_day()
+        elif self._wants_aftershock:
+            yield from self._reveal_latent_damage()
 
-    def _bad_day(self) -> Iterator[Step]:
-        hit = self._hit
-        others = [name for name in self._names if name != hit]
-        self.members.kill(hit)
+    def _reveal_latent_damage(self) -> Iterator[Step]:
+        """Let the others gossip while the receiver is down, then restart every member."""
+        others = [name for name in self._names if name != self._receiver]
+        self.members.kill(self._receiver)
         for pair in itertools.pairwise(others):
             self.members.exchange(*pair)
-        yield self._start(hit)
-        yield self._exchange(hit, others[0])
+        yield self._start(self._receiver)
+        yield self._exchange(self._receiver, others[0])
         yield from self._restart(others)
         yield from self._ring(self._rounds + 1)
 
     def _restart(self, names: Sequence[str]) -> Iterator[Step]:
-        """Restart one member after another.
-
-        Each talks to the two beside it when it has returned.
-        """
+        """Restart one member after another. Each then calls the next two members."""
         for name in names:
-            at = self._names.index(name)
+            index = self._names.index(name)
             self.members.kill(name)
             yield self._start(name)
-            for step in (1, 2):
-                peer = self._names[(at + step) % len(self._names)]
+            for distance in (1, 2):
+                peer = self._names[(index + distance) % len(self._names)]
                 if peer != name:
                     yield self._exchange(name, peer)
 
     def _ring(self, number: int) -> Iterator[Step]:
-        yield from (self._exchange(*pair) for pair in script.ring(self._names, self._seed, number))
+        for caller, peer in script.ring(self._names, self._seed, number):
+            yield self._exchange(caller, peer)
 
     def _exchange(self, caller: str, peer: str) -> Step:
         self.members.exchange(caller, peer)
         return caller, peer
 
-    def _beat(self, name: str) -> None:
+    def _heartbeat(self, name: str) -> None:
         self.members.heartbeat(name)
-        said = self._said[name]
-        self._said[name] = msgspec.structs.replace(said, heartbeats=said.heartbeats + 1)
+        announced = self._announced[name]
+        self._announced[name] = msgspec.structs.replace(
+            announced, heartbeats=announced.heartbeats + 1
+        )
 
     def _start(self, name: str) -> Step:
-        """Start a member; this is a step of its own,
-        so that damage from its disk is seen before it heals.
+        """Start a member.
+
+        This is a separate step, so that damage from its disk is seen before gossip repairs it.
         """
         self.members.start(name)
         return (name,)
 
-    def _wrong(self) -> tuple[Wrong, ...]:
-        return wrong_values(self.members.views(), self._said)
+    def _wrong_values(self) -> tuple[Wrong, ...]:
+        return wrong_values(self.members.views(), self._announced)

@@ -1,5 +1,6 @@
-"""The node programs in this process, on virtual time:
-nothing is forked, and two runs of a seed are the same.
+"""Run the node programs in this process, on virtual time.
+
+Nothing is forked, and two runs with the same seed are identical.
 """
 
 from __future__ import annotations
@@ -15,27 +16,27 @@ from straybit.backends.folders import cluster_folder, data_folder
 from straybit.backends.virtual.network import FAIR, Noise, VirtualNetwork
 from straybit.targets.reference.backends import ClusterBackend
 from straybit.targets.reference.cluster import Cluster, Spec
-from straybit.targets.reference.readiness import let_run
+from straybit.targets.reference.readiness import resume_all
 from straybit.targets.reference.virtual.clock import SimClock
 from straybit.targets.reference.virtual.services import SimControl, SimServices
 from straybit.targets.reference.wiring import configs, ports_needed, share_out
 
 AGREE_S = 30.0
-"""Virtual seconds for all views to list all members."""
+"""Time limit, in virtual seconds, until all views list all members."""
 FIRST_PORT = 10_000
 """The first port; simulated ports exist only in memory, so all are free."""
 TOKEN = "sim"
 GC_THRESHOLD = 50_000
 """New objects between two garbage collections.
 
-With Python's 700, requests in flight are scanned again and again.
+With Python's default of 700, requests in flight are scanned again and again.
 """
-USUAL_THRESHOLD = gc.get_threshold()
-"""Read only once: a backend that is opened while another one runs would find `GC_THRESHOLD`."""
+DEFAULT_GC_THRESHOLD = gc.get_threshold()
+"""The threshold to restore. It is read at import time, before any backend has changed it."""
 
 
 class SimBackend(ClusterBackend):
-    """One simulated cluster at a time; virtual time goes on from one to the next.
+    """Runs one simulated cluster at a time. Virtual time continues from one to the next.
 
     A new cluster has `agree_s` virtual seconds until all views must list all members.
     """
@@ -56,20 +57,18 @@ class SimBackend(ClusterBackend):
         gc.set_threshold(GC_THRESHOLD)
         home = cluster_folder(folder)
         data = data_folder(home, keep=spec.keep)
-        wiring = share_out(
-            spec.topology, range(FIRST_PORT, FIRST_PORT + ports_needed(spec.topology))
-        )
+        ports = range(FIRST_PORT, FIRST_PORT + ports_needed(spec.topology))
+        wiring = share_out(spec.topology, ports)
         tasks = self.clock.tasks
-        tasks.loop.network = network = VirtualNetwork(
-            tasks.loop, wiring.routes(), self._noise, seed=spec.seed
-        )
-        unsigned = msgspec.structs.replace(
-            spec, keys=("", "")
-        )  # boto3 signs with the real date, unknown to the nodes
+        network = VirtualNetwork(tasks.loop, wiring.routes(), self._noise, seed=spec.seed)
+        tasks.loop.network = network
+
+        # The nodes skip signatures, because boto3 signs with the real date, not the virtual one.
+        spec_without_keys = msgspec.structs.replace(spec, keys=("", ""))
         services = SimServices(
             network,
             tasks,
-            configs=configs(unsigned, wiring, token=TOKEN, data=data, logs=home / "logs"),
+            configs=configs(spec_without_keys, wiring, token=TOKEN, data=data, logs=home / "logs"),
             temporary=[data] if folder is not None else [home, data],
         )
         cluster = Cluster(
@@ -89,9 +88,9 @@ class SimBackend(ClusterBackend):
         with clean_up_on_error(cluster.close):
             for service in spec.topology.services():
                 services.boot(service.name)
-            let_run(cluster, budget_s=self._agree_s)
+            resume_all(cluster, budget_s=self._agree_s)
         return cluster
 
     def _release(self) -> None:
-        gc.set_threshold(*USUAL_THRESHOLD)
+        gc.set_threshold(*DEFAULT_GC_THRESHOLD)
         gc.unfreeze()

@@ -1,4 +1,4 @@
-"""How a run waits and works concurrently on virtual time."""
+"""The clock of the simulator, which waits and runs concurrent work on virtual time."""
 
 from __future__ import annotations
 
@@ -12,7 +12,7 @@ from straybit_nodes.topology import GENERATION
 
 
 class SimClock(Clock):
-    """Virtual time, which goes on from one cluster of a backend to the next."""
+    """Virtual time, which continues from one cluster of a backend to the next."""
 
     def __init__(self) -> None:
         self.tasks = Tasks(VirtualLoop())  # type: ignore[abstract]  # it omits methods that no program here calls
@@ -26,7 +26,7 @@ class SimClock(Clock):
         self.tasks.pause(seconds)
 
     def date(self) -> datetime:
-        """Return the day on which every generation begins, 2008-07-20, plus virtual time."""
+        """Return the virtual date, which starts on 2008-07-20."""
         return datetime.fromtimestamp(GENERATION, UTC) + timedelta(seconds=self.now())
 
     def event(self) -> VirtualEvent:

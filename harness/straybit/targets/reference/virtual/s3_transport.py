@@ -1,7 +1,7 @@
 """Unmodified boto3 clients on virtual time: their requests go over in-memory connections.
 
 Only the network is replaced.
-The headers and digests of each mode, the checks and the errors are boto3's own.
+boto3 itself still produces the headers, digests, checks and errors.
 Headers that tell when, by whom and on which machine a request was made are replaced by constants,
 so that two runs of a seed send the same bytes.
 """
@@ -31,10 +31,10 @@ CONSTANT_HEADERS = {
 
 No simulated node verifies them.
 """
-FRAMING: dict[str, Framing] = {"content-length": "length", "transfer-encoding": "chunked"}
-LIMIT = 64 * 1024 * 1024
+FRAMING_BY_HEADER: dict[str, Framing] = {"content-length": "length", "transfer-encoding": "chunked"}
+MAX_REPLY_BYTES = 64 * 1024 * 1024
 """Maximum size of a reply, in bytes."""
-OWN = {*FRAMING, "expect", "connection"}
+CONNECTION_HEADERS = {*FRAMING_BY_HEADER, "expect", "connection"}
 """Headers that the connection adds itself, or does not need."""
 
 
@@ -45,17 +45,19 @@ def send_request(tasks: Tasks, deadline_s: float, prepared: AWSPreparedRequest) 
     """
     url = urlsplit(prepared.url)
     target = f"{url.path}?{url.query}" if url.query else url.path
-    names = {name.lower() for name in prepared.headers}
+
     request = Request(
         prepared.method,
         target,
         headers=(("Host", url.netloc), ("Accept-Encoding", "identity"), *_headers(prepared)),
         body=_body(prepared),
-        framing=next((framing for name, framing in FRAMING.items() if name in names), "none"),
+        framing=_framing(prepared),
     )
 
     async def call() -> HttpReply:
-        return await talk(await asyncio.open_connection(url.hostname, url.port), request, LIMIT)
+        return await talk(
+            await asyncio.open_connection(url.hostname, url.port), request, MAX_REPLY_BYTES
+        )
 
     try:
         reply = tasks.run(call(), within_s=deadline_s)
@@ -72,6 +74,14 @@ def send_request(tasks: Tasks, deadline_s: float, prepared: AWSPreparedRequest) 
     return AWSResponse(prepared.url, reply.status, headers, raw)  # type: ignore[arg-type]  # any mapping will do
 
 
+def _framing(prepared: AWSPreparedRequest) -> Framing:
+    names = {name.lower() for name in prepared.headers}
+    for name, framing in FRAMING_BY_HEADER.items():
+        if name in names:
+            return framing
+    return "none"
+
+
 def _body(prepared: AWSPreparedRequest) -> bytes:
     body: Any = prepared.body or b""
     data = body.read() if hasattr(body, "read") else body
@@ -80,6 +90,6 @@ def _body(prepared: AWSPreparedRequest) -> bytes:
 
 def _headers(prepared: AWSPreparedRequest) -> Iterator[tuple[str, str]]:
     for name, value in prepared.headers.items():
-        if name.lower() not in OWN:
+        if name.lower() not in CONNECTION_HEADERS:
             text = value.decode() if isinstance(value, bytes) else str(value)
             yield name, CONSTANT_HEADERS.get(name.lower(), text)

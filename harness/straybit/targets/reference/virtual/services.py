@@ -1,4 +1,4 @@
-"""The services of one cluster: the node programs themselves, each as a process on virtual time."""
+"""Run each node program of a cluster as a simulated process on virtual time."""
 
 from __future__ import annotations
 
@@ -32,10 +32,7 @@ GRACE_S = 2.0
 
 
 class SimMachine(Machine):
-    """A machine on virtual time, which starts at the first generation of gossip.
-
-    Its random numbers are seeded.
-    """
+    """A machine with seeded random numbers, whose virtual clock starts at `GENERATION`."""
 
     def __init__(self, tasks: Tasks, seed: str) -> None:
         self._tasks = tasks
@@ -59,7 +56,7 @@ class SimMachine(Machine):
 
 
 class _Service(NamedTuple):
-    """One start of a service."""
+    """A service's process and node, which a restart replaces."""
 
     process: Process
     node: RunningNode
@@ -82,18 +79,17 @@ class SimServices:
         self._network = network
         self._tasks = tasks
         self._configs = dict(configs)
-        self._temporary = tuple(temporary)
+        self._temporary_folders = tuple(temporary)
         self._services: dict[str, _Service] = {}
-        self._starts = 0
+        self._start_count = 0
 
     def boot(self, name: str, *, held: bool = True) -> None:
         """Start a service; it listens when this returns. Raises BackendError."""
         config = msgspec.structs.replace(self._configs[name], held=held)
         process = Process()
-        self._starts += 1
-        process.context.run(
-            MACHINE.set, SimMachine(self._tasks, f"{config.seed}/{name}/{self._starts}")
-        )
+        self._start_count += 1
+        machine = SimMachine(self._tasks, seed=f"{config.seed}/{name}/{self._start_count}")
+        process.context.run(MACHINE.set, machine)
         try:
             node = self._tasks.run(start_node(config), context=process.context)
         except OSError as error:
@@ -165,7 +161,7 @@ class SimServices:
     def clean(self, keep: bool) -> None:
         """See Services."""
         if not keep:
-            for folder in self._temporary:
+            for folder in self._temporary_folders:
                 shutil.rmtree(folder, ignore_errors=True)
 
 
@@ -188,8 +184,8 @@ class SimControl(Control):
         try:
             return self._services.ask(self.name, method, url.path, ask, within_s=wait_s or ANSWER_S)
         except BadCommandError as error:
-            why = f"{self.name}: {method} {path} was refused with {error.status}: {error}"
-            raise NodeRefusedError(why, error.status) from None
+            message = f"{self.name}: {method} {path} was refused with {error.status}: {error}"
+            raise NodeRefusedError(message, error.status) from None
         except OSError as error:
             raise NodeSilentError(
                 f"{self.name}: no answer to {method} {path}: {str(error) or 'timeout'}"

@@ -1,0 +1,48 @@
+"""Check whether bit rot on a disk reaches clients."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from functools import partial
+
+from straybit.target import Answer
+from straybit.targets.reference.cluster import Cluster
+from straybit.targets.reference.host_faults import BitRot, HostReceipt
+from straybit_faults.flip import Link
+from straybit_nodes.topology import CLIENT
+
+
+def read_rotten_objects(cluster: Cluster, *, since: int) -> Iterator[Answer]:
+    """Read, through every balancer, each object that rotted from host fault number `since` on.
+
+    An answer is wrong if it contains the corrupted byte.
+    """
+    for rot, corrupted_byte in _find_rot(cluster.struck, since):
+        for balancer in cluster.endpoints():
+            client = cluster.keep(f"rot:{balancer}", partial(cluster.s3, balancer))
+            reply = client.get(rot.bucket, rot.key)
+            is_rotten = reply.ok and reply.body.startswith(bytes([corrupted_byte]), rot.offset)
+            yield Answer(
+                request=f"GET /{rot.bucket}/{rot.key}",
+                wrong="was answered with a byte that rotted on a disk" if is_rotten else "",
+                noticed_by=reply.noticed_by,
+                link=str(Link(CLIENT, balancer)),
+            )
+
+
+def _find_rot(receipts: Sequence[HostReceipt], since: int) -> Iterator[tuple[BitRot, int]]:
+    """Yield each `BitRot` from receipt number `since` on, with the byte that it wrote.
+
+    Skip a fault that restored the original byte by flipping the same bit again.
+    """
+    # (position, current value) -> the value that the byte had before any rot
+    originals: dict[tuple[object, int], int] = {}
+    for number, receipt in enumerate(receipts):
+        rot = receipt.fault
+        if not isinstance(rot, BitRot):
+            continue
+        position = (rot.host, rot.bucket, rot.key, rot.offset)
+        original = originals.pop((position, receipt.before), receipt.before)
+        originals[position, receipt.after] = original
+        if number >= since and receipt.after != original:
+            yield rot, receipt.after
