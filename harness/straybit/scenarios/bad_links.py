@@ -59,7 +59,7 @@ def _record_toxics(run: Run, toxics: Sequence[Shown], links: Iterable[str]) -> N
 
 
 def _run_flip(flip: Flip, kind: str, attributes: dict[str, int], stream: str, run: Run) -> None:
-    trial = run.trial("t1", flip, title=f"a flip beside {kind}", drive=True)
+    trial = run.trial("t1", flip, title=f"a flip together with {kind}", drive=True)
     with run.phase("trial"):
         # A trial must begin on a healthy cluster, so the toxic comes second.
         # In rare cases, the flip hits a message before the toxic is active.

@@ -11,7 +11,7 @@ from pathlib import Path
 import msgspec
 
 from straybit.backends import BackendError
-from straybit.backends.signals import interruption
+from straybit.backends.signals import TimeLimitReached, interruption
 from straybit.journal import records
 from straybit.journal.file import Journal
 from straybit.journal.head import describe_run
@@ -132,8 +132,8 @@ def perform_attempts(
     if scenario.is_heavy and backend.is_cramped:
         del paces[0]
         note = (
-            f"played {PACES[paces[0]]}, "
-            "because this machine has few processors for so many containers"
+            f"running {PACES[paces[0]]}, "
+            "because this machine has too few processors for so many containers"
         )
         notes.append(records.LogLine(at_s=0.0, service="host", what=note))
         say(f"{scenario.name}: {note}")
@@ -151,7 +151,7 @@ def perform_attempts(
         subfolder = f"try-{attempt}"
         _set_aside(folder, existing, subfolder)
         next_speed = PACES[paces[attempt]]
-        note = f"{subfolder} proved nothing, and was repeated {next_speed}: {host_problem}"
+        note = f"{subfolder} had no verdict, and was repeated {next_speed}: {host_problem}"
         notes.append(records.LogLine(at_s=0.0, service="host", what=note))
         say(
             f"{scenario.name}: no verdict, {host_problem}; repeated {next_speed}; "
@@ -177,6 +177,9 @@ def record_errors(journal: Journal, what: str) -> Iterator[None]:
     """
     try:
         yield
+    except TimeLimitReached as timeout:
+        journal.write(records.Error(what=str(timeout)))
+        raise
     except KeyboardInterrupt:
         journal.write(records.Interrupted())
         raise
@@ -212,7 +215,7 @@ def _run_scenario(scenario: Scenario, run: Run) -> None:
         scenario.play(run)
         for trial_id in run.unrecorded():
             message = (
-                f"trial {trial_id} was begun and never recorded: "
+                f"trial {trial_id} was started but not recorded: "
                 "write run.record(trial.finish()) in the scenario"
             )
             run.record(records.Error(what=message))

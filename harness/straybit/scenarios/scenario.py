@@ -14,7 +14,7 @@ from straybit_nodes.topology import Topology
 
 COMPARISON = "compared with 2008"
 """Name of the table that compares a run with the published incident, row by row."""
-UNSTEADY = "the golden run was not steady"
+UNSTEADY = "the baseline run was not steady"
 """Start of the error message if requests failed before any fault.
 
 A slow machine can cause that, so it is retried.

@@ -55,7 +55,7 @@ class _S3System(System):
         reply = self._s3.create_bucket(BUCKET)
         if reply.ok or reply.code in BUCKET_EXISTS_CODES:
             return []
-        return [f"no bucket can be made: {reply.status or 'no reply'} {reply.code}"]
+        return [f"the bucket could not be created: {reply.status or 'no reply'} {reply.code}"]
 
     def drive(self, link: str) -> Iterator[Answer]:
         """Write an object and read it."""

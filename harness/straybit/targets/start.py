@@ -50,7 +50,7 @@ def find_target(name: str) -> Target | Compose:
     if ":" not in name and name not in installed:
         hint = ""
         if installed:
-            hint = f"; {suggest_alternatives(name, installed, 'installed are')}"
+            hint = f"; {suggest_alternatives(name, installed, 'installed targets:')}"
         raise TargetError(f"there is no target {name!r}{hint}; give MODULE:ATTR, such as shop:Shop")
     if str(Path.cwd()) not in sys.path:
         sys.path.insert(0, str(Path.cwd()))  # as `python -m` does

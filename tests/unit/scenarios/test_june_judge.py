@@ -20,7 +20,7 @@ from straybit.scenarios.june_2008.judge import (
     trials,
 )
 from straybit.scenarios.june_2008.plan import june_plan
-from straybit.targets.reference.receivers import request_felt
+from straybit.targets.reference.receivers import request_read_at
 from straybit.trial.budgets import budgets_with
 from straybit.workload.checked_client import Stored
 from straybit.workload.s3_clients import MODES, Reply
@@ -251,8 +251,8 @@ def test_where_the_damage_ended_up():
     judged = trials(unread(seen(defended=True), PLAN.damaged[-1].key))
     why = {t.id: t.why for t in judged}
     assert (why[BARE.key], why[PLAN.controls[0].key]) == (
-        "answered 200; the scan read wrong",
-        "answered 200; the scan read it right",
+        "answered 200; the scan found it wrong",
+        "answered 200; the scan found it intact",
     )
     local = {t.id: t.local for t in judged}
     assert local[PLAN.damaged[-1].key] == "unknown"
@@ -327,7 +327,7 @@ def test_a_slow_host_leaves_no_verdict(status):
 
 
 @pytest.mark.parametrize(
-    ("alarm", "why"), [(("lb-9", 2.5), "lb-9"), ((PLAN.balancer, 1.4), "before anything was armed")]
+    ("alarm", "why"), [(("lb-9", 2.5), "lb-9"), ((PLAN.balancer, 1.4), "before the fault began")]
 )
 def test_false_alarms_are_told(alarm, why):
     """An alarm about a good balancer, or before the fault, is a false alarm and fails the run."""
@@ -353,13 +353,13 @@ def test_receipts_are_felt_when_a_log_says_so():
     or through the balancer's line that names it.
     """
     sent = receipt(COVERED)
-    assert request_felt(sent, [refused(COVERED), request(COVERED)]) == STARTED + 2.01
-    assert request_felt(sent, [request(COVERED)]) == STARTED + 2.02
-    assert request_felt(sent, [request(COVERED, t=1.9)]) is None
-    assert request_felt(sent, [request(BARE), refused(BARE)]) is None
+    assert request_read_at(sent, [refused(COVERED), request(COVERED)]) == STARTED + 2.01
+    assert request_read_at(sent, [request(COVERED)]) == STARTED + 2.02
+    assert request_read_at(sent, [request(COVERED, t=1.9)]) is None
+    assert request_read_at(sent, [request(BARE), refused(BARE)]) is None
     elsewhere = receipt(COVERED, proxy=f"{PLAN.balancer}:storage-3")
-    assert request_felt(elsewhere, [refused(COVERED), request(COVERED)]) is None
-    assert request_felt(receipt(COVERED, sent=None), [request(COVERED)]) is None
+    assert request_read_at(elsewhere, [refused(COVERED), request(COVERED)]) is None
+    assert request_read_at(receipt(COVERED, sent=None), [request(COVERED)]) is None
 
 
 def test_trials_carry_when_they_were_felt():

@@ -10,6 +10,7 @@ import pytest
 
 from straybit.backends import BackendError
 from straybit.backends.clock import LIVE
+from straybit.backends.signals import TimeLimitReached
 from straybit.journal.head import run_id
 from straybit.journal.records import Verdict
 from straybit.report.write import load_result
@@ -227,6 +228,14 @@ def test_an_interruption_is_on_record(tmp_path):
     with pytest.raises(KeyboardInterrupt):
         perform(raises(KeyboardInterrupt()), Settings(), Backend(), tmp_path / "run")
     assert load_result(tmp_path / "run").reasons == ("the run was interrupted",)
+
+
+def test_a_time_limit_is_recorded_as_such(tmp_path):
+    """The report names the limit, not an interruption by the user."""
+    timeout = TimeLimitReached(5)
+    with pytest.raises(TimeLimitReached):
+        perform(raises(timeout), Settings(), Backend(), tmp_path / "run")
+    assert load_result(tmp_path / "run").reasons == (str(timeout),)
 
 
 @pytest.mark.parametrize(

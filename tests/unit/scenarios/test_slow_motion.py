@@ -85,17 +85,17 @@ def test_a_stalled_run_is_played_again_and_kept(play, tmp_path):
         f"mine: no verdict, {STALL.why}; repeated at half speed; that attempt is kept in {kept}"
     ]
     assert [line.what for line in result.log] == [
-        f"try-1 proved nothing, and was repeated at half speed: {STALL.why}"
+        f"try-1 had no verdict, and was repeated at half speed: {STALL.why}"
     ]
 
 
 def test_what_went_wrong_before_any_fault_is_played_again(play):
     """Either the machine was too slow for the load, or the failure will happen again."""
-    unsteady = Error(what="the golden run was not steady: 2 requests failed", host=True)
+    unsteady = Error(what="the baseline run was not steady: 2 requests failed", host=True)
     result, said = play(unsteady, SOUND)
     assert result.trials == (SOUND,)
     assert [line.what for line in result.log] == [
-        f"try-1 proved nothing, and was repeated at half speed: {unsteady.what}"
+        f"try-1 had no verdict, and was repeated at half speed: {unsteady.what}"
     ]
     assert len(said) == 1
 
@@ -123,7 +123,7 @@ def test_a_heavy_scenario_begins_at_half_speed_on_a_small_machine(
     notes = [
         line
         for line in (*said, *(line.what for line in result.log))
-        if "has few processors" in line
+        if "has too few processors" in line
     ]
     assert len(notes) == (2 if paces[0] == 2 else 0)
 

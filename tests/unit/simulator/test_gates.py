@@ -95,7 +95,7 @@ def test_the_drain_waits_for_a_node_that_still_gossips(here):
     amiss(here, "metric", lambda _: float(next(frames)))
     assert shut(here, budget_s=SOON_S) == (
         "drain",
-        "traffic did not stop: gossip-2 still gossips",
+        "traffic did not stop: gossip-2 is still gossiping",
         (NAMED,),
     )
 

@@ -41,7 +41,7 @@ def test_a_trial_that_was_never_recorded_leaves_no_verdict(verdict):
         run.trial("never begun", FLIP)
         run.expect("clients feel nothing", True)
 
-    why = "trial t1 was begun and never recorded: write run.record(trial.finish()) in the scenario"
+    why = "trial t1 was started but not recorded: write run.record(trial.finish()) in the scenario"
     assert verdict(forgets) == (Verdict.NO_VERDICT, (why,), [])
 
 

@@ -424,9 +424,7 @@ def test_a_recording_says_what_came_instead(rounds, aim, came):
     """The error counts the messages of each kind that came in the same direction."""
     with pytest.raises(NeverCameError) as error:
         record_message(Talk(*rounds), MessageSelector.parse(f"{LINK}/{aim}"))
-    assert str(error.value).endswith(
-        f"never came; what came on that link, in that direction: {came}"
-    )
+    assert str(error.value).endswith(f"on that link, in that direction: {came}")
 
 
 def test_a_recording_waits_twice_as_long_as_a_trial():

@@ -190,7 +190,7 @@ def test_unknown_names_are_refused_with_those_there_are(make):
     with make() as cluster:
         assert cluster.endpoint("lb-2") == "http://lb-2"
         with pytest.raises(
-            ValueError, match=r"'gossip-1' is no balancer of this cluster; it has lb-1, lb-2"
+            ValueError, match=r"'gossip-1' is not a balancer of this cluster; it has lb-1, lb-2"
         ):
             cluster.endpoint("gossip-1")
         for use in (cluster.control, cluster.pid, cluster.pause):

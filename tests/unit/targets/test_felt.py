@@ -6,7 +6,7 @@ import pytest
 
 from straybit.backends.observers import Observation
 from straybit.targets.reference.control import Frame
-from straybit.targets.reference.receivers import felt, request_felt
+from straybit.targets.reference.receivers import frame_read_at, request_read_at
 
 
 def receipt(sent=10.0):
@@ -46,8 +46,8 @@ def line(
 def test_a_frame_is_known_by_its_checksum(frames, at):
     """A frame is felt when the first frame with its checksum is read after the change was sent."""
     read = [Frame(seq=0, t=t, sender="gossip-1", kind="state", crc=crc) for t, crc in frames]
-    assert felt(receipt(), read) == at
-    assert felt(receipt(sent=None), read) is None
+    assert frame_read_at(receipt(), read) == at
+    assert frame_read_at(receipt(sent=None), read) is None
 
 
 @pytest.mark.parametrize(
@@ -70,10 +70,12 @@ def test_a_frame_is_known_by_its_checksum(frames, at):
 )
 def test_a_request_is_known_by_its_name(changed, shows):
     """Its receiver logs it, or the caller says that this receiver answered it."""
-    assert request_felt(receipt(), [line(**changed)]) == (changed.get("t", 10.0) if shows else None)
-    assert request_felt(receipt(sent=None), [line(**changed)]) is None
+    assert request_read_at(receipt(), [line(**changed)]) == (
+        changed.get("t", 10.0) if shows else None
+    )
+    assert request_read_at(receipt(sent=None), [line(**changed)]) is None
 
 
 def test_the_first_line_counts():
     """The earliest log line counts, in whatever order the lines arrive."""
-    assert request_felt(receipt(), [line(t=12.0), line(t=11.0), line(t=13.0)]) == 11.0
+    assert request_read_at(receipt(), [line(t=12.0), line(t=11.0), line(t=13.0)]) == 11.0

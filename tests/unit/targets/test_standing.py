@@ -119,7 +119,7 @@ def test_services_are_steered_through_the_keeper(server):
 @pytest.mark.parametrize(
     ("line", "why"),
     [
-        (b"rubbish\n", "not understood"),
+        (b"rubbish\n", "invalid request"),
         (
             json.dumps({"token": "other", "call": "kill", "names": ["gossip-1"]}).encode() + b"\n",
             "token is wrong",

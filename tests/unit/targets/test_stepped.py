@@ -446,9 +446,7 @@ def test_a_recording_of_what_never_comes_says_what_does():
     """Recording a message that never comes fails before the campaign starts,
     and lists what does come.
     """
-    with pytest.raises(
-        NeverCameError, match="what came on that link, in that direction: digest/0, state/0"
-    ):
+    with pytest.raises(NeverCameError, match="on that link, in that direction: digest/0, state/0"):
         record_message(MessageSelector.parse("gossip-1:gossip-2/place"), Setup())
     with pytest.raises(FlipIdError, match="there is no link gossip-1:gossip-9"):
         record_message(MessageSelector.parse("gossip-1:gossip-9/state"), Setup())
@@ -477,7 +475,7 @@ def test_the_script_leaves_nobody_out(nodes):
         pairs = script.ring(members, 3, number)
         assert sorted(a for a, _ in pairs) == sorted(b for _, b in pairs) == members
         assert all(a != b for a, b in pairs)
-    legs = script.legs(members, 3)
+    legs = script.request_exchanges(members, 3)
     assert {b for _, b in legs} == set(members)
     assert len(set(legs)) == len(legs) == nodes * min(2, nodes - 1)
     assert script.ring(members, 3, 1) == script.ring(members, 3, 1)

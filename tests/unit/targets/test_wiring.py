@@ -7,14 +7,14 @@ from pathlib import Path
 import pytest
 
 from straybit.targets.reference.cluster import Spec
-from straybit.targets.reference.wiring import configs, ports_needed, share_out
+from straybit.targets.reference.wiring import assign_ports, configs, ports_needed
 from straybit_nodes.topology import ServiceKind, Topology
 
 SIZES = [Topology(), Topology.gossip_only(3), Topology.sized((3, 1), (4, 1))]
 
 
 def wired(topology):
-    wiring = share_out(topology, range(1000, 1000 + ports_needed(topology)))
+    wiring = assign_ports(topology, range(1000, 1000 + ports_needed(topology)))
     return wiring, configs(
         Spec(topology=topology), wiring, token="t", data=Path("/f/data"), logs=Path("/f/logs")
     )

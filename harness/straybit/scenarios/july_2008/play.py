@@ -168,7 +168,7 @@ class July:
         The control changes no bit. Return its record, and the worse region's success rate.
         """
         flip = msgspec.structs.replace(self.flips[0], control=True)
-        control = self.run.trial("control", flip, title="the first message as it is")
+        control = self.run.trial("control", flip, title="the first message, unchanged")
         control.begin()
         try:
             self.deliver_flips(control)

@@ -12,7 +12,7 @@ from straybit.journal.records import Detection, Local, TrialKind
 from straybit.outcome import Evidence, Outcome
 from straybit.scenarios.june_2008.plan import JunePlan, PlannedWrite
 from straybit.scenarios.scenario import comparison_table
-from straybit.targets.reference.receivers import algorithm_of, identity, request_felt
+from straybit.targets.reference.receivers import algorithm_of, identity, request_read_at
 from straybit.trial.record import TrialState, trial_record
 from straybit.workload.checked_client import Stored
 from straybit.workload.ledger import digest
@@ -150,7 +150,7 @@ def false_alarms(observed: JuneObservations) -> Iterator[records.FalseAlarm]:
             )
         elif alarm.at_s < observed.armed_s:
             yield records.FalseAlarm(
-                trial=WHOLE_RUN_ID, name=alarm.name, detail=f"{detail}, before anything was armed"
+                trial=WHOLE_RUN_ID, name=alarm.name, detail=f"{detail}, before the fault began"
             )
 
 
@@ -215,7 +215,7 @@ def _judge_write(
     The trial is INVALID unless the object could be read afterwards.
     """
     receipts = [
-        msgspec.structs.replace(receipt, felt=request_felt(receipt, observed.lines))
+        msgspec.structs.replace(receipt, felt=request_read_at(receipt, observed.lines))
         for receipt in observed.receipts
         if receipt.identity == write.identity
     ]
@@ -299,8 +299,8 @@ def _explain(
     if stored is None or stored.verdict == "error":
         return f"{answer}; the scan could not read it"
     if stored.verdict == "right":
-        return f"{answer}; the scan read it right"
-    return f"{answer}; the scan read {stored.verdict}"
+        return f"{answer}; the scan found it intact"
+    return f"{answer}; the scan found it {stored.verdict}"
 
 
 def _expect(text: str, met: bool, detail: str) -> records.Expectation:

@@ -106,7 +106,9 @@ class June:
         failed = [write.key for write in all_writes if not self.observed.replies[write.key].ok]
         failed += [read.key for read in self.observed.reads if read.verdict != "right"]
         if failed:
-            message = f"{UNSTEADY}: {len(failed)} requests failed, the first of {failed[0]}"
+            message = (
+                f"{UNSTEADY}: {len(failed)} requests failed, starting with the key {failed[0]}"
+            )
             self.run.record(records.Error(what=message, host=True))
         return not failed
 

@@ -330,7 +330,7 @@ class Cluster(ClusterMethods):
         """Return the URL at which clients reach a balancer through the proxy. Raises ValueError."""
         if balancer not in self._endpoints:
             names = ", ".join(self._endpoints) or "none"
-            raise ValueError(f"{balancer!r} is no balancer of this cluster; it has {names}")
+            raise ValueError(f"{balancer!r} is not a balancer of this cluster; it has {names}")
         return self._endpoints[balancer]
 
     def s3(

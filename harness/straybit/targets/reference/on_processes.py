@@ -14,7 +14,7 @@ from straybit.targets.reference.backends import ClusterBackend
 from straybit.targets.reference.cluster import Cluster, Spec
 from straybit.targets.reference.control import Control
 from straybit.targets.reference.readiness import make_ready, resume_restarted
-from straybit.targets.reference.wiring import configs, ports_needed, share_out
+from straybit.targets.reference.wiring import assign_ports, configs, ports_needed
 
 RESTART_S = 10.0
 """Time limit for a restarted node to answer on its control port."""
@@ -38,7 +38,7 @@ class ProcessBackend(ClusterBackend):
         host = ProcessHost(
             self._fork_server.get(), folder, ports=1 + ports_needed(spec.topology), keep=spec.keep
         )
-        wiring = share_out(spec.topology, host.ports[1:])  # the first port is the proxy's API
+        wiring = assign_ports(spec.topology, host.ports[1:])  # the first port is the proxy's API
         token = secrets.token_hex(16)
         controls = {
             name: Control(name, (HOST, ports.control), token)

@@ -14,7 +14,7 @@ BYTE_CHECKS = LUCK | {"gossip-crc", "content-checksum"}
 """Checks that reject a message only if its bytes were changed in transit or cannot be parsed."""
 
 
-def felt(receipt: Receipt, frames: Iterable[Frame]) -> float | None:
+def frame_read_at(receipt: Receipt, frames: Iterable[Frame]) -> float | None:
     """Return when the receiver read the gossip frame, even if it rejected it.
 
     `frames` are those that the receiver lists as received. Return None if it is not among them.
@@ -27,7 +27,7 @@ def felt(receipt: Receipt, frames: Iterable[Frame]) -> float | None:
     return None
 
 
-def request_felt(receipt: Receipt, lines: Iterable[Observation]) -> float | None:
+def request_read_at(receipt: Receipt, lines: Iterable[Observation]) -> float | None:
     """Return when a log first shows that the receiver had read the request.
 
     Either the receiver logs the request,

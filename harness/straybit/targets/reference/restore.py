@@ -242,7 +242,7 @@ def _wait_silent(cluster: Cluster, runner: _StageRunner, names: list[str]) -> st
             if view.state != "stopped" or view.inflight:
                 problems[name] = f"{name} is {view.state} with {view.inflight} requests in flight"
             elif frame_counts.get(name) != frame_count:
-                problems[name] = f"{name} still gossips"
+                problems[name] = f"{name} is still gossiping"
             frame_counts[name] = frame_count
         return problems
 

@@ -116,7 +116,7 @@ def _topology_options(topology: Topology) -> list[str]:
     if is_one_gossip_region and topology == Topology.gossip_only(servers[0]):
         return ["--gossip-only", str(servers[0])]
     if sizes.keys() != {"eu", "us"} or topology != Topology.sized(**sizes):
-        raise ValueError(f"no option stands for a cluster of {sizes}")
+        raise ValueError(f"no option describes a cluster of {sizes}")
 
     options = ["--servers", *map(str, servers)]
     if balancers != [region.balancers for region in _DEFAULT_TOPOLOGY.regions]:

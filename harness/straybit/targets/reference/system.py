@@ -91,7 +91,8 @@ class ClusterSystem(OperatedSystem):
         variant._checksum = checksum_name(checksum)
         if self._custom_traffic and variant._checksum != DEFAULT_CHECKSUM:
             raise ValueError(
-                "checksum= is for the default traffic; in straybit_workload, pass it to cluster.s3"
+                "checksum= applies only to the default traffic; "
+                "in straybit_workload, pass it to cluster.s3"
             )
         expanded = expand(flips, self._cluster.topology)
         return self.trials(*expanded, title=title, aftershock=aftershock, on=variant)

@@ -12,7 +12,7 @@ from straybit.target import Notice
 from straybit.targets.reference.cluster import Cluster
 from straybit.targets.reference.control import ControlError, Frame
 from straybit.targets.reference.inspector import without_errors
-from straybit.targets.reference.receivers import felt, notices_in, request_felt
+from straybit.targets.reference.receivers import frame_read_at, notices_in, request_read_at
 from straybit.trial.attribution import receiver_of
 from straybit_faults.receipt import Receipt
 
@@ -46,11 +46,11 @@ class TrialLogs:
 
     def when_request_was_read(self, receipt: Receipt) -> float | None:
         """Return when the receiver read an HTTP request, or None if no log shows it."""
-        return request_felt(receipt, self._cluster.observers.seen(since=self._first_line))
+        return request_read_at(receipt, self._cluster.observers.seen(since=self._first_line))
 
     def when_frame_was_read(self, receipt: Receipt) -> float:
         """Return when the receiver read a gossip frame, or infinity if it does not list it."""
-        read_at = felt(receipt, self._frames_of(receiver_of(receipt)))
+        read_at = frame_read_at(receipt, self._frames_of(receiver_of(receipt)))
         return math.inf if read_at is None else read_at
 
     def count_frames(self, link: str) -> Counter[str]:

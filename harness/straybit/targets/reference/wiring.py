@@ -64,14 +64,14 @@ class Wiring(msgspec.Struct, frozen=True):
 
 
 def ports_needed(topology: Topology) -> int:
-    """Return the number of ports that `share_out` needs."""
+    """Return the number of ports that `assign_ports` needs."""
     count = len(topology.links())
     for service in topology.services():
         count += 3 if service.kind is ServiceKind.BALANCER else 2  # see `Ports`
     return count
 
 
-def share_out(topology: Topology, free: Sequence[int]) -> Wiring:
+def assign_ports(topology: Topology, free: Sequence[int]) -> Wiring:
     """Assign ports from `free` to each service and each link."""
     unused = iter(free)
     service_ports = {}

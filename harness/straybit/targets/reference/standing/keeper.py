@@ -100,12 +100,12 @@ class _Handler(socketserver.StreamRequestHandler):
         try:
             request = _CALL.decode(line)
         except msgspec.MsgspecError as error:
-            return KeeperReply(error=f"not understood: {error}")
+            return KeeperReply(error=f"invalid request: {error}")
         if not hmac.compare_digest(request.token.encode(), self.server.token.encode()):
             return KeeperReply(error="the token is wrong")
         if request.call not in ALLOWED_CALLS:
             return KeeperReply(
-                error=f"there is no call {request.call!r}; there are {', '.join(ALLOWED_CALLS)}"
+                error=f"there is no call {request.call!r}; choose from {', '.join(ALLOWED_CALLS)}"
             )
         if request.call == "end":
             self.server.stop_requested.set()

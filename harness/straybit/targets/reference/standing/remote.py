@@ -70,7 +70,7 @@ def ask(card: Card, call: str, *names: str, within_s: float = ANSWER_S) -> Any: 
     except TimeoutError:
         message = (
             f"the keeper (process {card.pid}) did not answer {call} within {within_s:g} s; "
-            "end it by hand"
+            "stop it by hand"
         )
         if card.run:
             message += "; `straybit sweep` then removes what is left"
@@ -126,7 +126,7 @@ def _prepare_folder(folder: Path) -> None:
         folder.mkdir(parents=True, exist_ok=True)
     except OSError as error:
         raise BackendError(
-            f"{folder} cannot be made: {error.strerror}; name another folder with --cluster"
+            f"{folder} cannot be created: {error.strerror}; choose another folder with --cluster"
         ) from None
     try:
         ask(read_card(folder), "exits")

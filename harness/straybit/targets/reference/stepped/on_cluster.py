@@ -16,7 +16,7 @@ from straybit.targets.reference.beliefs import Beliefs
 from straybit.targets.reference.cluster import Cluster
 from straybit.targets.reference.control import Control, ControlError, Frame, NodeSilentError, View
 from straybit.targets.reference.inspector import without_errors
-from straybit.targets.reference.receivers import felt, notices_in
+from straybit.targets.reference.receivers import frame_read_at, notices_in
 from straybit_faults.client import ProxyError
 from straybit_faults.flip import Link
 from straybit_faults.receipt import Receipt
@@ -172,7 +172,7 @@ class ClusterMembers:
 
     def felt(self, receipt: Receipt) -> float | None:
         """See Members."""
-        return felt(receipt, self._received_frames())
+        return frame_read_at(receipt, self._received_frames())
 
     def _received_frames(self) -> tuple[Frame, ...]:
         try:

@@ -29,7 +29,7 @@ def introductions(members: Sequence[str]) -> tuple[Pair, ...]:
     return tuple((name, first) for name in (*others, *others))
 
 
-def first_beats(members: Sequence[str]) -> dict[str, int]:
+def initial_heartbeats(members: Sequence[str]) -> dict[str, int]:
     """Return each member's number of heartbeats before the flip.
 
     They differ, so that no two entries are equal.
@@ -37,7 +37,7 @@ def first_beats(members: Sequence[str]) -> dict[str, int]:
     return {name: number + 2 for number, name in enumerate(members, 1)}
 
 
-def bystanders_first(members: Sequence[str], caller: str, callee: str) -> tuple[Pair, ...]:
+def bystander_exchanges(members: Sequence[str], caller: str, callee: str) -> tuple[Pair, ...]:
     """Return exchanges in which every member except the callee calls the caller.
 
     Afterwards, the caller's next message to the callee carries every entry.
@@ -52,7 +52,7 @@ def ring(members: Sequence[str], seed: int, number: int) -> tuple[Pair, ...]:
     return tuple(zip(order, [*order[1:], order[0]], strict=True))
 
 
-def legs(members: Sequence[str], seed: int) -> tuple[Pair, ...]:
+def request_exchanges(members: Sequence[str], seed: int) -> tuple[Pair, ...]:
     """Return the exchanges that requests would need: a few others call each member."""
     order = list(members)
     Random(f"{seed}/legs").shuffle(order)

@@ -110,10 +110,10 @@ class SteppedSystem(System):
         self._receiver = flips[0].receiver
         for pair in script.introductions(self._names):
             self.members.exchange(*pair)
-        for name, count in script.first_beats(self._names).items():
+        for name, count in script.initial_heartbeats(self._names).items():
             for _ in range(count):
                 self._heartbeat(name)
-        for pair in script.bystanders_first(self._names, link.caller, link.callee):
+        for pair in script.bystander_exchanges(self._names, link.caller, link.callee):
             self.members.exchange(*pair)
         self.members.watch(link, flips[0].direction)
         return map(str, self._wrong_values())
@@ -168,7 +168,7 @@ class SteppedSystem(System):
     def reread(self) -> Iterable[Answer]:
         """Run the exchanges that requests would depend on."""
         silent = self.members.silent()
-        for caller, peer in script.legs(self._names, self._seed):
+        for caller, peer in script.request_exchanges(self._names, self._seed):
             if caller not in silent:
                 succeeded = self.members.exchange(caller, peer)
                 yield Answer(request=f"{caller} to {peer}", lost=not succeeded)

@@ -19,7 +19,7 @@ from straybit.targets.reference.cluster import Cluster, Spec
 from straybit.targets.reference.readiness import resume_all
 from straybit.targets.reference.virtual.clock import SimClock
 from straybit.targets.reference.virtual.services import SimControl, SimServices
-from straybit.targets.reference.wiring import configs, ports_needed, share_out
+from straybit.targets.reference.wiring import assign_ports, configs, ports_needed
 
 AGREE_S = 30.0
 """Time limit, in virtual seconds, until all views list all members."""
@@ -58,7 +58,7 @@ class SimBackend(ClusterBackend):
         home = cluster_folder(folder)
         data = data_folder(home, keep=spec.keep)
         ports = range(FIRST_PORT, FIRST_PORT + ports_needed(spec.topology))
-        wiring = share_out(spec.topology, ports)
+        wiring = assign_ports(spec.topology, ports)
         tasks = self.clock.tasks
         network = VirtualNetwork(tasks.loop, wiring.routes(), self._noise, seed=spec.seed)
         tasks.loop.network = network
