@@ -143,18 +143,18 @@ def test_golden_failure_is_a_reason_for_no_verdict(plan):
     """A failed golden write is recorded as an error; if none fails, nothing is recorded."""
     run = FakeRun()
     good = June(run, plan)
-    assert good.golden()
+    assert good.run_baseline()
     assert run.told == []
-    assert len(good.seen.replies) >= BASELINE_WRITES
-    key = next(iter(good.seen.replies))
+    assert len(good.observed.replies) >= BASELINE_WRITES
+    key = next(iter(good.observed.replies))
     run = FakeRun(key.__eq__)
     bad = June(run, plan)
-    assert not bad.golden()
+    assert not bad.run_baseline()
     assert [(type(record), record.host) for record in run.told] == [(Error, True)]
     assert key in run.told[0].what
     run = FakeRun()
     run.get = lambda key, **_: Stored(key, "wrong", Reply(True))
-    assert not June(run, plan).golden()
+    assert not June(run, plan).run_baseline()
 
 
 @pytest.mark.parametrize(

@@ -54,7 +54,7 @@ def flipped(folder, topology=Topology(), **how):  # noqa: B008 - frozen
         with run.load(one.request, per_storage=REQUESTS_PER_STORAGE_NODE) as load:
             trial = run.trial("july", *one.flips)
             trial.begin()
-            assert one.bring_about(trial)
+            assert one.deliver_flips(trial)
             trial.revert()
             run.wait_until(lambda: False, SETTLED_S + WINDOW_S, every_s=1.0)
         yield one, load, trial.look()
