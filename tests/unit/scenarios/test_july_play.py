@@ -137,8 +137,8 @@ def test_a_stall_spoils_what_takes_time(july):
     Without wrong values, also lost requests; with them, failed restores.
     """
     july.sticky = False
-    for through, spoiled in ((1.0, False), (0.99, True)):
-        july.overall_success = through
+    for overall_success, spoiled in ((1.0, False), (0.99, True)):
+        july.overall_success = overall_success
         assert july.may_be_host_fault is spoiled
     july.sticky = True
     for down, down_again, restored, verified in product(
@@ -148,7 +148,7 @@ def test_a_stall_spoils_what_takes_time(july):
             down,
             down_again,
             restored,
-            verified,
+            final_success,
         )
         helped = restored and verified == 1.0
         as_published = not down or down_again
@@ -203,12 +203,12 @@ def test_steady_means_that_the_first_message_does_no_harm_unchanged(july):
     ids=["nothing lost", "good machine", "stalled", "too small"],
 )
 def test_the_machine_is_blamed_only_for_what_it_may_have_caused(
-    july, through, excuse, overload, doubts
+    july, overall_success, excuse, overload, doubts
 ):
     """The run is then repeated in slow motion,
     so the trial must say that the machine was at fault.
     """
-    july.sticky, july.overall_success, told = False, through, []
+    july.sticky, july.overall_success, told = False, overall_success, []
     trial = SimpleNamespace(doubt=lambda why, *, host: told.append((why, host)))
     july.invalidate_if_host_was_slow(SimpleNamespace(excuse=excuse, overload=overload), trial)
     assert told == doubts
