@@ -24,7 +24,9 @@ NOTICED = (0.1,) * 5 + (2.0,)
 
 def missed(trial=HELD, noticed=NOTICED, found=(RIGHT,), overall_success=1.0, final_success=1.0):
     """First words of the expectations that are not met."""
-    judged = expectations(trial, noticed, found, overall_success=through, final_success=verified)
+    judged = expectations(
+        trial, noticed, found, overall_success=overall_success, final_success=final_success
+    )
     return [e.text.split(",")[0] for e in judged if not e.met]
 
 

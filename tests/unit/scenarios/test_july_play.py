@@ -141,7 +141,7 @@ def test_a_stall_spoils_what_takes_time(july):
         july.overall_success = overall_success
         assert july.may_be_host_fault is spoiled
     july.sticky = True
-    for down, down_again, restored, verified in product(
+    for down, down_again, restored, final_success in product(
         [False, True], [False, True], [False, True], [0.9, 1.0]
     ):
         july.down, july.down_again, july.restored, july.final_success = (
@@ -150,7 +150,7 @@ def test_a_stall_spoils_what_takes_time(july):
             restored,
             final_success,
         )
-        helped = restored and verified == 1.0
+        helped = restored and final_success == 1.0
         as_published = not down or down_again
         assert july.may_be_host_fault is not (helped and as_published)
     july.run.recovery, july.down = "none", False
