@@ -9,6 +9,7 @@ from __future__ import annotations
 import random
 import warnings
 from collections.abc import Iterable, Iterator
+from itertools import pairwise
 
 import msgspec
 
@@ -32,10 +33,10 @@ __all__ = [
     "read_messages",
 ]
 
-RANDOM_CUTS = 100
-"""Times that `check_wire` cuts a sample into random pieces, and into random noise."""
-MAX_PLACES = 1_000
-"""Places of a sample at which it is cut, or damaged, one at a time."""
+RANDOM_ROUNDS = 100
+"""How often `check_wire` cuts a sample into random pieces, and tries random noise."""
+MAX_OFFSETS = 1_000
+"""A sample is cut and damaged at each of its first offsets, up to this many."""
 
 __getattr__ = finder_of(__name__)
 
@@ -50,16 +51,16 @@ class Stream:
     def known(self) -> int:
         """Number of bytes that belong to messages found so far.
 
-        The proxy holds back those behind them.
+        The proxy holds back all later bytes.
         """
         return self._reader.at
 
     def feed(self, data: bytes) -> list[Message | Part]:
-        """Return what begins in the next bytes.
+        """Return the messages and parts that begin in the next bytes.
 
         Raises UnreadableError if the wire cannot read them.
         """
-        return [found for _, found in self.feed_at(data)]
+        return [item for _, item in self.feed_at(data)]
 
     def feed_at(self, data: bytes) -> list[tuple[int, Message | Part]]:
         """Return the same, each with its offset in the stream."""
@@ -88,9 +89,9 @@ def read_messages(wire: Wire, up: bytes, down: bytes = b"") -> list[ReadMessage]
 
     Raises UnreadableError, with the reason, if the wire cannot read them.
     """
-    messages = _find_messages(wire, up, down)
     return [
-        ReadMessage(one.kind, one.identity, _field_bytes(one, data)) for _, one, data in messages
+        ReadMessage(message.kind, message.identity, _field_bytes(message, data))
+        for _, message, data in _find_messages(wire, up, down)
     ]
 
 
@@ -104,6 +105,22 @@ def check_wire(wire: Wire, up: bytes, down: bytes = b"") -> None:
     Raises AssertionError with what is wrong,
     and UnreadableError if the sample itself cannot be read.
     """
+    _check_declarations(wire, up, down)
+    rng = random.Random(0)
+
+    expected = _read_events(wire, [up], [down])
+    for ups, downs in _cuts(up, down, rng):
+        assert _read_events(wire, ups, downs) == expected, (
+            f"{wire.name} finds other messages in the pieces {ups} {downs}"
+        )
+
+    for damaged in _damaged_samples(up, down, rng):
+        for event in _read_events(wire, *damaged):
+            has_crashed = isinstance(event, str) and "wire failed" in event
+            assert not has_crashed, f"{event}, reading {damaged}"
+
+
+def _check_declarations(wire: Wire, up: bytes, down: bytes) -> None:
     for direction, message, _ in _find_messages(wire, up, down):
         for field in message.fields:
             try:
@@ -114,19 +131,6 @@ def check_wire(wire: Wire, up: bytes, down: bytes = b"") -> None:
                 raise AssertionError(
                     f"{wire.name} finds what it does not declare: {error}"
                 ) from None
-    expected = _events(wire, [up], [down])
-    draw = random.Random(0)
-    for ups, downs in _cuts(up, down, draw):
-        assert _events(wire, ups, downs) == expected, (
-            f"{wire.name} finds other messages in the pieces {ups} {downs}"
-        )
-    for damaged in _damage(up, down, draw):
-        failures = [
-            event
-            for event in _events(wire, *damaged)
-            if isinstance(event, str) and "wire failed" in event
-        ]
-        assert not failures, f"{failures[0]}, reading {damaged}"
 
 
 def check_target(target: Target) -> None:
@@ -148,38 +152,38 @@ def check_target(target: Target) -> None:
 
 
 def _check_undisturbed(system: System) -> None:
-    """Raise AssertionError if a link carries no traffic,
-    or the system reports a problem although there is none.
-    """
+    """Raise AssertionError if a link carries no traffic, or the system raises a false alarm."""
     links = [*system.backend.links.wires()]
     assert links, "the target has no links: call backend.link(...) in start"
-    asked = Guard(system)
+    guarded = Guard(system)
     control = Flip(Link.parse(links[0]), Direction.UP, OffsetAim(0, 0, 0), control=True)
-    missing = [*asked.prepare((control,))]
-    assert not missing, f"the system is not steady: {missing[0]}"
-    before = asked.golden()
+    problems = [*guarded.prepare((control,))]
+    assert not problems, f"the system is not steady: {problems[0]}"
+    before = guarded.golden()
     for link in links:
         answers = _drive(system, link)
         wrong = [answer for answer in answers if answer.wrong or answer.noticed_by or answer.lost]
         assert not wrong, f"drive({link!r}) finds something wrong without any fault: {wrong[0]}"
-    for _ in asked.go_on():
-        after = asked.state()
+    for _ in guarded.go_on():
+        after = guarded.state()
         assert after == before, (
             f"state() changes although nothing is wrong: from {before} to {after}"
         )
-    notices = [*asked.notices()]
+    notices = [*guarded.notices()]
     assert not notices, f"notices() returns something although nothing is wrong: {notices[0]}"
 
 
 def _drive(system: System, link: str) -> list[Answer]:
-    """Return what clients got. Raises AssertionError if nothing came over the link."""
+    """Return what clients got. Raises AssertionError if the link carried no traffic."""
     proxy = system.backend.proxy
     with proxy.observe(link):
         answers = [*Guard(system).drive(link)]
-        came = system.backend.clock.wait_until(
-            lambda: any(one.proxy == link for one in proxy.traffic().passages), 1.0
-        )
-    assert came, (
+
+        def has_traffic() -> bool:
+            return any(event.proxy == link for event in proxy.traffic().passages)
+
+        was_used = system.backend.clock.wait_until(has_traffic, 1.0)
+    assert was_used, (
         f"drive({link!r}) sends nothing over that link: "
         "use the address that backend.link(...) returned"
     )
@@ -189,93 +193,89 @@ def _drive(system: System, link: str) -> list[Answer]:
 def _find_messages(wire: Wire, up: bytes, down: bytes) -> list[tuple[Direction, Message, bytes]]:
     """Return each message of a sample with its direction, and the bytes from its start on."""
     connection = Connection(wire)
-    return [
-        (direction, found, data[start:])
-        for direction, stream, data in (
-            (Direction.UP, connection.up, up),
-            (Direction.DOWN, connection.down, down),
-        )
-        for start, found in stream.feed_at(data)
-        if isinstance(found, Message)
-    ]
+    directions = ((Direction.UP, connection.up, up), (Direction.DOWN, connection.down, down))
+    messages = []
+    for direction, stream, data in directions:
+        for start, item in stream.feed_at(data):
+            if isinstance(item, Message):
+                messages.append((direction, item, data[start:]))
+    return messages
 
 
-def _events(wire: Wire, ups: Iterable[bytes], downs: Iterable[bytes]) -> list[object]:
+def _read_events(wire: Wire, ups: Iterable[bytes], downs: Iterable[bytes]) -> list[object]:
     """Return everything that is found in both directions, and why reading ended early."""
     connection = Connection(wire)
     events: list[object] = []
     for stream, pieces in ((connection.up, ups), (connection.down, downs)):
         try:
             for piece in pieces:
-                for start, found in stream.feed_at(piece):
-                    _add(events, start, found)
+                for start, item in stream.feed_at(piece):
+                    _add_event(events, start, item)
         except UnreadableError as error:
             events.append(str(error))
     return events
 
 
-def _add(events: list[object], start: int, found: Message | Part) -> None:
-    """Add one event.
-
-    Parts that continue each other are one: where a part ends may depend on the cuts.
-    """
-    if isinstance(found, Message):
-        events.append((start, msgspec.structs.replace(found, layout=()), found.fields))
+def _add_event(events: list[object], start: int, item: Message | Part) -> None:
+    """Add an event. Parts that continue each other are merged, since cuts may split them."""
+    if isinstance(item, Message):
+        events.append((start, msgspec.structs.replace(item, layout=()), item.fields))
         return
-    before = events[-1] if events else None
+    previous = events[-1] if events else None
     if (
-        isinstance(before, Part)
-        and before.field == found.field
-        and before.at + before.length == before.size
+        isinstance(previous, Part)
+        and previous.field == item.field
+        and previous.at + previous.length == previous.size
     ):
-        size, length = before.size + found.size, before.length + found.length
-        events[-1] = Part(size, found.field, before.at, length, last=found.last)
+        size = previous.size + item.size
+        length = previous.length + item.length
+        events[-1] = Part(size, item.field, previous.at, length, last=item.last)
     else:
-        events.append(found)
+        events.append(item)
 
 
-def _cuts(up: bytes, down: bytes, draw: random.Random) -> Iterator[tuple[list[bytes], list[bytes]]]:
-    """Yield both streams byte by byte, cut at each place, and in random pieces."""
+def _cuts(up: bytes, down: bytes, rng: random.Random) -> Iterator[tuple[list[bytes], list[bytes]]]:
+    """Yield both streams byte by byte, cut at each offset, and in random pieces."""
     yield [bytes([byte]) for byte in up], [bytes([byte]) for byte in down]
-    for place in range(min(MAX_PLACES, max(len(up), len(down)))):
-        yield [up[:place], up[place:]], [down[:place], down[place:]]
-    for _ in range(RANDOM_CUTS):
-        yield _cut_randomly(up, draw), _cut_randomly(down, draw)
+    for offset in range(min(MAX_OFFSETS, max(len(up), len(down)))):
+        yield [up[:offset], up[offset:]], [down[:offset], down[offset:]]
+    for _ in range(RANDOM_ROUNDS):
+        yield _cut_randomly(up, rng), _cut_randomly(down, rng)
 
 
-def _cut_randomly(data: bytes, draw: random.Random) -> list[bytes]:
-    places = sorted(draw.choices(range(len(data) + 1), k=draw.randrange(10)))
-    return [data[a:b] for a, b in zip([0, *places], [*places, len(data)], strict=True)]
+def _cut_randomly(data: bytes, rng: random.Random) -> list[bytes]:
+    offsets = sorted(rng.choices(range(len(data) + 1), k=rng.randrange(10)))
+    return [data[start:stop] for start, stop in pairwise([0, *offsets, len(data)])]
 
 
-def _damage(
-    up: bytes, down: bytes, draw: random.Random
+def _damaged_samples(
+    up: bytes, down: bytes, rng: random.Random
 ) -> Iterator[tuple[list[bytes], list[bytes]]]:
-    """Yield the sample with one flipped bit in each byte in turn,
-    its pieces in another order, and noise.
-    """
-    for place in range(min(MAX_PLACES, len(up))):
-        yield [_flip_bit(up, place, draw)], [down]
-    for place in range(min(MAX_PLACES, len(down))):
-        yield [up], [_flip_bit(down, place, draw)]
-    for _ in range(RANDOM_CUTS):
-        yield _shuffle_pieces(up, draw), _shuffle_pieces(down, draw)
-        yield [draw.randbytes(draw.randrange(100))], [draw.randbytes(draw.randrange(100))]
+    """Yield the sample with a flipped bit in each byte in turn, shuffled pieces, and noise."""
+    for offset in range(min(MAX_OFFSETS, len(up))):
+        yield [_flip_bit(up, offset, rng)], [down]
+    for offset in range(min(MAX_OFFSETS, len(down))):
+        yield [up], [_flip_bit(down, offset, rng)]
+    for _ in range(RANDOM_ROUNDS):
+        yield _shuffle_pieces(up, rng), _shuffle_pieces(down, rng)
+        yield [rng.randbytes(rng.randrange(100))], [rng.randbytes(rng.randrange(100))]
 
 
-def _shuffle_pieces(data: bytes, draw: random.Random) -> list[bytes]:
-    pieces = _cut_randomly(data, draw)
-    return draw.sample(pieces, len(pieces))
+def _shuffle_pieces(data: bytes, rng: random.Random) -> list[bytes]:
+    pieces = _cut_randomly(data, rng)
+    return rng.sample(pieces, len(pieces))
 
 
-def _flip_bit(data: bytes, place: int, draw: random.Random) -> bytes:
-    return data[:place] + bytes([data[place] ^ 1 << draw.randrange(8)]) + data[place + 1 :]
+def _flip_bit(data: bytes, offset: int, rng: random.Random) -> bytes:
+    damaged = bytearray(data)
+    damaged[offset] ^= 1 << rng.randrange(8)
+    return bytes(damaged)
 
 
 def _field_bytes(message: Message, data: bytes) -> dict[str, bytes]:
     """Return the bytes of each field whose length is known."""
     return {
-        one.name: data[one.at : one.at + one.length]
-        for one in message.fields
-        if one.length is not None
+        field.name: data[field.at : field.at + field.length]
+        for field in message.fields
+        if field.length is not None
     }

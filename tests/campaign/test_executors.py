@@ -32,8 +32,7 @@ def outcomes(played):
 def alone():
     """Every spec, played in this process."""
     lanes = Here(Player)
-    with closing(lanes.run("sim", SPECS)) as played:
-        found = outcomes(played)
+    found = outcomes(lanes.run("sim", SPECS))
     lanes.close()
     return found
 
@@ -62,15 +61,17 @@ def test_a_worker_that_dies_takes_no_trial_with_it():
     """
     others, lanes = {*multiprocessing.active_children()}, ProcessLanes(Idle, 2)
     played = []
+
+    def kill_a_worker_after_three(attempts):
+        played.append(attempts)
+        if len(played) == 3:
+            ({*multiprocessing.active_children()} - others).pop().kill()
+            assert LIVE.wait_until(
+                lambda: {*multiprocessing.active_children()} <= others, STARTED_S
+            )
+
     try:
-        with closing(lanes.run("sim", SPECS)) as ended:
-            for done in ended:
-                played.append(done)
-                if len(played) == 3:
-                    ({*multiprocessing.active_children()} - others).pop().kill()
-                    assert LIVE.wait_until(
-                        lambda: {*multiprocessing.active_children()} <= others, STARTED_S
-                    )
+        lanes.run("sim", SPECS, on_result=kill_a_worker_after_three)
     finally:
         lanes.close()
     assert len(played) == len(SPECS)
@@ -90,7 +91,7 @@ def test_a_trial_that_kills_its_workers_is_invalid_and_the_others_are_not():
     killer = found.pop("abcdef-5")
     assert (str(killer.outcome), killer.why) == (
         "INVALID",
-        "the host failed: 3 workers died at this trial",
+        "the host failed: 3 workers died during this trial",
     )
     assert found == idle(spec for spec in SPECS[:8] if spec.id != "abcdef-5")
 
@@ -99,11 +100,8 @@ def test_what_a_trial_raises_reaches_the_caller():
     """The error for an impossible flip reaches the caller."""
     wrong = TrialSpec(id="abcdef-0", flips=("1/gossip-1:gossip-2/up/state/0",))
     lanes = Here(Player)
-    with (
-        closing(lanes.run("sim", [wrong])) as played,
-        pytest.raises(ValueError, match="needs KIND"),
-    ):
-        next(played)
+    with pytest.raises(ValueError, match="needs KIND"):
+        lanes.run("sim", [wrong])
 
 
 # A real Dask cluster on loopback: a scheduler and its workers, each a process of its own.
@@ -178,15 +176,14 @@ def test_a_dask_cluster_that_loses_a_worker_plays_every_trial_once(place, alone)
     and none counts twice.
     """
     played = []
-    with (
-        _worker(place) as second,
-        closing(_with_workers(_address(place), 2)) as lanes,
-        closing(lanes.run("sim", SPECS)) as ended,
-    ):
-        for done in ended:
-            played.append(done)
+    with _worker(place) as second, closing(_with_workers(_address(place), 2)) as lanes:
+
+        def kill_a_worker_after_four(attempts):
+            played.append(attempts)
             if len(played) == 4:
                 second.kill()
+
+        lanes.run("sim", SPECS, on_result=kill_a_worker_after_four)
     assert sorted(trial.id for *_, trial in played) == sorted(alone)
     assert outcomes(played) == alone
 

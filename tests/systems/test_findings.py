@@ -92,7 +92,7 @@ def test_the_findings_are_still_there(system):
     assert ended.stdout.startswith(version), "measure docs/systems.md again with this version"
     assert {f"{row[0]}/{row[1]}": row[2] for row in result["tables"][0]["rows"]} == fields
     assert {one["outcome"] for one in result["trials"] if one["kind"] == "control"} == {"MASKED"}
-    assert "did not come" not in ended.stdout
+    assert "were not seen" not in ended.stdout
     assert not [
         one for trial in result["trials"] for one in trial["receipts"] if "any" in one["link"]
     ]
@@ -142,7 +142,7 @@ def test_a_server_that_does_not_start_is_reported_in_one_line():
     """The line quotes the server's own error."""
     progress, line = check("etcd", "--set", "no-such=1", code=2).stderr.splitlines()
     assert progress.startswith("starting")
-    assert "ended without a flip: flag provided but not defined: -no-such" in line
+    assert "exited without a flip: flag provided but not defined: -no-such" in line
 
 
 @pytest.fixture

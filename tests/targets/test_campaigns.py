@@ -75,7 +75,7 @@ def test_a_message_that_never_comes(straybit, tmp_path):
         "campaign", "price:Impatient", "--census", "client:server/push", "--out", tmp_path / "none"
     )
     assert ended.exit_code == 2
-    assert "never came; what came on that link, in that direction: command" in ended.output
+    assert "was not seen. Messages seen on that link, in that direction: command" in ended.output
 
 
 def test_a_recording_begins_with_new_connections_and_leaves_no_toxic(start_target):

@@ -1,5 +1,5 @@
 """Campaigns: many trials over a space of flips, ending in a map of dangerous bits.
 
-`space` lists the bits of a message and plans which to flip, `conduct` plays the plan on an executor
-and saves every outcome, and `map` summarises the outcomes.
+`space` lists the bits of a message and plans which to flip, `conduct` plays the plan and records
+every outcome, `map` summarises the outcomes, and `files` writes the map and the reports.
 """

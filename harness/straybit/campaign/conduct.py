@@ -1,7 +1,6 @@
-"""Conduct a campaign: play the trials of its plan that have no result yet,
-and record each try as soon as it ends.
+"""Conduct a campaign: play the trials that have no result yet, and record each one at once.
 
-Two golden runs come first: they show that the system is steady without a fault.
+Two baseline runs come first, to show that the system is steady without a fault.
 Each session writes a journal.
 A resumed campaign plays only the trials that no journal has, even after a SIGKILL.
 """
@@ -10,27 +9,28 @@ from __future__ import annotations
 
 import time
 from collections.abc import Callable, Iterator
-from contextlib import closing, contextmanager
+from contextlib import contextmanager
+from itertools import takewhile
 from pathlib import Path
 
 import msgspec
 
 from straybit.backends import BackendError
 from straybit.campaign.executors import Lanes
+from straybit.campaign.map import Map
 from straybit.campaign.space import Plan
 from straybit.campaign.spec import TrialSpec
 from straybit.campaign.stop import Stop
-from straybit.campaign.store import Store, journal_paths
+from straybit.campaign.store import Store, baseline_record, journal_paths
+from straybit.campaign.worker import Records
 from straybit.journal import records
-from straybit.journal.file import Journal
-from straybit.journal.head import describe_run
+from straybit.journal.file import JOURNAL, Journal
 from straybit.journal.records import Trial
 from straybit.outcome import DANGEROUS, Outcome
 
 
 class Tally(msgspec.Struct, frozen=True):
-    """Progress of a campaign: `done` of `planned` trials have a result,
-    and `dangerous` flips were found.
+    """The progress of a campaign: `done` of `planned` trials have a result.
 
     `played` and `elapsed_s` are about this session. `stopped` says why it stopped early, if it did.
     """
@@ -48,18 +48,13 @@ class Tally(msgspec.Struct, frozen=True):
         return self.played / self.elapsed_s if self.elapsed_s else 0.0
 
     def line(self) -> str:
-        """Return the progress in one line,
-        with the time that the rest takes at this session's rate.
-        """
-        left = (
-            f", {(self.planned - self.done) * self.elapsed_s / self.played:.0f} s left"
-            if self.played
-            else ""
-        )
-        return (
-            f"{self.done} of {self.planned} trials, {self.per_second:.1f}/s{left}, "
-            f"{self.dangerous} dangerous"
-        )
+        """Return the progress in one line, with the time left at this session's rate."""
+        parts = [f"{self.done} of {self.planned} trials", f"{self.per_second:.1f}/s"]
+        if self.played:
+            left_s = (self.planned - self.done) * self.elapsed_s / self.played
+            parts.append(f"{left_s:.0f} s left")
+        parts.append(f"{self.dangerous} dangerous")
+        return ", ".join(parts)
 
 
 def conduct(
@@ -68,75 +63,68 @@ def conduct(
     lanes: Lanes,
     *,
     stop: Stop = Stop(),  # noqa: B008 - frozen
+    baseline: Map | None = None,
     command: str = "",
     progress: Callable[[Tally], None] = lambda _: None,
 ) -> Tally:
-    """Play the trials of the store's plan that have no result yet, on `lanes`,
-    until all are done or `stop` applies.
+    """Play the trials that have no result yet, until all are done or `stop` applies.
 
     Finished trials are saved even if an exception is raised, and a later call continues after them.
-    Raises ExecutorError, OSError, KeyboardInterrupt,
-    and what playing a trial raises (BackendError).
+    `baseline` is the map that the campaign is judged against from now on.
+    Raises ExecutorError, BackendError and OSError.
     """
-    if store.done and not journal_paths(
-        folder
-    ):  # the trials are only in the database, which `save` replaces
+    if store.done and not journal_paths(folder):
+        # The trials are only in the database, which `save` replaces.
         with _open_journal(store, folder, command) as journal:
             for trial in store.trials():
                 journal.write(trial)
     store.save(folder)
-    pending, began = store.pending(), time.monotonic()
+
+    pending = store.pending()
+    began = time.monotonic()
     tally = _count(store, stop, played=0, elapsed_s=0.0)
-    if pending and not tally.stopped:
-        with (
-            _open_journal(store, folder, command) as journal,
-            closing(lanes.run(store.backend, pending)) as ended,
-        ):
-            for played, attempts in enumerate(ended, 1):
-                for trial in attempts:
-                    journal.write(trial)
-                    store.put(trial)
-                tally = _count(store, stop, played=played, elapsed_s=time.monotonic() - began)
-                progress(tally)
-                if tally.stopped:
-                    break
+    has_work = pending and not tally.stopped
+    if not has_work and baseline == store.baseline:
+        return tally
+
+    store.baseline = baseline
+    with _open_journal(store, folder, command) as journal:
+
+        def record(attempts: Records) -> None:
+            nonlocal tally
+            for trial in attempts:
+                journal.write(trial)
+                store.put(trial)
+            elapsed_s = time.monotonic() - began
+            tally = _count(store, stop, played=tally.played + 1, elapsed_s=elapsed_s)
+            progress(tally)
+
+        until_stopped = takewhile(lambda _: not tally.stopped, pending)
+        lanes.run(store.backend, until_stopped, on_result=record)
     return tally
 
 
 def _count(store: Store, stop: Stop, *, played: int, elapsed_s: float) -> Tally:
-    dangerous = sum(store.counts[outcome] for outcome in DANGEROUS)
     return Tally(
-        len(store.plan.flips),
-        store.done,
-        dangerous,
-        played,
-        elapsed_s,
-        stop.reason(store.counts, elapsed_s),
+        planned=len(store.plan.flips),
+        done=store.done,
+        dangerous=sum(store.counts[outcome] for outcome in DANGEROUS),
+        played=played,
+        elapsed_s=elapsed_s,
+        stopped=stop.reason(store.counts, elapsed_s),
     )
 
 
 @contextmanager
 def _open_journal(store: Store, folder: Path, command: str) -> Iterator[Journal]:
-    """Start this session's journal with the plan in it.
-
-    Exceptions of the block are recorded and raised again.
-    """
-    plan, number = store.plan, len(journal_paths(folder)) + 1
-    head = describe_run(
-        f"{'census' if plan.whole else 'sample'} {plan.message.aimed}",
-        command=command,
-        id=folder.name,
-        backend=store.backend,
-        seed=plan.setup.seed,
-        defences=plan.setup.defences,
-        servers={} if plan.setup.target else {"eu": (plan.setup.nodes, 0)},
-        target=plan.setup.target or "reference",
-    )
-    with Journal(
-        folder / ("journal.ndjson" if number == 1 else f"journal-{number}.ndjson")
-    ) as journal:
-        journal.write(head)
-        journal.write(records.Campaign(backend=store.backend, plan=msgspec.to_builtins(plan)))
+    """Start this session's journal with the plan. Exceptions are recorded and raised again."""
+    session = len(journal_paths(folder)) + 1
+    name = JOURNAL if session == 1 else f"journal-{session}.ndjson"
+    with Journal(folder / name) as journal:
+        journal.write(store.describe_session(folder, command))
+        journal.write(records.Campaign(backend=store.backend, plan=msgspec.to_builtins(store.plan)))
+        if store.baseline is not None:
+            journal.write(baseline_record(store.baseline))
         try:
             yield journal
         except KeyboardInterrupt:
@@ -151,39 +139,39 @@ def _open_journal(store: Store, folder: Path, command: str) -> Iterator[Journal]
 
 
 def play_golden_runs(plan: Plan, lanes: Lanes, backend: str) -> None:
-    """Play the plan's first trial, which is a control, twice.
+    """Play two baseline runs: the plan's first trial, which is a control.
 
-    Raises BackendError if the run is not steady: its outcome is not MASKED, it loses a request,
-    its message is not the recorded one, or, in the simulator, the two runs differ.
+    Raises BackendError if a run is not MASKED, loses a request, or sends another message than
+    the recorded one, or if the two runs differ in the simulator.
     """
     specs = [
-        TrialSpec(id=f"golden-{number}", flips=plan.flips[:1], setup=plan.setup)
+        TrialSpec(id=f"baseline-{number}", flips=plan.flips[:1], setup=plan.setup)
         for number in (1, 2)
     ]
-    with closing(lanes.run(backend, specs)) as played:
-        runs = [attempts[-1] for attempts in played]
-    for run in runs:
-        _check_golden(
-            run, "" if plan.setup.target else plan.message.crc
-        )  # a target's messages may vary
-    if backend == "sim" and runs[0] != msgspec.structs.replace(runs[1], id=runs[0].id):
+    first, second = (attempts[-1] for attempts in lanes.run(backend, specs))
+
+    expected_crc = "" if plan.setup.target else plan.message.crc  # a target's messages may vary
+    for run in (first, second):
+        _check_baseline_run(run, expected_crc)
+    if backend == "sim" and first != msgspec.structs.replace(second, id=first.id):
         raise BackendError(
-            "two golden runs of one seed differ in the simulator: this is a bug in straybit"
+            "two baseline runs with the same seed differ in the simulator; "
+            "this is a bug in straybit"
         )
 
 
-def _check_golden(run: Trial, crc: str) -> None:
+def _check_baseline_run(run: Trial, expected_crc: str) -> None:
     if run.outcome is not Outcome.MASKED:
         raise BackendError(
-            f"the golden run is not steady: without a fault it ended {run.outcome}, {run.why}"
+            f"the baseline run is not steady: without a fault it ended {run.outcome}, {run.why}"
         )
     if run.requests_lost:
         raise BackendError(
-            "the golden run is not steady: "
+            "the baseline run is not steady: "
             f"without a fault it lost {run.requests_lost} request legs"
         )
-    carried = run.receipts[0].crc
-    if crc and carried and carried != crc:
+    crc = run.receipts[0].crc
+    if expected_crc and crc and crc != expected_crc:
         raise BackendError(
-            f"the golden run carried another message ({carried}) than was recorded ({crc})"
+            f"the baseline run carried another message ({crc}) than was recorded ({expected_crc})"
         )

@@ -8,6 +8,7 @@ from pathlib import Path
 import msgspec
 
 from straybit.campaign.map import SCHEMA, Map
+from straybit.inputs.files import read_json_bytes
 
 
 class MapError(ValueError):
@@ -15,8 +16,9 @@ class MapError(ValueError):
 
 
 class FieldChange(msgspec.Struct, frozen=True):
-    """Changes in one field, without its owner's name:
-    how many bits became or stopped being dangerous, and which.
+    """The bits of one field that became dangerous (`more`), or stopped being so (`less`).
+
+    `field` is the name without its owner's.
     """
 
     field: str
@@ -25,12 +27,13 @@ class FieldChange(msgspec.Struct, frozen=True):
     bits: tuple[str, ...]
 
     def __str__(self) -> str:
-        parts = [f"+{self.more}" if self.more else "", f"-{self.less}" if self.less else ""]
-        one = self.more + self.less == 1
-        return (
-            f"{' and '.join(filter(None, parts))} dangerous bit{'' if one else 's'} in "
-            f"`{self.field}`"
-        )
+        counts = []
+        if self.more:
+            counts.append(f"+{self.more}")
+        if self.less:
+            counts.append(f"-{self.less}")
+        noun = "bit" if self.more + self.less == 1 else "bits"
+        return f"{' and '.join(counts)} dangerous {noun} in `{self.field}`"
 
 
 class Diff(msgspec.Struct, frozen=True):
@@ -52,11 +55,13 @@ def read_map(path: Path) -> Map:
     """Read a map.json, given its path or a campaign's folder. Raises MapError."""
     file = path / "map.json" if path.is_dir() else path
     try:
-        data = file.read_bytes()
+        data = read_json_bytes(file)
     except OSError as error:
         raise MapError(
             f"{file} cannot be read ({error.strerror}): name a campaign's folder or its map.json"
         ) from None
+    except ValueError as error:
+        raise MapError(f"{error}; it is not a map") from None
     try:
         schema = _SCHEMA.decode(data).schema
         if schema != SCHEMA:
@@ -82,69 +87,66 @@ def newly_dangerous(old: Map | None, new: Map) -> frozenset[tuple[str, int]]:
     Without `old`, return all.
     A bit that `old` did not try is left out, unless `old` does not have the field at all.
     """
-    safe = (
-        {row.name: {cell.bit for cell in row.cells if not cell.dangerous} for row in old.fields}
-        if old
-        else {}
-    )
-    dangerous = [(row.name, cell.bit) for row in new.fields for cell in row.cells if cell.dangerous]
-    return frozenset(
-        (field, bit) for field, bit in dangerous if field not in safe or bit in safe[field]
-    )
+    safe_before: dict[str, set[int]] = {}
+    if old is not None:
+        for row in old.fields:
+            safe_before[row.name] = {cell.bit for cell in row.cells if not cell.dangerous}
+
+    bits: set[tuple[str, int]] = set()
+    for row in new.fields:
+        dangerous = {cell.bit for cell in row.cells if cell.dangerous}
+        if row.name in safe_before:
+            dangerous &= safe_before[row.name]
+        bits.update((row.name, bit) for bit in dangerous)
+    return frozenset(bits)
 
 
 def check_comparable(old: Map, message: str) -> None:
-    """Raise MapError unless `old` is a map of the same kind of message as `message`,
-    written as in `Map.message`.
+    """Raise MapError unless `old` is a map of the same kind of message as `message`.
+
+    `message` is written as in `Map.message`.
     """
-    if _kind(old.message) != _kind(message):
+    if _message_kind(old.message) != _message_kind(message):
         raise MapError(
             f"{old.message} and {message} are different kinds of message; compare maps of one kind"
         )
 
 
 def compare(old: Map, new: Map) -> Diff:
-    """Return which bits became dangerous from `old` to `new`,
-    and which stopped being dangerous, by field.
+    """Return the bits that became dangerous from `old` to `new`, or stopped being so, by field.
 
     Only bits that both maps tried are compared.
     If only one map has a field, all its dangerous bits count.
     Raises MapError if the maps are of different kinds of messages.
     """
     check_comparable(old, new.message)
-    more, less = newly_dangerous(old, new), newly_dangerous(new, old)
-    names = sorted({_bare(field) for field, _ in more | less})
-    changes = [_change(name, more, less) for name in names]
-    partial = tuple(
-        (
-            f"{name} is partial: it tried {found.tried} of {found.bits} bits, "
-            "and only those that both tried are compared"
-        )
-        for name, found in (("old", old), ("new", new))
-        if found.tried < found.bits
-    )
-    return Diff(
-        tuple(sorted(changes, key=lambda change: (-change.more, change.less, change.field))),
-        partial,
-    )
+    worse = newly_dangerous(old, new)
+    better = newly_dangerous(new, old)
+    names = {_without_owner(field) for field, _ in worse | better}
+    changes = [_change(name, worse, better) for name in names]
+    changes.sort(key=lambda change: (-change.more, change.less, change.field))
+
+    partial = []
+    for name, bit_map in (("old", old), ("new", new)):
+        if bit_map.tried < bit_map.bits:
+            partial.append(
+                f"{name} is partial: it tried {bit_map.tried} of {bit_map.bits} bits, "
+                "and only those that both tried are compared"
+            )
+    return Diff(tuple(changes), tuple(partial))
 
 
 def _change(
-    name: str, more: Iterable[tuple[str, int]], less: Iterable[tuple[str, int]]
+    name: str, worse: Iterable[tuple[str, int]], better: Iterable[tuple[str, int]]
 ) -> FieldChange:
-    worse = sorted(bit for bit in more if _bare(bit[0]) == name)
-    better = sorted(bit for bit in less if _bare(bit[0]) == name)
-    where = tuple(
-        f"{sign}{field}/{bit}"
-        for sign, bits in (("+", worse), ("-", better))
-        for field, bit in bits
-    )
-    return FieldChange(name, len(worse), len(better), where)
+    added = [f"+{field}/{bit}" for field, bit in sorted(worse) if _without_owner(field) == name]
+    removed = [f"-{field}/{bit}" for field, bit in sorted(better) if _without_owner(field) == name]
+    return FieldChange(name, len(added), len(removed), (*added, *removed))
 
 
-def _kind(message: str) -> str:
+def _message_kind(message: str) -> str:
     return message.split("/")[2]
 
 
-def _bare(field: str) -> str:
+def _without_owner(field: str) -> str:
     return field.rpartition(".")[2]

@@ -1,178 +1,118 @@
-"""Play trials in this process, in a pool of processes,
-or on a Dask cluster, all through `concurrent.futures`.
-
-If a worker dies, only the trials that it was playing are affected.
-They are played again, one at a time, to find a trial that kills its workers:
-after `DEATHS_MAX` deaths, that trial is INVALID.
-"""
+"""Where a campaign plays its trials: in this process, in a pool of processes, or on Dask."""
 
 from __future__ import annotations
 
 import multiprocessing
-from collections.abc import Generator, Iterable
-from concurrent.futures import FIRST_COMPLETED, Executor, Future, ProcessPoolExecutor, wait
-from concurrent.futures.process import BrokenProcessPool
+from collections.abc import Callable, Iterable
+from concurrent import futures
 from contextlib import suppress
 from importlib.metadata import version
-from itertools import islice
-from typing import Any, Protocol, cast
+from typing import Any, cast
 
 from straybit.backends import clean_up_on_error
 from straybit.campaign.spec import TrialSpec
-from straybit.campaign.worker import Attempts, NewPlayer, close_player, play, this_version
+from straybit.campaign.worker import NewPlayer, Records, WorkerDriver, close_player, this_version
+from straybit.experiment.confirm import once
+from straybit.experiment.loop import NO_LIMITS, ExperimentLimits, run_experiment, run_inline
+from straybit.experiment.model import Executor, Probe
+from straybit.experiment.pool import MAX_WORKER_DEATHS, PoolExecutor
 from straybit.journal.records import Trial
 from straybit.outcome import Outcome
 
-AHEAD = 4
-"""Trials submitted ahead per lane, so that no worker has to wait for the next one."""
-DEATHS_MAX = 3
-"""Number of workers that a trial may kill before it is INVALID.
-
-Dask's `allowed-failures` has the same value.
-"""
-CONNECT_S = 10.0
+SIMULATED_TRIALS_PER_LANE = 4
+"""Simulated trials are so short that a lane needs a queue, or it would mostly wait for the next."""
+CONNECT_TIMEOUT_S = 10.0
 
 
 class ExecutorError(RuntimeError):
     """No worker can play trials. The message says why and what to do."""
 
 
-class Lanes(Protocol):
-    """Plays trials concurrently."""
-
-    def run(self, backend: str, specs: Iterable[TrialSpec]) -> Generator[Attempts, None, None]:
-        """Play every spec once and yield the results as they finish.
-
-        Closing the generator drops unfinished trials.
-        """
-
-    def close(self) -> None:
-        """Stop the workers."""
-
-
-class Here:
-    """Plays trials one after the other, in this process."""
+class Lanes:
+    """Plays trials with the players that `new_player` creates, one in each process."""
 
     def __init__(self, new_player: NewPlayer) -> None:
         self._new_player = new_player
 
-    def run(self, backend: str, specs: Iterable[TrialSpec]) -> Generator[Attempts, None, None]:
-        """See Lanes."""
-        for spec in specs:
-            yield play(self._new_player, backend, spec)
+    def run(
+        self,
+        backend: str,
+        specs: Iterable[TrialSpec],
+        *,
+        limits: ExperimentLimits = NO_LIMITS,
+        on_result: Callable[[Records], None] = lambda _: None,
+    ) -> list[Records]:
+        """Play each spec, and return the results in the order in which they finished.
+
+        `specs` is read lazily, and `on_result` gets each result at once.
+        """
+        probes = (Probe(spec.setup.target or "reference", spec) for spec in specs)
+        return run_experiment(
+            WorkerDriver(self._new_player, backend),
+            lambda _: probes,
+            once,  # the player repeats a trial by itself; see `WorkerDriver`
+            limits=limits,
+            on_result=on_result,
+            executor=self._executor(backend),
+        )
+
+    def close(self) -> None:
+        """Stop the workers and their systems."""
+        raise NotImplementedError
+
+    def _executor(self, backend: str) -> Executor:
+        raise NotImplementedError
+
+
+class Here(Lanes):
+    """Plays trials one after the other, in this process."""
 
     def close(self) -> None:
         """Stop the systems that were started."""
         close_player(self._new_player)
 
+    def _executor(self, backend: str) -> Executor:
+        return run_inline
 
-class ProcessLanes:
-    """Plays trials in `lanes` processes, each with its own systems.
 
-    It submits a few ahead of those that run.
-    """
+class ProcessLanes(Lanes):
+    """Plays trials in `lanes` processes. A trial that keeps killing its process is INVALID."""
 
     def __init__(self, new_player: NewPlayer, lanes: int) -> None:
+        super().__init__(new_player)
         self.lanes = lanes
-        self._new_player = new_player
-        self._pool = self._open_pool()
-
-    def run(self, backend: str, specs: Iterable[TrialSpec]) -> Generator[Attempts, None, None]:
-        """See Lanes."""
-        left = iter(specs)
-        running: dict[Future[Attempts], TrialSpec] = {}
-        try:
-            while True:
-                for spec in islice(left, AHEAD * self.lanes - len(running)):
-                    running[self._submit(backend, spec)] = spec
-                if not running:
-                    return
-                ended, _ = wait(running, return_when=FIRST_COMPLETED)
-                if any(map(_is_broken, ended)):
-                    ended, _ = wait(running)  # the pool is broken, so all of them end now
-                lost = [running.pop(future) for future in ended if _is_broken(future)]
-                for future in ended & running.keys():
-                    yield _result(future, running.pop(future))
-                if lost:
-                    self._replace_pool()
-                for spec in lost:
-                    yield self._play_alone(backend, spec)
-        finally:
-            for future in running:
-                future.cancel()
-
-    def _submit(self, backend: str, spec: TrialSpec) -> Future[Attempts]:
-        """Submit a trial.
-
-        If a worker has died since the last one, the trial is lost like those that were running.
-        """
-        try:
-            return self._pool.submit(play, self._new_player, backend, spec)
-        except BrokenProcessPool as error:
-            lost: Future[Attempts] = Future()
-            lost.set_exception(error)
-            return lost
-
-    def _play_alone(self, backend: str, spec: TrialSpec) -> Attempts:
-        """Replay a trial whose worker died.
-
-        No other trial runs meanwhile, which shows whether it kills workers.
-        """
-        for _ in range(DEATHS_MAX):
-            future = self._submit(backend, spec)
-            if not _is_broken(future):
-                return _result(future, spec)
-            self._replace_pool()
-        return _give_up(spec)
+        self._pool = PoolExecutor(self._open_pool, in_flight=lanes, give_up=_give_up)
 
     def close(self) -> None:
-        """Stop the pool when the running trials have ended."""
-        self._pool.shutdown(cancel_futures=True)
+        """Stop the pool once the running trials have finished."""
+        self._pool.close()
 
-    def _open_pool(self) -> Executor:
-        """Return a new pool.
+    def _executor(self, backend: str) -> Executor:
+        per_lane = SIMULATED_TRIALS_PER_LANE if backend == "sim" else 1
+        self._pool.in_flight = per_lane * self.lanes
+        return self._pool
 
-        Its processes are spawned, because a fork would copy locks that our threads hold.
-        """
-        return ProcessPoolExecutor(self.lanes, mp_context=multiprocessing.get_context("spawn"))
-
-    def _replace_pool(self) -> None:
-        """Replace a pool that is broken because one of its processes has died.
-
-        Dask's pool never breaks.
-        """
-        self.close()
-        self._pool = self._open_pool()
+    def _open_pool(self) -> futures.Executor:
+        # A fork would copy the locks that our threads hold.
+        context = multiprocessing.get_context("spawn")
+        return futures.ProcessPoolExecutor(self.lanes, mp_context=context)
 
 
-def _is_broken(future: Future[Attempts]) -> bool:
-    return isinstance(future.exception(), BrokenProcessPool)
-
-
-def _give_up(spec: TrialSpec) -> Attempts:
-    why = f"the host failed: {DEATHS_MAX} workers died at this trial"
+def _give_up(probe: Probe[TrialSpec]) -> Records:
+    spec = probe.fault
+    why = f"the host failed: {MAX_WORKER_DEATHS} workers died during this trial"
     return (Trial(id=spec.id, outcome=Outcome.INVALID, flips=spec.flips, why=why),)
-
-
-def _result(future: Future[Attempts], spec: TrialSpec) -> Attempts:
-    if (
-        type(future.exception()).__name__ == "KilledWorker"
-    ):  # Dask's exception; Dask may not be installed
-        return _give_up(spec)
-    return future.result()
 
 
 class Dask(ProcessLanes):
     """Plays trials on the workers of the Dask cluster whose scheduler is at `address`.
 
-    Dask reassigns lost trials.
     Raises ExecutorError if the scheduler does not answer within `connect_s` seconds,
-    has no workers,
-    or a worker has another version of straybit.
+    if it has no workers, or if a worker has another version of straybit.
     """
 
     def __init__(
-        self, new_player: NewPlayer, address: str, *, connect_s: float = CONNECT_S
+        self, new_player: NewPlayer, address: str, *, connect_s: float = CONNECT_TIMEOUT_S
     ) -> None:
         try:
             from distributed import Client  # noqa: PLC0415 - an extra
@@ -194,27 +134,26 @@ class Dask(ProcessLanes):
             self._client.run(close_player, self._new_player)
         self._client.close()
 
-    def _open_pool(self) -> Executor:
-        return cast(Executor, self._client.get_executor(pure=False, retries=0))
+    def _open_pool(self) -> futures.Executor:
+        return cast(futures.Executor, self._client.get_executor(pure=False, retries=0))
 
     def _check_workers(self, address: str) -> int:
         """Check that all workers have this version of straybit, and return their number."""
-        found = self._client.run(this_version, on_error="return")
-        if not found:
+        versions = self._client.run(this_version, on_error="return")
+        if not versions:
             raise ExecutorError(
                 f"the Dask scheduler at {address} has no worker; `dask worker {address}` starts one"
             )
-        here = version("straybit")
-        for worker, there in sorted(found.items()):
-            if isinstance(there, BaseException):
-                what = " ".join(f"{type(there).__name__}: {there}".split())
+        ours = version("straybit")
+        for worker, theirs in sorted(versions.items()):
+            if isinstance(theirs, BaseException):
+                error = " ".join(f"{type(theirs).__name__}: {theirs}".split())
                 raise ExecutorError(
-                    f"Dask worker {worker} has no straybit like this one ({what}); "
-                    f"install {here} there"
+                    f"Dask worker {worker} has no straybit that works with this one ({error}); "
+                    f"install {ours} there"
                 )
-            if there != here:
+            if theirs != ours:
                 raise ExecutorError(
-                    f"Dask worker {worker} has straybit {there}, and this is {here}; "
-                    "install the same"
+                    f"Dask worker {worker} has straybit {theirs}; install {ours} there"
                 )
-        return len(found)
+        return len(versions)

@@ -1,8 +1,7 @@
 """The map of a message: the outcome of every flip, by field and bit, and the totals. Pure.
 
 The number of dangerous bits comes first and percentages second:
-padding a message improves only the percentages
-(Schirmeier et al., DSN 2015).
+padding a message improves only the percentages (Schirmeier et al., DSN 2015).
 """
 
 from __future__ import annotations
@@ -136,10 +135,10 @@ def draw_map(plan: Plan, trials: Iterable[Trial], *, backend: str, defended: str
 
     `defended` describes the plan's defences in words.
     """
-    every = list(trials)
-    faults = [trial for trial in every if trial.kind is TrialKind.FAULT]
+    trials = list(trials)
+    faults = [trial for trial in trials if trial.kind is TrialKind.FAULT]
     valid = [trial for trial in faults if trial.outcome is not Outcome.INVALID]
-    controls = [trial for trial in every if trial.kind is TrialKind.CONTROL]
+    controls = [trial for trial in trials if trial.kind is TrialKind.CONTROL]
     valid_controls = [trial for trial in controls if trial.outcome is not Outcome.INVALID]
     counts = Counter(trial.outcome for trial in valid)
     outcomes = {
@@ -159,7 +158,7 @@ def draw_map(plan: Plan, trials: Iterable[Trial], *, backend: str, defended: str
         defended=defended,
         seed=plan.setup.seed,
         repair=plan.repair,
-        dangerous=_dangerous(plan, cells, ended=len(every) >= len(plan.flips)),
+        dangerous=_dangerous(plan, cells, ended=len(trials) >= len(plan.flips)),
         outcomes=outcomes,
         intervals={outcome: interval(count, len(valid)) for outcome, count in outcomes.items()},
         invalid=len(faults) - len(valid),
@@ -176,9 +175,8 @@ def draw_map(plan: Plan, trials: Iterable[Trial], *, backend: str, defended: str
 
 
 def _row(field: RecordedField, tried: Iterable[tuple[str, BitCell]]) -> FieldRow:
-    cells = tuple(
-        sorted((cell for name, cell in tried if name == field.name), key=lambda cell: cell.bit)
-    )
+    cells = [cell for name, cell in tried if name == field.name]
+    cells.sort(key=lambda cell: cell.bit)
     counts = Counter(cell.outcome for cell in cells)
     return FieldRow(
         name=field.name,
@@ -193,7 +191,7 @@ def _row(field: RecordedField, tried: Iterable[tuple[str, BitCell]]) -> FieldRow
         sticky=sum(cell.sticky for cell in cells),
         takes_requests=sum(cell.lost > 0 for cell in cells),
         uncaught=sum(not cell.caught for cell in cells),
-        cells=cells,
+        cells=tuple(cells),
     )
 
 
@@ -222,11 +220,9 @@ def _cell(trial: Trial) -> tuple[str, BitCell]:
 
 
 def _dangerous(plan: Plan, tried: Sequence[tuple[str, BitCell]], *, ended: bool) -> Dangerous:
-    """Count the dangerous bits of a census;
-    estimate those of a sample, or of a campaign that ended early.
+    """Count the dangerous bits of a complete census, or else estimate their number.
 
-    Each trial is weighted by its field's number of bits,
-    divided by how many of them the plan draws.
+    Each trial is weighted by its field's number of bits, divided by how many the plan draws.
     The interval is Wilson's for the weighted share, with Kish's effective number of trials:
     (sum w)^2 / sum w^2.
     The estimate ignores the last trial of a campaign that ended early,
@@ -234,21 +230,24 @@ def _dangerous(plan: Plan, tried: Sequence[tuple[str, BitCell]], *, ended: bool)
     The bits that were seen to be dangerous, or not dangerous, limit the estimate and the interval.
     """
     bits = sum(plan.sizes.values())
-    found = sum(cell.dangerous for _, cell in tried)
+    seen = sum(cell.dangerous for _, cell in tried)
     if plan.whole and len(tried) == bits:
-        return Dangerous(count=found, low=found, high=found, exact=True)
-    weights = [
-        (plan.sizes[name] / plan.drawn[name], cell.dangerous)
-        for name, cell in (tried if ended else tried[:-1])
-    ]
-    total = sum(weight for weight, _ in weights)
-    share = sum(weight for weight, dangerous in weights if dangerous) / total if total else 0.0
-    effective = int(total**2 / sum(weight**2 for weight, _ in weights)) if total else 0
-    low, high = interval(round(share * effective), effective)
-    most = bits - len(tried) + found
+        return Dangerous(count=seen, low=seen, high=seen, exact=True)
+
+    counted = tried if ended else tried[:-1]
+    weights = [(plan.sizes[name] / plan.drawn[name], cell.dangerous) for name, cell in counted]
+    share = 0.0
+    effective_trials = 0
+    if weights:
+        total = sum(weight for weight, _ in weights)
+        share = sum(weight for weight, dangerous in weights if dangerous) / total
+        effective_trials = int(total**2 / sum(weight**2 for weight, _ in weights))
+    low, high = interval(round(share * effective_trials), effective_trials)
+
+    at_most = bits - len(tried) + seen
     return Dangerous(
-        count=round(min(max(share * bits, found), most), 1),
-        low=round(max(min(low, share) * bits, found), 1),
-        high=round(min(high * bits, most), 1),
+        count=round(min(max(share * bits, seen), at_most), 1),
+        low=round(max(min(low, share) * bits, seen), 1),
+        high=round(min(high * bits, at_most), 1),
         exact=False,
     )

@@ -1,6 +1,4 @@
-"""map.html: one file without scripts or network access, made from a map alone;
-and the campaign's other files.
-"""
+"""Write the files of a map. map.html needs no scripts and no network access."""
 
 from __future__ import annotations
 
@@ -22,25 +20,26 @@ _NOT_TESTED = (
     "what timers and retries would do afterwards",
 )
 
-PER_LINE = 40
-"""Bytes per line: as many as fit the width of a page."""
-CELL_W, CELL_H = 24, 11
-HEAD = 30
-LINE = HEAD + 8 * CELL_H + 14
-WIDTH = PER_LINE * CELL_W
+BYTES_PER_LINE = 40
+"""As many as fit the width of a page. All other sizes are in pixels."""
+CELL_WIDTH = 24
+CELL_HEIGHT = 11
+LABEL_HEIGHT = 30
+LINE_HEIGHT = LABEL_HEIGHT + 8 * CELL_HEIGHT + 14
+PAGE_WIDTH = BYTES_PER_LINE * CELL_WIDTH
 
 
-def map_html(found: Map, *, replay: str = "") -> str:
+def map_html(bit_map: Map, *, replay: str = "") -> str:
     """Return the page.
 
     The same map gives the same bytes. `replay` is the command for a trial, with `ID` for its id.
     """
     return template("map.html.j2").render(
-        map=found,
+        map=bit_map,
         words=map_words,
         draw={
-            "width": WIDTH,
-            "height": _height(found),
+            "width": PAGE_WIDTH,
+            "height": _height(bit_map),
             "frames": _place_frames,
             "cells": _place_cells,
         },
@@ -50,30 +49,30 @@ def map_html(found: Map, *, replay: str = "") -> str:
     )
 
 
-def write_map(found: Map, folder: Path) -> Path:
+def write_map(bit_map: Map, folder: Path) -> Path:
     """Write map.html, map.json and map.txt, and return the page's path. Raises OSError."""
-    (folder / "map.json").write_bytes(
-        msgspec.json.format(msgspec.json.encode(found), indent=1) + b"\n"
-    )
-    (folder / "map.txt").write_text(map_words.map_text(found))
+    encoded = msgspec.json.format(msgspec.json.encode(bit_map), indent=1)
+    (folder / "map.json").write_bytes(encoded + b"\n")
+    (folder / "map.txt").write_text(map_words.map_text(bit_map))
     page = folder / "map.html"
-    page.write_text(map_html(found, replay=f"straybit replay ID --run {folder}"))
+    page.write_text(map_html(bit_map, replay=f"straybit replay ID --run {folder}"))
     return page
 
 
-def _height(found: Map) -> int:
+def _height(bit_map: Map) -> int:
     """Return the height of the whole message, in pixels."""
-    last = max((row.at + row.length for row in found.fields), default=0)
-    return (last + PER_LINE - 1) // PER_LINE * LINE
+    last = max((row.at + row.length for row in bit_map.fields), default=0)
+    return (last + BYTES_PER_LINE - 1) // BYTES_PER_LINE * LINE_HEIGHT
 
 
 def _place_frames(row: FieldRow) -> Iterator[tuple[int, int, int]]:
     """Yield (x, y, width) of a field's part on each line."""
-    at, end = row.at, row.at + row.length
+    at = row.at
+    end = row.at + row.length
     while at < end:
-        line, column = divmod(at, PER_LINE)
-        count = min(end - at, PER_LINE - column)
-        yield column * CELL_W, line * LINE + HEAD - 14, count * CELL_W
+        line, column = divmod(at, BYTES_PER_LINE)
+        count = min(end - at, BYTES_PER_LINE - column)
+        yield column * CELL_WIDTH, line * LINE_HEIGHT + LABEL_HEIGHT - 14, count * CELL_WIDTH
         at += count
 
 
@@ -82,13 +81,11 @@ def _place_cells(row: FieldRow) -> Iterator[tuple[int, int, int, BitCell | None]
 
     The cell is None if the bit was not tried.
     """
-    known = {cell.bit: cell for cell in row.cells}
+    cells = {cell.bit: cell for cell in row.cells}
+    field = Field(row.name, 0, row.length, row.cls, row.number)
     for bit in range(row.bits):
-        byte, in_byte = Field(row.name, 0, row.length, row.cls, row.number).locate(bit)
-        line, column = divmod(row.at + byte, PER_LINE)
-        yield (
-            column * CELL_W + 1,
-            line * LINE + HEAD + (7 - in_byte) * CELL_H + 1,
-            bit,
-            known.get(bit),
-        )
+        byte, bit_in_byte = field.locate(bit)
+        line, column = divmod(row.at + byte, BYTES_PER_LINE)
+        x = column * CELL_WIDTH + 1
+        y = line * LINE_HEIGHT + LABEL_HEIGHT + (7 - bit_in_byte) * CELL_HEIGHT + 1
+        yield x, y, bit, cells.get(bit)

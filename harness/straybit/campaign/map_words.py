@@ -23,36 +23,34 @@ LETTERS = {
 """The letter for a bit with this outcome; a bit that was not tried is blank."""
 
 
-def headline(found: Map) -> str:
+def headline(bit_map: Map) -> str:
     """Return the main result in one sentence: how many bits of the message are dangerous."""
-    danger = found.dangerous
-    if danger.exact:
-        count = f"{danger.count:g} of {found.bits} bits are dangerous"
-    else:
-        count = (
-            f"about {danger.count:g} of {found.bits} bits are dangerous ({danger.low:g} to "
-            f"{danger.high:g})"
-        )
-    rest = "" if found.complete else f"; {_describe_tried(found)} so far"
-    return f"{found.message}: {count}, {setting(found)}{rest}"
+    dangerous = bit_map.dangerous
+    count = f"{dangerous.count:g} of {bit_map.bits} bits are dangerous"
+    if not dangerous.exact:
+        count = f"about {count} ({dangerous.low:g} to {dangerous.high:g})"
+    text = f"{bit_map.message}: {count}, {setting(bit_map)}"
+    if not bit_map.complete:
+        text += f"; {_describe_tried(bit_map)} so far"
+    return text
 
 
-def setting(found: Map) -> str:
+def setting(bit_map: Map) -> str:
     """Return the conditions under which the map was made."""
-    return defences_text(found) + (", checksums repaired" if found.repair else "")
+    text = defences_text(bit_map)
+    return f"{text}, checksums repaired" if bit_map.repair else text
 
 
-def danger_first(found: Map) -> tuple[FieldRow, ...]:
-    """Return the fields, those with the most dangerous bits first,
-    then in the order of the message.
-    """
-    return tuple(sorted(found.fields, key=lambda row: (-row.dangerous, row.at)))
+def danger_first(bit_map: Map) -> tuple[FieldRow, ...]:
+    """Return the fields, those with the most dangerous bits first, and otherwise in order."""
+    return tuple(sorted(bit_map.fields, key=lambda row: (-row.dangerous, row.at)))
 
 
-def share_of(found: Map, outcome: Outcome) -> str:
+def share_of(bit_map: Map, outcome: Outcome) -> str:
     """Return the count, share and interval of an outcome; if the count is 0, its upper bound."""
-    count, tried = found.outcomes[outcome], found.tried
-    low, high = found.intervals[outcome]
+    count = bit_map.outcomes[outcome]
+    tried = bit_map.tried
+    low, high = bit_map.intervals[outcome]
     if not tried:
         return "none tried"
     if not count:
@@ -61,16 +59,18 @@ def share_of(found: Map, outcome: Outcome) -> str:
 
 
 def ranges(cells: Sequence[BitCell]) -> str:
-    """Describe each run of neighbouring bits with the same result,
-    such as `63..2 SPREAD, sticky; 1..0 MASKED`.
-    """
+    """Describe each run of bits with the same result: `63..2 SPREAD, sticky; 1..0 MASKED`."""
     runs: list[list[BitCell]] = []
     for cell in sorted(cells, key=lambda cell: -cell.bit):
-        if runs and runs[-1][-1].bit == cell.bit + 1 and _kind(runs[-1][-1]) == _kind(cell):
+        if runs and _continues_run(runs[-1][-1], cell):
             runs[-1].append(cell)
         else:
             runs.append([cell])
     return "; ".join(_describe_run(run[0], run[-1]) for run in runs)
+
+
+def _continues_run(previous: BitCell, cell: BitCell) -> bool:
+    return previous.bit == cell.bit + 1 and _comparison_key(previous) == _comparison_key(cell)
 
 
 def _describe_run(high: BitCell, low: BitCell) -> str:
@@ -78,62 +78,58 @@ def _describe_run(high: BitCell, low: BitCell) -> str:
     return f"{bits} {describe_bit(high)}"
 
 
-def map_text(found: Map) -> str:
-    """Return the map for a terminal:
-    the number of dangerous bits, then all outcomes, then each field and its bits.
-    """
-    return (
-        "\n".join([headline(found), *_facts(found), "", *_table(found), "", _legend(found)]) + "\n"
-    )
+def map_text(bit_map: Map) -> str:
+    """Return the map for a terminal: the headline, all outcomes, and each field with its bits."""
+    lines = [headline(bit_map), *_summary_lines(bit_map), "", *_table(bit_map), ""]
+    lines.append(_legend(bit_map))
+    return "\n".join(lines) + "\n"
 
 
-def _kind(cell: BitCell) -> tuple[object, ...]:
+def _comparison_key(cell: BitCell) -> tuple[object, ...]:
     return cell.outcome, cell.by, cell.sticky, cell.survives_restart, cell.lost > 0
 
 
 def describe_bit(cell: BitCell) -> str:
     """Return the outcome of a bit in words."""
     words = [str(cell.outcome)]
-    words += [f"by {', '.join(cell.by)}" + (" (luck)" if cell.by_luck else "")] if cell.by else []
-    words += (
-        ["sticky, even after a restart" if cell.survives_restart else "sticky"]
-        if cell.sticky
-        else []
-    )
-    words += ["requests lost"] if cell.lost else []
+    if cell.by:
+        checks = ", ".join(cell.by)
+        words.append(f"by {checks} (luck)" if cell.by_luck else f"by {checks}")
+    if cell.sticky:
+        words.append("sticky, even after a restart" if cell.survives_restart else "sticky")
+    if cell.lost:
+        words.append("requests lost")
     return ", ".join(words)
 
 
-def _facts(found: Map) -> Iterator[str]:
-    shown = [
-        Outcome(name)
-        for name, count in found.outcomes.items()
-        if count or Outcome(name) in DANGEROUS
-    ]
-    for outcome in shown:
-        yield f"  {outcome:<9} {share_of(found, outcome)}"
-    two = found.detected
-    controls = (
-        f"controls: {two.control_detected} false alarms in "
-        f"{two.control_detected + two.control_quiet}"
-    )
-    yield f"  injected: {two.fault_detected} detected, {two.fault_missed} not; {controls}"
-    if found.invalid:
-        yield f"  {found.invalid} INVALID, not counted"
-    nodes = f", {found.nodes} nodes" if found.nodes else ""
+def _summary_lines(bit_map: Map) -> Iterator[str]:
+    for name, count in bit_map.outcomes.items():
+        outcome = Outcome(name)
+        if count or outcome in DANGEROUS:  # for a dangerous outcome, the upper bound matters
+            yield f"  {outcome:<9} {share_of(bit_map, outcome)}"
+
+    counts = bit_map.detected
+    controls = counts.control_detected + counts.control_quiet
     yield (
-        f"  {_describe_tried(found)}; "
-        f"{found.length} bytes, {found.backend}{nodes}, seed {found.seed}"
+        f"  injected: {counts.fault_detected} detected, {counts.fault_missed} not; "
+        f"controls: {counts.control_detected} false alarms in {controls}"
+    )
+    if bit_map.invalid:
+        yield f"  {bit_map.invalid} INVALID, not counted"
+    nodes = f", {bit_map.nodes} nodes" if bit_map.nodes else ""
+    yield (
+        f"  {_describe_tried(bit_map)}; "
+        f"{bit_map.length} bytes, {bit_map.backend}{nodes}, seed {bit_map.seed}"
     )
 
 
-def _describe_tried(found: Map) -> str:
-    how = "census" if found.whole else "sample"
-    return f"{how}: {found.tried} of {found.bits} bits tried"
+def _describe_tried(bit_map: Map) -> str:
+    how = "census" if bit_map.whole else "sample"
+    return f"{how}: {bit_map.tried} of {bit_map.bits} bits tried"
 
 
-def _table(found: Map) -> Iterator[str]:
-    rows = danger_first(found)
+def _table(bit_map: Map) -> Iterator[str]:
+    rows = danger_first(bit_map)
     width = max((len(row.name) for row in rows), default=5)
     yield f"{'field':<{width}} class    dangerous sticky requests  bits, highest first"
     for row in rows:
@@ -143,21 +139,22 @@ def _table(found: Map) -> Iterator[str]:
             f"{row.name:<{width}} {row.cls:<8}{guard}{count:>9} {row.sticky:>6} "
             f"{row.takes_requests:>8}"
         )
-        for number, part in enumerate(_strips(row)):
-            yield f"{head if number == 0 else ' ' * len(head)}  {part}"
+        for letters in _letter_lines(row):
+            yield f"{head}  {letters}"
+            head = " " * len(head)  # further lines of the field are only indented
 
 
-def _strips(row: FieldRow) -> Iterator[str]:
+def _letter_lines(row: FieldRow) -> Iterator[str]:
     """Yield lines of letters, one per bit, with eight groups of eight."""
-    known = {cell.bit: LETTERS[cell.outcome] for cell in row.cells}
-    letters = "".join(known.get(bit, " ") for bit in reversed(range(row.bits)))
+    tried = {cell.bit: LETTERS[cell.outcome] for cell in row.cells}
+    letters = "".join(tried.get(bit, " ") for bit in reversed(range(row.bits)))
     groups = [letters[at : at + 8] for at in range(0, len(letters), 8)]
     for at in range(0, len(groups), 8):
         yield " ".join(groups[at : at + 8])
 
 
-def _legend(found: Map) -> str:
-    used = {cell.outcome for row in found.fields for cell in row.cells}
+def _legend(bit_map: Map) -> str:
+    used = {cell.outcome for row in bit_map.fields for cell in row.cells}
     words = "  ".join(
         f"{letter} {outcome}" for outcome, letter in LETTERS.items() if outcome in used
     )

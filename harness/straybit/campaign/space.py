@@ -14,9 +14,8 @@ from straybit_faults import wire
 from straybit_faults.flip import FieldAim, Flip, Link
 from straybit_faults.wire import GUARD_CLASSES, FieldClass
 
-CONTROL_EVERY = 10
-"""Number of flips for each control trial."""
-FLIPS_LIMIT = 50_000
+FLIPS_PER_CONTROL = 10
+MAX_FLIPS_WITHOUT_LIMIT = 50_000
 """Maximum number of flips of a campaign that cannot end early.
 
 Their records and map fit into 300 MB of memory.
@@ -77,9 +76,9 @@ class Margin(msgspec.Struct, frozen=True):
 
 
 class Plan(msgspec.Struct, frozen=True, kw_only=True):
-    """A campaign's flips, in the order in which they are tried:
-    random, so a campaign that ends early is a fair sample.
+    """A campaign's flips, in the order in which they are tried.
 
+    The order is random, so a campaign that ends early is a fair sample.
     `whole` means that every bit is tried.
     `sizes` has the number of bits by field, `drawn` how many of them are tried.
     """
@@ -94,19 +93,17 @@ class Plan(msgspec.Struct, frozen=True, kw_only=True):
 
     def trials(self) -> tuple[TrialSpec, ...]:
         """Return every trial. The number at the end of its id is its position in the plan."""
-        word = setup_word(self.setup, self.flips)
+        prefix = setup_word(self.setup, self.flips)
         return tuple(
-            TrialSpec(id=f"{word}-{n}", flips=(flip,), setup=self.setup)
-            for n, flip in enumerate(self.flips)
+            TrialSpec(id=f"{prefix}-{number}", flips=(flip,), setup=self.setup)
+            for number, flip in enumerate(self.flips)
         )
 
 
 def describe_message(
     aimed: MessageSelector, message: wire.Message, frame: bytes, crc: str = ""
 ) -> Recorded:
-    """Return what a wire parsed from `frame`, without fields of unknown length:
-    their bits cannot be counted.
-    """
+    """Return what a wire parsed from `frame`, without the fields whose length is unknown."""
     fields = tuple(
         RecordedField(
             name=field.name,
@@ -133,9 +130,8 @@ def census(
     """Plan to try every bit once, with controls.
 
     `fields` limits it to these, by full name or without the owner's.
-    Raises ValueError if the message does not have one of the fields,
-    or has too many bits for a campaign
-    that does not end early.
+    Raises ValueError if the message lacks one of the fields,
+    or has too many bits for a campaign that does not end early.
     """
     chosen = _select_fields(message, fields)
     return _plan(message, setup, chosen, _count_bits(chosen), repair=repair, ends_early=ends_early)
@@ -151,22 +147,17 @@ def sample(
     size: int = 0,
     ends_early: bool = False,
 ) -> Plan:
-    """Plan to try as many bits as `margin` needs,
-    or `size`, drawn with the setup's seed and stratified by field.
+    """Plan to try as many bits as `margin` needs, or `size` bits.
 
+    They are drawn with the setup's seed, and stratified by field.
     A sample that would be as large as the message becomes a census.
     Raises ValueError as `census` does, and for an invalid margin.
     """
     chosen = _select_fields(message, fields)
-    wanted = size or sample_size(margin.error, margin.confidence, population=_count_bits(chosen))
-    return _plan(
-        message,
-        setup,
-        chosen,
-        min(wanted, _count_bits(chosen)),
-        repair=repair,
-        ends_early=ends_early,
-    )
+    available = _count_bits(chosen)
+    wanted = size or sample_size(margin.error, margin.confidence, population=available)
+    wanted = min(wanted, available)
+    return _plan(message, setup, chosen, wanted, repair=repair, ends_early=ends_early)
 
 
 def _count_bits(fields: Iterable[RecordedField]) -> int:
@@ -179,18 +170,18 @@ def _draw(fields: Sequence[RecordedField], wanted: int, seed: int) -> list[tuple
     A sample that is too small to have a bit of each field is drawn
     from all bits with equal probability.
     """
-    every = ((field.name, bit) for field in fields for bit in range(field.bits))
-    if wanted == _count_bits(fields):
-        return list(every)
+    all_bits = [(field.name, bit) for field in fields for bit in range(field.bits)]
+    if wanted == len(all_bits):
+        return all_bits
     if wanted < len(fields):
-        return Random(f"{seed}/sample").sample(list(every), wanted)
+        return Random(f"{seed}/sample").sample(all_bits, wanted)
+
     shares = allocate({field.name: field.bits for field in fields}, wanted)
     drawn = []
     for field in fields:
         rng = Random(f"{seed}/sample/{field.name}")
-        drawn += [
-            (field.name, bit) for bit in sorted(rng.sample(range(field.bits), shares[field.name]))
-        ]
+        bits = rng.sample(range(field.bits), shares[field.name])
+        drawn += [(field.name, bit) for bit in sorted(bits)]
     return drawn
 
 
@@ -205,21 +196,21 @@ def allocate(sizes: dict[str, int], wanted: int) -> dict[str, int]:
     total = sum(sizes.values())
     exact = {name: wanted * size / total for name, size in sizes.items()}
     shares = {name: max(1, int(value)) for name, value in exact.items()}
-    order = sorted(sizes, key=lambda name: (int(exact[name]) - exact[name], name))
-    for name in order:
+    by_largest_remainder = sorted(sizes, key=lambda name: (int(exact[name]) - exact[name], name))
+    for name in by_largest_remainder:
         if int(exact[name]) and sum(shares.values()) < wanted:
             shares[name] += 1
     return shares
 
 
 def _select_fields(message: Recorded, names: Sequence[str]) -> tuple[RecordedField, ...]:
-    known = {name for field in message.fields for name in (field.name, field.bare)}
-    if unknown := sorted(set(names) - known):
-        there = ", ".join(field.name for field in message.fields)
-        raise ValueError(f"message {message.aimed} has no field {unknown[0]!r}; it has {there}")
-    return tuple(
-        field for field in message.fields if not names or field.name in names or field.bare in names
-    )
+    if not names:
+        return message.fields
+    for name in sorted(names):
+        if not any(name in (field.name, field.bare) for field in message.fields):
+            fields = ", ".join(field.name for field in message.fields)
+            raise ValueError(f"message {message.aimed} has no field {name!r}; it has {fields}")
+    return tuple(field for field in message.fields if field.name in names or field.bare in names)
 
 
 def _plan(
@@ -231,15 +222,17 @@ def _plan(
     repair: bool,
     ends_early: bool,
 ) -> Plan:
-    """Draw `wanted` bits of these fields, shuffle them with the seed,
-    and put a control before every tenth.
-    """
-    if wanted > FLIPS_LIMIT and not ends_early:
-        why = f"{wanted:,} flips are too many for a campaign without a limit ({FLIPS_LIMIT:,})"
-        raise ValueError(f"{why}; use --time, --stop-at, --sample or --field")
-    aimed, bits = message.aimed, _draw(fields, wanted, setup.seed)
+    """Draw `wanted` bits of these fields, shuffle them, and put a control before every tenth."""
+    if wanted > MAX_FLIPS_WITHOUT_LIMIT and not ends_early:
+        raise ValueError(
+            f"{wanted:,} flips are too many for a campaign without a limit "
+            f"({MAX_FLIPS_WITHOUT_LIMIT:,}); use --time, --stop-at, --sample or --field"
+        )
+    selector = message.aimed
+    bits = _draw(fields, wanted, setup.seed)
     order = Random(f"{setup.seed}/order").sample(bits, len(bits))
-    # repairing the checksum would undo a flip in it, so those flips are not repaired
+
+    # Repairing the checksum would undo a flip in it, so those flips are not repaired.
     checksums = {
         field.name
         for field in message.fields
@@ -247,9 +240,10 @@ def _plan(
     }
     flips: list[Flip] = []
     for number, (name, bit) in enumerate(order):
-        aim = FieldAim(aimed.kind, aimed.ordinal, name, (bit,), repair and name not in checksums)
-        flip = Flip(Link.parse(aimed.link), aimed.direction, aim)
-        if number % CONTROL_EVERY == 0:
+        is_repaired = repair and name not in checksums
+        aim = FieldAim(selector.kind, selector.ordinal, name, (bit,), is_repaired)
+        flip = Flip(Link.parse(selector.link), selector.direction, aim)
+        if number % FLIPS_PER_CONTROL == 0:
             flips.append(msgspec.structs.replace(flip, control=True))
         flips.append(flip)
     drawn = Counter(name for name, _ in bits)

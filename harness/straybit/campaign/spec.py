@@ -1,6 +1,4 @@
-"""The description of one trial:
-everything that decides its outcome, small enough to send to another machine.
-"""
+"""Everything that decides the outcome of a trial, small enough to send to another machine."""
 
 from __future__ import annotations
 
@@ -14,15 +12,11 @@ from straybit_faults.wire import Direction
 
 
 class NeverCameError(ValueError):
-    """No message of this kind passes where the flip would be armed.
-
-    The message lists the kinds that do.
-    """
+    """The message to flip was not seen. The error lists the messages that were."""
 
 
 class Setup(msgspec.Struct, frozen=True, kw_only=True):
-    """The system on which trials are played:
-    a `target`, or a gossip-only cluster with these nodes and defences.
+    """The system of a trial: a `target`, or a gossip-only cluster with these nodes and defences.
 
     After the flip, `rounds` quiet rounds follow.
     `aftershock` looks for latent damage if no effect was seen.
@@ -52,9 +46,7 @@ class TrialSpec(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class MessageSelector(msgspec.Struct, frozen=True):
-    """The message to flip: number `ordinal` of `kind` on `link` in that direction,
-    counted from arming.
-    """
+    """The message to flip: number `ordinal` of its kind, counted from when the flip is armed."""
 
     link: str
     direction: Direction
@@ -69,7 +61,9 @@ class MessageSelector(msgspec.Struct, frozen=True):
         """Parse `LINK/[up|down/]KIND[/ORDINAL]`. Raises ValueError, or FlipIdError for the link."""
         link, *rest = text.split("/")
         Link.parse(link)
-        direction = Direction(rest.pop(0)) if rest and rest[0] in {"up", "down"} else Direction.UP
+        direction = Direction.UP
+        if rest and rest[0] in {"up", "down"}:
+            direction = Direction(rest.pop(0))
         ordinal = rest[1] if len(rest) == 2 else "0"
         if not rest or len(rest) > 2 or not (ordinal.isascii() and ordinal.isdigit()):
             raise ValueError(
@@ -78,10 +72,16 @@ class MessageSelector(msgspec.Struct, frozen=True):
         return cls(link, direction, rest[0], int(ordinal))
 
 
+def describe_unseen(selector: MessageSelector, seen: Iterable[str]) -> str:
+    """Return the text of a `NeverCameError`."""
+    return (
+        f"{selector} was not seen. "
+        f"Messages seen on that link, in that direction: {', '.join(seen) or 'nothing'}"
+    )
+
+
 def setup_word(setup: Setup, flips: Iterable[str]) -> str:
-    """Return six hex digits that identify a setup and a plan:
-    the first half of every trial id of a campaign.
-    """
+    """Return six hex digits that identify a setup and a plan. They begin each trial's id."""
     members = msgspec.to_builtins(setup)
     if not setup.target:
         del members["target"]  # ids from before there were targets stay valid

@@ -1,23 +1,25 @@
-"""The results of a campaign:
-read from the journals of its sessions, and copied to a SQLite file for other programs.
-"""
+"""The results of a campaign: read from its journals, and copied to SQLite for other programs."""
 
 from __future__ import annotations
 
 import sqlite3
 from collections import Counter
+from collections.abc import Iterator
 from contextlib import closing
 from pathlib import Path
 
 import google_crc32c
 import msgspec
 
+from straybit.campaign.map import Map
 from straybit.campaign.space import Plan
 from straybit.campaign.spec import TrialSpec
 from straybit.compat.campaigns import records_of
 from straybit.journal.file import intact_records
-from straybit.journal.records import Campaign, Trial, TrialKind
+from straybit.journal.head import describe_run
+from straybit.journal.records import Campaign, Detail, JournalRecord, RunStarted, Trial, TrialKind
 from straybit.outcome import Outcome
+from straybit_faults.flip import FieldAim
 
 DATABASE = "campaign.sqlite"
 _TABLE = """
@@ -36,12 +38,15 @@ class Store:
     """The trials of a plan that have a result, each counted once.
 
     `counts` has their outcomes, without controls.
+    `baseline` is the map that the latest session was judged against, if any.
     """
 
     def __init__(self, plan: Plan, backend: str) -> None:
         self.plan = plan
         self.backend = backend
         self.counts: Counter[Outcome] = Counter()
+        self.baseline: Map | None = None
+        self.first_session: RunStarted | None = None
         self._trials: dict[int, Trial] = {}
 
     def put(self, trial: Trial) -> None:
@@ -51,12 +56,13 @@ class Store:
         """
         number = int(trial.id.rpartition("-")[2])
         earlier = self._trials.get(number)
-        if earlier is None or trial.outcome is not Outcome.INVALID:
-            self._trials[number] = trial
-            if trial.kind is TrialKind.FAULT:
-                self.counts[trial.outcome] += 1
-            if earlier is not None and earlier.kind is TrialKind.FAULT:
-                self.counts[earlier.outcome] -= 1
+        if earlier is not None and trial.outcome is Outcome.INVALID:
+            return
+        self._trials[number] = trial
+        if trial.kind is TrialKind.FAULT:
+            self.counts[trial.outcome] += 1
+        if earlier is not None and earlier.kind is TrialKind.FAULT:
+            self.counts[earlier.outcome] -= 1
 
     @property
     def done(self) -> int:
@@ -67,6 +73,26 @@ class Store:
         """Return the trials of the plan that have no result yet."""
         done = {trial.id for trial in self._trials.values()}
         return [spec for spec in self.plan.trials() if spec.id not in done]
+
+    def pending_fields(self) -> list[str]:
+        """Return the names of the fields in which trials have no result yet."""
+        aims = (spec.parsed()[0].aim for spec in self.pending())
+        return sorted({aim.field for aim in aims if isinstance(aim, FieldAim)})
+
+    def describe_session(self, folder: Path, command: str) -> RunStarted:
+        """Return the first record of the journal of a session that starts now."""
+        setup = self.plan.setup
+        kind = "census" if self.plan.whole else "sample"
+        return describe_run(
+            f"{kind} {self.plan.message.aimed}",
+            command=command,
+            id=folder.name,
+            backend=self.backend,
+            seed=setup.seed,
+            defences=setup.defences,
+            servers={} if setup.target else {"eu": (setup.nodes, 0)},
+            target=setup.target or "reference",
+        )
 
     def trials(self) -> tuple[Trial, ...]:
         """Return every trial's record, in the plan's order."""
@@ -98,11 +124,15 @@ def _row(number: int, trial: Trial) -> tuple[object, ...]:
     return (*columns, google_crc32c.value("\0".join(map(str, columns)).encode()))
 
 
+def baseline_record(baseline: Map) -> Detail:
+    """Return the record that keeps a session's baseline in its journal."""
+    return Detail(of="campaign", data={"baseline": msgspec.to_builtins(baseline)})
+
+
 def journal_paths(folder: Path) -> tuple[Path, ...]:
     """Return the journals of a campaign's sessions, oldest first."""
-    return tuple(
-        sorted(folder.glob("journal*.ndjson"), key=lambda path: (len(path.name), path.name))
-    )
+    paths = folder.glob("journal*.ndjson")
+    return tuple(sorted(paths, key=lambda path: (len(path.name), path.name)))
 
 
 def read_campaign(folder: Path) -> Store:
@@ -111,13 +141,27 @@ def read_campaign(folder: Path) -> Store:
     Raises StoreError if no journal contains the plan.
     """
     store = None
-    journals = journal_paths(folder)
-    records = (record for path in journals for record in intact_records(path))
-    for record in records if journals else records_of(folder / DATABASE):
-        if isinstance(record, Campaign) and store is None:
-            store = Store(msgspec.convert(record.plan, Plan), record.backend)
-        elif isinstance(record, Trial) and store is not None:
+    session = None
+    for record in _read_records(folder):
+        if isinstance(record, RunStarted):
+            session = record
+        elif isinstance(record, Campaign):
+            if store is None:
+                store = Store(msgspec.convert(record.plan, Plan), record.backend)
+                store.first_session = session
+            store.baseline = None  # each session names its own
+        elif store is not None and isinstance(record, Detail):
+            store.baseline = msgspec.convert(record.data["baseline"], Map)
+        elif store is not None and isinstance(record, Trial):
             store.put(record)
     if store is None:
         raise StoreError(f"{folder} has no journal of a campaign: name a campaign's folder")
     return store
+
+
+def _read_records(folder: Path) -> Iterator[JournalRecord]:
+    journals = journal_paths(folder)
+    if not journals:
+        yield from records_of(folder / DATABASE)
+    for path in journals:
+        yield from intact_records(path)

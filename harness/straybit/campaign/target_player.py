@@ -1,11 +1,9 @@
-"""Campaigns on a target: record the message to flip,
-and play one trial after another on a running system.
-"""
+"""Campaigns on a target: record the message to flip, and play trials on a running system."""
 
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from contextlib import closing
+from contextlib import closing, nullcontext
 
 import google_crc32c
 import msgspec
@@ -13,8 +11,10 @@ import msgspec
 from straybit.backends import BackendError
 from straybit.backends.processes.fork_server import LazyForkServer
 from straybit.campaign.space import Recorded, describe_message
-from straybit.campaign.spec import MessageSelector, NeverCameError, TrialSpec
+from straybit.campaign.spec import MessageSelector, NeverCameError, TrialSpec, describe_unseen
 from straybit.capture.messages import CapturedMessage, TrafficReader
+from straybit.experiment.model import Probe
+from straybit.experiment.trials import PlannedTrial, TrialDriver
 from straybit.journal.records import Trial as Record
 from straybit.journal.records import TrialKind
 from straybit.outcome import DANGEROUS, Outcome
@@ -23,7 +23,6 @@ from straybit.targets.pool import Pool
 from straybit.targets.start import CLEAN, PROGRAMS, find_target, start_reusable
 from straybit.trial.errors import TargetError
 from straybit.trial.flips import check_link
-from straybit.trial.trial import Trial
 from straybit.trial.trials import replay_command
 from straybit_faults.client import ProxyError
 from straybit_faults.flip import Link
@@ -31,8 +30,8 @@ from straybit_faults.wire import Message
 
 HARMLESS = Outcome.MASKED
 """The outcome of a flip that had no visible effect, but may have one later."""
-USES_MAX = 10
-"""Number of trials on one system. If damage shows up late, all of them may have to be repeated."""
+MAX_TRIALS_PER_SYSTEM = 10
+"""If damage shows up late, all trials on a system may have to be repeated."""
 
 
 class PlayedTrial(msgspec.Struct, frozen=True):
@@ -46,7 +45,7 @@ class PlayedTrial(msgspec.Struct, frozen=True):
 class TargetPlayer:
     """Plays trials on targets.
 
-    A system is used for up to `USES_MAX` trials, as long as nothing is wrong with it.
+    A system is used for up to `MAX_TRIALS_PER_SYSTEM` trials, unless one damages it.
     """
 
     def __init__(self) -> None:
@@ -61,45 +60,44 @@ class TargetPlayer:
         Raises TargetError and BackendError.
         """
         key = (name, seed)
-        if len(self._played) >= USES_MAX:
+        if len(self._played) >= MAX_TRIALS_PER_SYSTEM:
             self._pool.forget(key)
-        system = self._pool.get(
+        reusable = self._pool.get(
             key, lambda: start_reusable(find_target(name), name=name, seed=seed, forks=self._forks)
-        ).system
-        if system is not self._system:
-            self._system, self._played = system, []
-        return system
+        )
+        if reusable.system is not self._system:
+            self._system = reusable.system
+            self._played = []
+        return reusable.system
 
     def play(self, spec: TrialSpec, *, watch_s: float = 0.0) -> Record:
-        """Play a trial once, and watch the system
-        for `watch_s` more seconds before the flip is removed.
+        """Play a trial once, and watch the system for `watch_s` more seconds.
 
         Raises TargetError, BackendError, ProxyError and FlipIdError.
         """
-        system, shock = self.system(spec.setup.target, spec.setup.seed), spec.setup.aftershock
-        flips, began = spec.parsed(), system.backend.clock.now()
+        setup = spec.setup
+        system = self.system(setup.target, setup.seed)
+        flips = spec.parsed()
+        began = system.backend.clock.now()
         budgets = dict(system.trial_budgets)
-        replay = replay_command(system, flips, budgets, aftershock=shock)
-        trial = Trial(
-            system,
-            *flips,
-            id=spec.id,
-            budgets=budgets,
-            replay=replay,
-            aftershock=shock,
-            raises=False,
-        )
+        replay = replay_command(system, flips, budgets, aftershock=setup.aftershock)
+        planned = PlannedTrial(spec.id, flips, replay=replay, watch_s=watch_s)
+        driver = TrialDriver(supply_system=lambda: nullcontext(system), aftershock=setup.aftershock)
+
+        is_clean = False
         try:
-            record = trial.play(watch_s=watch_s)
+            record = driver.run(Probe(setup.target, planned))
+            is_clean = record.outcome in CLEAN
         finally:
-            if trial.record is None or trial.record.outcome not in CLEAN:
-                self._pool.forget((spec.setup.target, spec.setup.seed))
+            if not is_clean:
+                self._pool.forget((setup.target, setup.seed))
         self._played.append(PlayedTrial(spec, record, began))
         return record
 
     def attribute(self, spec: TrialSpec) -> tuple[Record, ...]:
-        """Return corrected records if the effect of `spec`, played last,
-        may come from an earlier flip.
+        """Return corrected records if an earlier flip may have caused the effect of `spec`.
+
+        `spec` must be the trial that was played last.
         """
         if self._system is None or not self._played or self._played[-1].spec is not spec:
             return ()
@@ -122,80 +120,82 @@ class TargetPlayer:
 def attribute_effect(
     played: Sequence[PlayedTrial], until: float, play_alone: Callable[[TrialSpec, float], Record]
 ) -> tuple[Record, ...]:
-    """Make sure that the effect of the last trial comes from its own flip,
-    and return the corrected records.
+    """Check that the last trial's effect comes from its own flip, and return corrected records.
 
     The trial is repeated on a new system if nobody noticed an earlier flip on the same one.
     A dangerous outcome is repeated after any earlier flip,
     since one that was detected may have left damage too.
-    If it ends better there, the earlier trials are repeated as well,
-    the last one first, to find the cause.
-    Each is watched for as long as it took until the effect was seen, which was at `until`.
-    Its corrected record comes first, and that of the last trial last.
-    There is none if nothing was in doubt.
-    `play_alone` plays a trial on a new system, and watches it for so many seconds more.
+
+    If the repeated trial ends better, the earlier trials are repeated as well to find the cause,
+    newest first. Each is watched for as long as it took until the effect was seen, at `until`.
+
+    The result has the record of the cause, if one was found, and then that of the last trial.
+    It is empty if nothing was in doubt.
+    `play_alone` plays a trial on a new system, and watches it for a number of seconds.
     """
     *earlier, last = played
-    suspects = [one for one in earlier if one.record.kind is TrialKind.FAULT]
+    suspects = [trial for trial in earlier if trial.record.kind is TrialKind.FAULT]
     if last.record.outcome not in DANGEROUS:
-        suspects = [one for one in suspects if one.record.outcome is HARMLESS]
+        suspects = [trial for trial in suspects if trial.record.outcome is HARMLESS]
     if last.record.outcome in (Outcome.INVALID, HARMLESS) or not suspects:
         return ()
-    again = play_alone(last.spec, 0.0)
-    if again.outcome is Outcome.INVALID:
+
+    repeated = play_alone(last.spec, 0.0)
+    if repeated.outcome is Outcome.INVALID:
         doubt = (
             "an earlier flip may be the cause; "
-            f"on a new system, the trial was INVALID ({again.why})"
+            f"on a new system, the trial was INVALID ({repeated.why})"
         )
         return (_add_doubt(last.record, doubt),)
-    if again.outcome.rank <= last.record.outcome.rank:  # at least as bad as before
-        return (again,)
+    if repeated.outcome.rank <= last.record.outcome.rank:  # at least as bad as before
+        return (repeated,)
+
     for suspect in reversed(suspects):
-        found = play_alone(suspect.spec, until - suspect.began)
-        if found.outcome not in (Outcome.INVALID, HARMLESS, suspect.record.outcome):
-            return found, again
+        alone = play_alone(suspect.spec, until - suspect.began)
+        if alone.outcome not in (Outcome.INVALID, HARMLESS, suspect.record.outcome):
+            return alone, repeated
     effect = (
         f"{last.record.outcome} ({last.record.why}), "
         "but only on a system that other trials had used"
     )
-    return (_add_doubt(again, effect),)
+    return (_add_doubt(repeated, effect),)
 
 
 def _add_doubt(record: Record, doubt: str) -> Record:
     return msgspec.structs.replace(record, unattributed=(*record.unattributed, doubt))
 
 
-def record_message(system: System, aimed: MessageSelector) -> Recorded:
-    """Return the message that `aimed` names. Connections on its link are closed and opened again.
+def record_message(system: System, selector: MessageSelector) -> Recorded:
+    """Return the message that `selector` names. Connections on its link are opened again.
 
-    Raises NeverCameError, naming the messages that came instead,
-    and FlipIdError for an unknown link.
+    Raises NeverCameError, and FlipIdError for an unknown link.
     """
-    backend, link = system.backend, aimed.link
-    wire = check_link(Link.parse(link), backend.links)
-    reader, seen, came = TrafficReader({link: wire}), 0, dict[str, list[CapturedMessage]]()
+    backend = system.backend
+    link = selector.link
+    reader = TrafficReader({link: check_link(Link.parse(link), backend.links)})
+    by_kind: dict[str, list[CapturedMessage]] = {}
+    next_event = 0
 
-    def has_come() -> bool:
-        nonlocal seen
-        for _ in system.drive(link):
-            pass
-        passages = backend.proxy.traffic(seen).passages
-        seen = passages[-1].seq + 1 if passages else seen
-        for sent in reader.read([one for one in passages if one.proxy == link]).messages:
-            if sent.direction is aimed.direction:
-                came.setdefault(sent.kind, []).append(sent)
-        return len(came.get(aimed.kind, ())) > aimed.ordinal
+    def drive_and_look() -> bool:
+        nonlocal next_event
+        list(system.drive(link))  # it may be a generator
+        events = backend.proxy.traffic(next_event).passages
+        if events:
+            next_event = events[-1].seq + 1
+        capture = reader.read([event for event in events if event.proxy == link])
+        for message in capture.messages:
+            if message.direction is selector.direction:
+                by_kind.setdefault(message.kind, []).append(message)
+        return len(by_kind.get(selector.kind, ())) > selector.ordinal
 
     with backend.proxy.observe(link):
         backend.proxy.cut(link)
-        is_there = backend.clock.wait_until(has_come, 2 * system.sent_within_s)
-    if not is_there:
-        there = (
-            ", ".join(f"{kind} ({len(messages)})" for kind, messages in came.items()) or "nothing"
-        )
-        raise NeverCameError(
-            f"message {aimed} never came; what came on that link, in that direction: {there}"
-        )
-    sent = came[aimed.kind][aimed.ordinal]
-    message = Message(sent.kind, len(sent.data), sent.fields, sent.identity)
-    return describe_message(aimed, message, sent.data, f"{google_crc32c.value(sent.data):08x}")
+        was_seen = backend.clock.wait_until(drive_and_look, 2 * system.sent_within_s)
+    if not was_seen:
+        seen = [f"{kind} ({len(messages)})" for kind, messages in by_kind.items()]
+        raise NeverCameError(describe_unseen(selector, seen))
+
+    captured = by_kind[selector.kind][selector.ordinal]
+    parsed = Message(captured.kind, len(captured.data), captured.fields, captured.identity)
+    crc = f"{google_crc32c.value(captured.data):08x}"
+    return describe_message(selector, parsed, captured.data, crc)

@@ -4,22 +4,24 @@ from __future__ import annotations
 
 import threading
 from collections.abc import Callable
+from dataclasses import dataclass
 from functools import cache
 from importlib.metadata import version
 from multiprocessing import util
 from typing import Protocol
 
 from straybit.campaign.spec import TrialSpec
+from straybit.experiment.model import Probe
 from straybit.journal.records import Trial
 
-Attempts = tuple[Trial, ...]
-"""All attempts at one trial, of which the last one counts."""
+Records = tuple[Trial, ...]
+"""The records of all attempts at one trial. The last one counts."""
 
 
 class TrialPlayer(Protocol):
     """Plays trials on systems that keep running between trials."""
 
-    def attempts(self, backend: str, spec: TrialSpec) -> Attempts:
+    def attempts(self, backend: str, spec: TrialSpec) -> Records:
         """Play a trial and return all attempts. The last one counts."""
 
     def close(self) -> None:
@@ -28,29 +30,35 @@ class TrialPlayer(Protocol):
 
 NewPlayer = Callable[[], TrialPlayer]
 """Creates a player: a class or function of a module that workers can import."""
-_TURN = threading.Lock()
-"""Held during a trial: a Dask worker may have several threads,
-but a system can play only one trial at a time.
-"""
+
+_TRIAL_LOCK = threading.Lock()
+"""A Dask worker may have several threads, but a system can play only one trial at a time."""
+
+
+@dataclass(frozen=True)
+class WorkerDriver:
+    """Passes each trial to the player of the process in which the driver runs.
+
+    The player also decides what to repeat: only it knows which earlier flips its system has seen,
+    and a late effect makes it correct their records, too.
+    """
+
+    new_player: NewPlayer
+    backend: str
+
+    def run(self, probe: Probe[TrialSpec], /) -> Records:
+        """Play one trial. Raises FlipIdError and BackendError."""
+        with _TRIAL_LOCK:
+            return _player(self.new_player).attempts(self.backend, probe.fault)
 
 
 @cache
 def _player(new_player: NewPlayer) -> TrialPlayer:
     """Return this process's player."""
     player = new_player()
-    util.Finalize(
-        player, player.close, exitpriority=100
-    )  # processes of a pool exit without running atexit handlers
+    # The processes of a pool exit without running atexit handlers.
+    util.Finalize(player, player.close, exitpriority=100)
     return player
-
-
-def play(new_player: NewPlayer, backend: str, spec: TrialSpec) -> Attempts:
-    """Play one trial in this process, on a system that keeps running for the next one.
-
-    Raises FlipIdError and BackendError.
-    """
-    with _TURN:
-        return _player(new_player).attempts(backend, spec)
 
 
 def close_player(new_player: NewPlayer) -> None:

@@ -1,13 +1,11 @@
-"""What the commands for stepped trials share:
-their options, and finding and repeating a trial of a campaign.
-"""
+"""What the commands for stepped trials share: options, journals, and finding a trial."""
 
 from __future__ import annotations
 
 import re
 from collections.abc import Callable
-from contextlib import closing
-from functools import partial, wraps
+from contextlib import AbstractContextManager
+from functools import wraps
 from pathlib import Path
 
 import click
@@ -16,20 +14,20 @@ from straybit.campaign.executors import Dask, Here, Lanes, ProcessLanes
 from straybit.campaign.reference.player import Player
 from straybit.campaign.spec import Setup, TrialSpec
 from straybit.campaign.store import DATABASE, StoreError, read_campaign
-from straybit.cli._errors import one_line
-from straybit.cli._options import emit, option, seed_option, together
-from straybit.cli._screen import busy
+from straybit.cli._options import option, seed_option, together
+from straybit.cli._runs import record_run
 from straybit.cli._settings import defences_option
-from straybit.journal.records import Trial
-from straybit.outcome import DANGEROUS, Outcome
+from straybit.journal.file import Journal
+from straybit.journal.records import Trial, Verdict
+from straybit.journal.result import RunResult
+from straybit.outcome import Outcome
+from straybit.quoting import gate
 from straybit.targets.reference.backends import BACKENDS
 from straybit.trial.flips import check_flip
 from straybit_nodes.topology import Topology
 
-LANES_MAX = 256
-NODES_MAX = 1000
-INVALID_SHARE = 0.01
-"""If a larger share of the trials is INVALID, there is no verdict."""
+MAX_LANES = 256
+MAX_NODES = 1000
 
 
 def stepped_options(command: Callable[..., None]) -> Callable[..., None]:
@@ -40,7 +38,7 @@ def stepped_options(command: Callable[..., None]) -> Callable[..., None]:
 
     @together(
         option(
-            "--nodes", type=click.IntRange(2, NODES_MAX), default=3, help="Number of gossip nodes."
+            "--nodes", type=click.IntRange(2, MAX_NODES), default=3, help="Number of gossip nodes."
         ),
         option(
             "--rounds",
@@ -79,7 +77,7 @@ def stepped_options(command: Callable[..., None]) -> Callable[..., None]:
 
 
 lanes_option = option(
-    "--lanes", type=click.IntRange(1, LANES_MAX), default=1, help="Number of processes."
+    "--lanes", type=click.IntRange(1, MAX_LANES), default=1, help="Number of processes."
 )
 backend_option = option("--backend", type=click.Choice(list(BACKENDS)), default="sim")
 
@@ -91,23 +89,40 @@ def open_executor(lanes: int, scheduler: str | None = None) -> Lanes:
     return Here(Player) if lanes == 1 else ProcessLanes(Player, lanes)
 
 
+def record_stepped_run(
+    folder: Path, scenario: str, setup: Setup, backend: str
+) -> AbstractContextManager[Journal]:
+    """Begin the journal of a run whose trials have this setup, as `record_run` does."""
+    return record_run(
+        folder,
+        scenario,
+        scenario=scenario,
+        target=setup.target or "reference",
+        backend=backend,
+        seed=setup.seed,
+        defences=setup.defences,
+    )
+
+
+def print_reasons(result: RunResult, *, err: bool) -> None:
+    """Print why a run has no verdict, if it has none."""
+    if result.verdict is Verdict.NO_VERDICT:
+        for reason in result.reasons:
+            click.echo(gate.quote(f"no verdict: {reason}"), err=err)
+
+
 def is_campaign_trial(text: str) -> bool:
-    """Return whether the text looks like the id of a campaign's trial:
-    six hex digits and a number.
-    """
+    """Return whether the text looks like the id of a campaign's trial, such as `6372b2-339`."""
     return re.fullmatch(r"[0-9a-f]{6}-[0-9]+", text) is not None
 
 
 def list_folders(file: str, folder: Path | None) -> list[Path]:
-    """Return `folder` if it is given, otherwise every folder below straybit-out that has `file`,
-    the newest first.
-    """
+    """Return `folder`, or else the folders below straybit-out that have `file`, newest first."""
     if folder is not None:
         return [folder]
-    found = sorted(
-        Path("straybit-out").glob(f"**/{file}"), key=lambda path: path.stat().st_mtime, reverse=True
-    )
-    return [path.parent for path in found]
+    paths = list(Path("straybit-out").glob(f"**/{file}"))
+    paths.sort(key=lambda path: path.stat().st_mtime, reverse=True)
+    return [path.parent for path in paths]
 
 
 def compare_outcomes(name: str, then: Outcome, now: Outcome, say: Callable[[str], None]) -> int:
@@ -117,24 +132,27 @@ def compare_outcomes(name: str, then: Outcome, now: Outcome, say: Callable[[str]
     """
     same = "the same" if now is then else "not the same"
     say(f"trial {name}: {same}: {then} then, {now} now")
-    return 2 if now is Outcome.INVALID else int(now is not then)
+    if now is Outcome.INVALID:
+        return 2
+    return 0 if now is then else 1
 
 
-def _find_in_campaigns(id_: str, folder: Path | None) -> tuple[TrialSpec, Trial | None, str]:
+def _find_in_campaigns(trial_id: str, folder: Path | None) -> tuple[TrialSpec, Trial | None, str]:
     """Return the trial's spec, its record if it was played, and its backend. Raises StoreError."""
-    for place in list_folders(DATABASE, folder):
+    for candidate in list_folders(DATABASE, folder):
         try:
-            store = read_campaign(place)
+            store = read_campaign(candidate)
         except StoreError:
             if folder:
                 raise
             continue
-        spec = next((spec for spec in store.plan.trials() if spec.id == id_), None)
-        if spec is not None:
-            return spec, next((t for t in store.trials() if t.id == id_), None), store.backend
-    where = folder or "straybit-out"
+        specs = {spec.id: spec for spec in store.plan.trials()}
+        if trial_id in specs:
+            records = {trial.id: trial for trial in store.trials()}
+            return specs[trial_id], records.get(trial_id), store.backend
     raise StoreError(
-        f"no campaign in {where} has a trial {id_!r}; its map.json names them, --run its folder"
+        f"no campaign in {folder or 'straybit-out'} has a trial {trial_id!r}. "
+        "A campaign's map.json lists its trials; pass its folder with --run."
     )
 
 
@@ -152,25 +170,3 @@ def find_spec(
     for flip in spec.parsed():
         check_flip(flip, Topology.gossip_only(setup.nodes))
     return spec, None, ""
-
-
-def replay_stepped(
-    ids: tuple[str, ...], folder: Path | None, setup: Setup, backend: str, *, as_json: bool
-) -> int:
-    """Repeat a trial and print its outcome.
-
-    Return 0 if it is the same as before, 1 if not, and 2 if it is INVALID.
-    Without an earlier record, 1 means a dangerous outcome.
-    An empty `backend` means the earlier one, or `sim`.
-    """
-    with one_line(), busy("repeating the trial"), closing(Player()) as player:
-        spec, before, where = find_spec(ids, folder, setup)
-        now = player.attempts(backend or where or "sim", spec)[-1]
-    if as_json:
-        emit(now)
-    click.echo(f"outcome {now.outcome}: {now.why}", err=as_json)
-    if before is not None:
-        return compare_outcomes(
-            spec.id, before.outcome, now.outcome, partial(click.echo, err=as_json)
-        )
-    return 2 if now.outcome is Outcome.INVALID else int(now.outcome in DANGEROUS)

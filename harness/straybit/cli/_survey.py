@@ -1,53 +1,68 @@
-"""`straybit check SYSTEM`:
-start a ready-made system, and flip bits in the messages between its servers.
-"""
+"""`straybit check SYSTEM`: start a system, and flip bits in the messages between its servers."""
 
 from __future__ import annotations
 
-import shlex
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import closing, contextmanager
+from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, NamedTuple
 
 import click
-import msgspec
 from rich.console import Console
-from rich.progress import track
+from rich.progress import Progress
 
 from straybit.capture.allowlist import HostAllowlist
 from straybit.cli._errors import one_line
-from straybit.cli._options import fresh_folder, is_given, refuse_options
+from straybit.cli._options import emit, fresh_folder, is_given, refuse_options
 from straybit.cli._runs import record_run
+from straybit.experiment.loop import ExperimentLimits, run_experiment, run_inline
+from straybit.experiment.model import Driver, Executor, Judge, Probe
+from straybit.experiment.trials import PlannedTrial, confirm_hangs, retry_invalid
+from straybit.journal.file import Journal
 from straybit.journal.head import run_id
-from straybit.journal.records import Table, Trial
-from straybit.journal.result import exit_code
+from straybit.journal.records import Table, Trial, Verdict
+from straybit.journal.result import RunResult, exit_code
+from straybit.quoting import gate
 from straybit.report.write import write_reports
+from straybit.systems.catalog import S3, find_system
 from straybit.systems.findings import conclude, describe_fields, tabulate_fields
-from straybit.systems.lane import SystemConfig
-from straybit.systems.s3 import describe_clients, open_endpoint, plan_objects, tabulate_clients
-from straybit.systems.survey import S3, Survey, find_system
+from straybit.systems.lane import SystemConfig, system_driver
+from straybit.systems.plan import name_field
+from straybit.systems.s3 import open_endpoint, plan_objects
+from straybit.systems.s3_findings import describe_clients, name_transfer, tabulate_clients
+from straybit.systems.survey import Survey
 from straybit_faults.flip import Flip
+
+TRIALS_PER_PROGRESS_LINE = 50
 
 
 class _Options(NamedTuple):
+    """The options of `straybit check` that apply to a system."""
+
     words: Sequence[str]
     settings: Sequence[tuple[str, str]]
     bits: int
     only: Sequence[str]
     lanes: int | None
     seed: int
+    time_s: float | None
     repeat: str | None
     may_damage: Sequence[str]
     out: Path
+    as_json: bool
 
 
-class _Check(NamedTuple):
-    """A check that is ready to begin. Iterating over `trials` plays them."""
+@dataclass(frozen=True, kw_only=True)
+class _Check:
+    """A check that is ready to begin: its flips, how to run them, and how to report them."""
 
     version: str
-    total: int
-    trials: Iterator[Trial]
+    flips: Sequence[Flip]
+    driver: Driver[PlannedTrial, Trial]
+    judge: Judge[PlannedTrial, Trial, Trial]
+    executor: Executor
+    name_flip: Callable[[Flip], str]
     tabulate: Callable[[Sequence[Trial]], Table]
     describe: Callable[[str, Table], Iterator[str]]
     notes: Sequence[str] = ()
@@ -55,101 +70,162 @@ class _Check(NamedTuple):
 
 def check_system(given: dict[str, Any]) -> int:
     """Check the system that these options of `straybit check` name, and return the exit code."""
-    name = given["words"][0]
+    options = _Options(**{name: given[name] for name in _Options._fields})
+    name = options.words[0]
+    gate.learn_environment(options.settings)
+
     with one_line():
-        if name != S3:
-            find_system(name)
-        foreign = [*given.keys() - {*_Options._fields}, *(("only", "lanes") if name == S3 else ())]
-        refuse_options(foreign, f"is not for {name}")
-        return _run(_Options(*(given[key] for key in _Options._fields)))
+        inapplicable = given.keys() - _Options._fields
+        if name == S3:
+            inapplicable |= {"only", "lanes"}
+            prepare = _prepare_s3
+        else:
+            find_system(name)  # a misspelled name matters more than a wrong option
+            prepare = _prepare_servers
+        refuse_options(inapplicable, f"is not for {name}")
+
+        repeat = None if options.repeat is None else Flip.parse(options.repeat)
+        with prepare(options, repeat) as check:
+            return _run(check, options)
 
 
 @contextmanager
 def _prepare_servers(options: _Options, repeat: Flip | None) -> Iterator[_Check]:
-    with closing(
-        Survey(SystemConfig(find_system(options.words[0]), dict(options.settings)), options.lanes)
-    ) as survey:
-        click.echo(f"starting {survey.version}, and recording its messages", err=True)
+    config = SystemConfig(find_system(options.words[0]), dict(options.settings))
+    with closing(Survey(config, options.lanes)) as survey:
+        _say(f"starting {survey.version}, and recording its messages", err=True)
         flips = survey.plan(bits=options.bits, seed=options.seed, only=options.only, repeat=repeat)
         yield _Check(
-            survey.version,
-            len(flips),
-            survey.play(flips),
-            tabulate_fields,
-            describe_fields,
-            survey.notes,
+            version=survey.version,
+            flips=flips,
+            driver=system_driver(config),
+            judge=confirm_hangs,
+            executor=survey.executor,
+            name_flip=name_field,
+            tabulate=tabulate_fields,
+            describe=describe_fields,
+            notes=survey.notes,
         )
 
 
 @contextmanager
 def _prepare_s3(options: _Options, repeat: Flip | None) -> Iterator[_Check]:
-    flips = plan_objects(bits=options.bits, seed=options.seed)
-    if repeat is not None and str(repeat).rpartition("/")[0] not in {
-        str(one).rpartition("/")[0] for one in flips
-    }:
-        raise ValueError(
-            f"{repeat} is not in the content of an object; take a flip from the report"
+    flips = plan_objects(bits=options.bits, seed=options.seed, repeat=repeat)
+    words = options.words[1:]
+    allowlist = HostAllowlist(options.may_damage)
+    with open_endpoint(words, dict(options.settings), allowlist, options.seed) as (name, endpoint):
+        yield _Check(
+            version=name,
+            flips=flips,
+            driver=endpoint.driver(),
+            judge=retry_invalid,
+            executor=run_inline,
+            name_flip=name_transfer,
+            tabulate=tabulate_clients,
+            describe=describe_clients,
         )
-    flips = flips if repeat is None else [repeat]
-    endpoint = open_endpoint(
-        options.words[1:], dict(options.settings), HostAllowlist(options.may_damage), options.seed
-    )
-    with endpoint as (name, s3):
-        trials = (s3.play(f"t{number:03}", flip) for number, flip in enumerate(flips, 1))
-        yield _Check(name, len(flips), trials, tabulate_clients, describe_clients)
 
 
-def _run(options: _Options) -> int:
-    """Play the trials, print the result and write its files. Return the exit code."""
-    name, trials = options.words[0], list[Trial]()
-    repeat = None if options.repeat is None else Flip.parse(options.repeat)
-    with (_prepare_s3 if name == S3 else _prepare_servers)(options, repeat) as check:
-        folder = fresh_folder(options.out if is_given("out") else None, run_id(name, options.seed))
-        settings = ", ".join(map("=".join, options.settings)) or "no extra settings"
-        head: dict[str, Any] = {
-            "target": name,
-            "defended": settings,
-            "not_tested": tuple(check.notes),
-        }
-        head |= {"scenario": check.version, "backend": "process", "seed": options.seed}
-        with record_run(folder, "check", **head) as journal:
-            for trial in _show_progress(check):
-                trials.append(
-                    msgspec.structs.replace(trial, replay=_repeat_command(options, trial.flips[0]))
-                )
-                journal.write(trials[-1])
-            for record in (check.tabulate(trials), *conclude(trials)):
-                journal.write(record)
-    result = write_reports(folder)
-    for line in (*check.describe(check.version, check.tabulate(trials)), *check.notes):
-        click.echo(line)
-    click.echo(f"Report: {folder / 'report.html'}")
-    for reason in result.reasons[:1]:
-        click.echo(f"straybit: no verdict: {reason}", err=True)
+def _run(check: _Check, options: _Options) -> int:
+    """Play the trials, write the files and print the result. Return the exit code."""
+    name = options.words[0]
+    folder = fresh_folder(options.out if is_given("out") else None, run_id(name, options.seed))
+    settings = ", ".join(f"{key}={value}" for key, value in options.settings)
+    try:
+        with record_run(
+            folder,
+            "check",
+            target=name,
+            scenario=check.version,
+            backend="process",
+            seed=options.seed,
+            defended=settings or "no extra settings",
+            not_tested=tuple(check.notes),
+        ) as journal:
+            _play(check, options, journal)
+    finally:  # also after Ctrl-C
+        result = write_reports(folder)
+        _print_result(check, result, folder, as_json=options.as_json)
     return exit_code(result.verdict)
 
 
-def _show_progress(check: _Check) -> Iterator[Trial]:
-    """Yield the trials, and show a bar on a terminal or a line after every 50 trials."""
+def _play(check: _Check, options: _Options, journal: Journal) -> None:
+    """Write each trial to the journal, and then the conclusions, even if the run breaks off."""
+    probes = []
+    for number, flip in enumerate(check.flips, 1):
+        planned = PlannedTrial(f"t{number:03}", (flip,), replay=_repeat_command(options, flip))
+        probes.append(Probe(options.words[0], planned))
+
+    trials: list[Trial] = []
+    try:
+        with _show_progress(len(probes)) as show_finished:
+
+            def record(trial: Trial) -> None:
+                journal.write(trial)
+                trials.append(trial)
+                show_finished(len(trials))
+
+            run_experiment(
+                check.driver,
+                lambda _: probes,
+                check.judge,
+                limits=ExperimentLimits(time_s=options.time_s),
+                on_result=record,
+                executor=check.executor,
+            )
+    finally:
+        finished = {trial.id for trial in trials}
+        untried = [probe.fault.flips[0] for probe in probes if probe.fault.id not in finished]
+        journal.write(check.tabulate(trials))
+        for conclusion in conclude(trials, [check.name_flip(flip) for flip in untried]):
+            journal.write(conclusion)
+
+
+@contextmanager
+def _show_progress(total: int) -> Iterator[Callable[[int], None]]:
+    """Yield a function that shows the number of finished trials: as a bar, or in lines."""
+
+    def print_line(finished: int) -> None:
+        if finished % TRIALS_PER_PROGRESS_LINE == 0:
+            _say(f"{finished} of {total} trials", err=True)
+
     console = Console(stderr=True)
-    shown = track(
-        check.trials,
-        "trials",
-        check.total,
-        console=console,
-        transient=True,
-        disable=not console.is_terminal,
-    )
-    for number, trial in enumerate(shown, 1):
-        if not console.is_terminal and number % 50 == 0:
-            click.echo(f"{number} of {check.total} trials", err=True)
-        yield trial
+    if not console.is_terminal:
+        yield print_line
+        return
+    with Progress(console=console, transient=True) as progress:
+        task = progress.add_task("trials", total=total)
+        yield lambda finished: progress.update(task, completed=finished)
 
 
-def _repeat_command(options: _Options, flip: str) -> str:
-    name, *rest = options.words
-    words = [f"--set={key}={value}" for key, value in options.settings]
+def _print_result(check: _Check, result: RunResult, folder: Path, *, as_json: bool) -> None:
+    if as_json:
+        emit(result)
+    lines: list[str] = []
+    for table in result.tables:
+        lines += check.describe(check.version, table)
+    for line in (*lines, *check.notes, f"Report: {folder / 'report.html'}"):
+        _say(line, err=as_json)
+
+    label = "no verdict" if result.verdict is Verdict.NO_VERDICT else "incomplete"
+    # Controls fail together on a busy machine, and one line says enough about that.
+    reasons = {reason.partition(" (")[0]: reason for reason in result.reasons}
+    for reason in reasons.values():
+        _say(f"straybit: {label}: {reason}", err=True)
+
+
+def _say(line: str, *, err: bool) -> None:
+    click.echo(gate.quote(line), err=err)
+
+
+def _repeat_command(options: _Options, flip: Flip) -> str:
+    name, *arguments = options.words
+    words = ["straybit", "check", name]
+    words += [f"--set={key}={value}" for key, value in options.settings]
     words += [f"--may-damage={host}" for host in options.may_damage]
-    return shlex.join(
-        ["straybit", "check", name, *words, "--repeat", flip, *(["--"] if rest[1:] else []), *rest]
-    )
+    if name == S3 and options.seed:  # the seed also decides the content of the object
+        words.append(f"--seed={options.seed}")
+    words += ["--repeat", str(flip)]
+    if len(arguments) > 1:
+        words.append("--")
+    return gate.quote_command([*words, *arguments])

@@ -11,7 +11,7 @@ import click
 
 from straybit.cli._options import convert, option, refuse_options, together
 
-_OF_SYSTEMS = ("settings", "bits", "only", "lanes")
+_SYSTEM_OPTIONS = ("settings", "bits", "only", "lanes")
 
 
 def _parse_setting(text: str) -> tuple[str, str]:
@@ -22,9 +22,7 @@ def _parse_setting(text: str) -> tuple[str, str]:
 
 
 def or_system(check_command: Callable[..., None]) -> Callable[..., None]:
-    """Add the options for systems,
-    and check a system instead of a command if no server is named.
-    """
+    """Add the options for systems, and check a system if the command line names no server."""
 
     @together(
         option(
@@ -46,7 +44,7 @@ def or_system(check_command: Callable[..., None]) -> Callable[..., None]:
             "only",
             multiple=True,
             metavar="[MESSAGE/]FIELD",
-            help="With SYSTEM: only these fields; * stands for any text.",
+            help="With SYSTEM: only these fields, as findings print them; * matches any text.",
         ),
         option(
             "--lanes", type=click.IntRange(1, 64), help="With SYSTEM: number of trials at a time."
@@ -56,8 +54,10 @@ def or_system(check_command: Callable[..., None]) -> Callable[..., None]:
     def call(**given: Any) -> None:  # noqa: ANN401 - click's options
         name, *rest = given["words"]
         if given["to"] or given["through"] or (rest and name != "s3"):
-            refuse_options(_OF_SYSTEMS, "is for a SYSTEM, not for a COMMAND")
-            check_command(**{key: value for key, value in given.items() if key not in _OF_SYSTEMS})
+            refuse_options(_SYSTEM_OPTIONS, "is for a SYSTEM, not for a COMMAND")
+            for key in _SYSTEM_OPTIONS:
+                del given[key]
+            check_command(**given)
             return
         from straybit.cli._survey import check_system  # noqa: PLC0415 - slow, and not needed for a COMMAND
 

@@ -3,17 +3,19 @@
 from __future__ import annotations
 
 import sys
-from collections.abc import Iterator
+import time
+from collections.abc import Iterator, Sequence
 from contextlib import closing
 from pathlib import Path
 
 import click
 import msgspec
 
-from straybit.campaign.executors import Lanes
 from straybit.campaign.reference.agreement import Agreement, agreement, choose_trials
+from straybit.campaign.reference.agreement_report import conclude, describe_agreement, tabulate
 from straybit.campaign.spec import TrialSpec
-from straybit.cli._campaigns import INVALID_SHARE, lanes_option, open_executor
+from straybit.campaign.worker import Records
+from straybit.cli._campaigns import lanes_option, open_executor, print_reasons
 from straybit.cli._errors import one_line
 from straybit.cli._options import (
     convert,
@@ -24,23 +26,29 @@ from straybit.cli._options import (
     out_option,
     read_share,
     seed_option,
+    time_option,
 )
+from straybit.cli._runs import record_run
 from straybit.cli._screen import busy
+from straybit.experiment.loop import ExperimentLimits
 from straybit.journal.file import JOURNAL, Journal
 from straybit.journal.head import command_line, describe_run, run_id
 from straybit.journal.records import RunEnded, Trial
+from straybit.journal.result import exit_code
+from straybit.quoting import gate
+from straybit.report.write import write_reports
 from straybit.targets.reference.backends import BACKENDS
-from straybit.targets.reference.settings import defences_word, describe_cluster
+from straybit.targets.reference.settings import describe_cluster
 from straybit_nodes.topology import Topology
 
 
 def read_backends(text: str) -> tuple[str, ...]:
     """Parse names that are separated by commas; a name may occur twice. Raises ValueError."""
     names = tuple(name for name in text.split(",") if name)
-    unknown = sorted(set(names) - BACKENDS.keys())
-    if unknown or len(names) < 2:
+    if len(names) < 2 or not BACKENDS.keys() >= set(names):
         raise ValueError(
-            f"{text!r} is not two backends or more, as sim,process; there are {', '.join(BACKENDS)}"
+            f"expected at least two backends, such as sim,process, but got {text!r}; "
+            f"there are {', '.join(BACKENDS)}"
         )
     return names
 
@@ -63,6 +71,7 @@ def read_backends(text: str) -> tuple[str, ...]:
     callback=convert(read_share),
     help="Share of flips that must have the same outcome.",
 )
+@time_option
 @out_option
 @json_option
 def command(
@@ -73,6 +82,7 @@ def command(
     seed: int,
     lanes: int,
     at_least: float,
+    time_s: float | None,
     out: Path | None,
     as_json: bool,
 ) -> None:
@@ -82,95 +92,109 @@ def command(
     Without the simulator, half of them are in requests and replies of clients.
 
     The exit code is 1 if too few outcomes agree.
-    It is 2 if more than 1% of the trials are INVALID, or more than 60% have the same outcome.
+    It is 2 if flips were left untried, if more than 1% of the trials are INVALID,
+    or if more than 60% have the same outcome.
     """
-    folder = fresh_folder(out, run_id("agree", seed, *backends))
-    with one_line(), busy(f"trying {size} flips on {', '.join(backends)}"):
+    with one_line():
         specs = choose_trials(size, nodes=nodes, seed=seed, served="sim" not in backends)
-        played: dict[str, dict[str, Trial]] = {}
-        for name, backend in _name_passes((*backends, *backends[-1:] * (times - 1))):
-            with closing(open_executor(lanes)) as executor:
-                played[name] = _play(name, backend, specs, executor, folder)
-            click.echo(f"{name}: {len(specs)} trials done", err=as_json)
-        found = agreement(specs, played)
-        (folder / "agreement.json").write_bytes(
-            msgspec.json.format(msgspec.json.encode(found), indent=2)
-        )
-    if as_json:
-        emit(found)
-    click.echo("\n".join([*_describe(found), f"journals: {folder}"]), err=as_json)
-    sys.exit(_exit_code(found, at_least))
+    folder = fresh_folder(out, run_id("agree", seed, *backends))
+    passes = dict(_name_passes([*backends, *[backends[-1]] * (times - 1)]))
+    played: dict[str, dict[str, Trial]] = {name: {} for name in passes}
+
+    with one_line():
+        try:
+            with record_run(
+                folder,
+                "agree",
+                scenario="agree",
+                backend=",".join(backends),
+                seed=seed,
+                defended="with and without defences",
+            ) as journal:
+                try:
+                    with busy(f"trying {size} flips on {', '.join(backends)}"):
+                        for name in _play_passes(passes, specs, played, folder, lanes, time_s):
+                            click.echo(f"{name}: {len(played[name])} trials done", err=as_json)
+                finally:
+                    comparison = gate.mask_data(agreement(specs, played))
+                    for record in (*tabulate(comparison), *conclude(comparison, at_least)):
+                        journal.write(record)
+                    _report(comparison, folder, as_json=as_json)
+        finally:  # also after Ctrl-C
+            result = write_reports(folder)
+            click.echo(f"Report: {folder / 'report.html'}", err=as_json)
+    print_reasons(result, err=as_json)
+    sys.exit(exit_code(result.verdict))
 
 
-def _name_passes(backends: tuple[str, ...]) -> Iterator[tuple[str, str]]:
+def _name_passes(backends: Sequence[str]) -> Iterator[tuple[str, str]]:
     """Yield the folder name and the backend of each pass over the flips."""
-    for number, backend in enumerate(backends):
-        taken = backends[:number].count(backend)
-        yield (f"{backend}-{taken + 1}" if taken else backend), backend
+    for index, backend in enumerate(backends):
+        earlier = backends[:index].count(backend)
+        name = f"{backend}-{earlier + 1}" if earlier else backend
+        yield name, backend
 
 
-def _play(
-    name: str, backend: str, specs: tuple[TrialSpec, ...], executor: Lanes, folder: Path
-) -> dict[str, Trial]:
-    """Play every spec on one backend, and write each attempt to a journal."""
-    place = folder / name
-    place.mkdir()
-    found: dict[str, Trial] = {}
+def _play_passes(
+    passes: dict[str, str],
+    specs: Sequence[TrialSpec],
+    played: dict[str, dict[str, Trial]],
+    folder: Path,
+    lanes: int,
+    time_s: float | None,
+) -> Iterator[str]:
+    """Play each pass, add its trials to `played`, and yield its name.
+
+    The passes share the time that is left equally. Each plays only what the one before finished.
+    """
+    began = time.monotonic()
+    for index, (name, backend) in enumerate(passes.items()):
+        if not specs:
+            return
+        limits = ExperimentLimits()
+        if time_s is not None:
+            left_s = time_s - (time.monotonic() - began)
+            limits = ExperimentLimits(time_s=left_s / (len(passes) - index))
+        _play_pass(backend, specs, played[name], folder / name, lanes, limits)
+        specs = [spec for spec in specs if spec.id in played[name]]
+        yield name
+
+
+def _play_pass(
+    backend: str,
+    specs: Sequence[TrialSpec],
+    trials: dict[str, Trial],
+    folder: Path,
+    lanes: int,
+    limits: ExperimentLimits,
+) -> None:
+    """Play the specs on one backend, add them to `trials`, and write each attempt to a journal."""
+    folder.mkdir()
     setup = specs[0].setup
     head = describe_run(
         "agree",
         command=command_line(),
-        id=f"{folder.name}-{name}",
+        id=f"{folder.parent.name}-{folder.name}",
         backend=backend,
         seed=setup.seed,
         **describe_cluster(Topology.gossip_only(setup.nodes), ()),
     )
-    with Journal(place / JOURNAL) as journal:
+    with Journal(folder / JOURNAL) as journal, closing(open_executor(lanes)) as executor:
+
+        def record(attempts: Records) -> None:
+            for trial in attempts:
+                journal.write(trial)
+                trials[trial.id] = trial
+
         journal.write(head)
-        with closing(executor.run(backend, specs)) as ended:
-            for attempts in ended:
-                for trial in attempts:
-                    journal.write(trial)
-                found[attempts[-1].id] = attempts[-1]
+        executor.run(backend, specs, limits=limits, on_result=record)
         journal.write(RunEnded())
-    return found
 
 
-def _describe(found: Agreement) -> Iterator[str]:
-    yield (
-        f"{' and '.join(found.backends[:6])}: "
-        f"{_format_share(found.overall.same, found.overall.flips)} ended alike"
-    )
-    for row in (*found.rows, found.overall):
-        yield (
-            f"  {row.name:<9} {_format_share(row.same, row.flips)} ({100 * row.low:.1f} to "
-            f"{100 * row.high:.1f})"
-        )
-    yield (
-        f"  {found.undefended} of {found.overall.flips} without defences, {found.invalid} INVALID, "
-        "not counted"
-    )
-    for each in found.differing:
-        yield f"{each.flip} with {defences_word(each.defences)}:"
-        for backend, trial in each.trials.items():
-            yield f"  {backend:<9} {trial.outcome}: {trial.why}"
-    if found.lopsided:
-        yield (
-            f"no verdict: {found.lopsided}, so agreeing proves little; "
-            "take another seed or a larger sample"
-        )
-
-
-def _format_share(same: int, flips: int) -> str:
-    return f"{same} of {flips}, {100 * same / flips:.1f}%" if flips else "none"
-
-
-def _exit_code(found: Agreement, at_least: float) -> int:
-    if found.overall.flips and found.share < at_least:
-        return 1
-    tried = found.overall.flips + found.invalid
-    return (
-        2
-        if found.lopsided or found.invalid > INVALID_SHARE * tried or not found.overall.flips
-        else 0
-    )
+def _report(comparison: Agreement, folder: Path, *, as_json: bool) -> None:
+    encoded = msgspec.json.format(msgspec.json.encode(comparison), indent=2)
+    (folder / "agreement.json").write_bytes(encoded)
+    if as_json:
+        emit(comparison)
+    for line in describe_agreement(comparison):
+        click.echo(gate.quote(line), err=as_json)

@@ -1,12 +1,10 @@
-"""`straybit campaign`: flip all or some bits of one message,
-and draw a map of the dangerous ones.
-"""
+"""`straybit campaign`: flip the bits of one message, and draw a map of the dangerous ones."""
 
 from __future__ import annotations
 
 import sys
 from collections.abc import Callable, Iterator
-from contextlib import closing, contextmanager
+from contextlib import closing, contextmanager, suppress
 from functools import partial
 from pathlib import Path
 
@@ -14,30 +12,40 @@ import click
 from rich.console import Console
 
 from straybit.campaign.conduct import Tally, conduct, play_golden_runs
-from straybit.campaign.diff import check_comparable, newly_dangerous, read_map
-from straybit.campaign.map import Map, draw_map
-from straybit.campaign.map_page import write_map
+from straybit.campaign.diff import check_comparable, read_map
+from straybit.campaign.files import write_files
+from straybit.campaign.map import Map
 from straybit.campaign.map_words import map_text
 from straybit.campaign.reference.record import record_message
-from straybit.campaign.space import Margin, Plan, census, sample
+from straybit.campaign.space import Margin, Plan, Recorded, census, sample
 from straybit.campaign.spec import MessageSelector, Setup
 from straybit.campaign.stop import Stop, read_stop
 from straybit.campaign.store import Store, StoreError, journal_paths, read_campaign
 from straybit.campaign.target_player import TargetPlayer
 from straybit.campaign.target_player import record_message as record_on_target
 from straybit.cli._campaigns import (
-    INVALID_SHARE,
     backend_option,
     lanes_option,
     open_executor,
+    print_reasons,
     stepped_options,
 )
 from straybit.cli._errors import one_line
-from straybit.cli._options import convert, emit, json_option, option, out_option, read_share
+from straybit.cli._options import (
+    convert,
+    emit,
+    json_option,
+    option,
+    out_option,
+    read_share,
+    time_option,
+)
 from straybit.compat.commands import rebuild_option
 from straybit.journal.head import command_line, run_id
+from straybit.journal.result import exit_code
+from straybit.quoting import gate
 from straybit.targets.compose.target import Compose
-from straybit.targets.reference.settings import defences_word, describe_defences
+from straybit.targets.reference.settings import defences_word
 from straybit.targets.start import find_target
 
 
@@ -45,14 +53,14 @@ from straybit.targets.start import find_target
 @click.argument("target", default="reference")
 @option(
     "--census",
-    "every",
+    "census_of",
     metavar="LINK/KIND",
     callback=convert(MessageSelector.parse),
     help="Flip every bit of this message.",
 )
 @option(
     "--sample",
-    "some",
+    "sample_of",
     metavar="LINK/KIND",
     callback=convert(MessageSelector.parse),
     help="Flip a random selection of its bits.",
@@ -83,7 +91,7 @@ from straybit.targets.start import find_target
     metavar="OUTCOME[=N]",
     help="Stop at the first, or the N-th, trial with this outcome.",
 )
-@option("--time", "within", metavar="DURATION", help="Stop after this time, such as 90s, 5m or 1h.")
+@time_option
 @option(
     "--resume",
     type=click.Path(path_type=Path),
@@ -101,8 +109,8 @@ from straybit.targets.start import find_target
 @json_option
 def command(
     target: str,
-    every: MessageSelector | None,
-    some: MessageSelector | None,
+    census_of: MessageSelector | None,
+    sample_of: MessageSelector | None,
     margin: float,
     confidence: float,
     fields: tuple[str, ...],
@@ -112,7 +120,7 @@ def command(
     lanes: int,
     scheduler: str | None,
     stops: tuple[str, ...],
-    within: str | None,
+    time_s: float | None,
     resume: Path | None,
     baseline: Path | None,
     rebuild: Path | None,
@@ -131,69 +139,84 @@ def command(
     the campaign ended early, or more than 1% of its trials are INVALID.
     """
     with one_line():
-        before = None if baseline is None else read_map(baseline)
-        stop = Stop(within_s=0.0) if rebuild else read_stop(stops, within)
-        if old := resume or rebuild:
-            folder, store = old, read_campaign(old)
+        baseline_map = None if baseline is None else read_map(baseline)
+        stop = Stop(within_s=0.0) if rebuild else read_stop(stops, time_s)
+        if folder := resume or rebuild:
+            store = read_campaign(folder)
+            if rebuild and baseline_map is None:
+                baseline_map = store.baseline
         else:
-            aimed = every or some
-            if aimed is None or (every and some):
-                raise ValueError(
-                    "use --census LINK/KIND for every bit of a message, "
-                    "or --sample LINK/KIND for some"
-                )
+            selector = _choose_message(census_of, sample_of)
             if target == "reference":
-                message = record_message(aimed, setup)
+                message = record_message(selector, setup)
             else:
-                if (lanes > 1 or scheduler) and isinstance(find_target(target), Compose):
-                    raise ValueError(
-                        "a compose application runs only once; leave out --lanes and --scheduler"
-                    )
                 backend = "process"
                 setup = Setup(
                     nodes=0, rounds=0, aftershock=setup.aftershock, seed=setup.seed, target=target
                 )
-                with closing(TargetPlayer()) as player:
-                    message = record_on_target(player.system(target, setup.seed), aimed)
-            make_plan = census if every else partial(sample, margin=Margin(margin, confidence))
+                message = _record_on_target(
+                    selector, setup, is_parallel=lanes > 1 or bool(scheduler)
+                )
+            make_plan = census if census_of else partial(sample, margin=Margin(margin, confidence))
             plan = make_plan(
                 message, setup, repair=repair, fields=fields, ends_early=stop != Stop()
             )
-            if before is not None:
-                check_comparable(before, str(plan.message.aimed))
-            folder, store = _make_folder(out, aimed, plan), Store(plan, backend)
+            if baseline_map is not None:
+                check_comparable(baseline_map, str(selector))
+            folder = _make_folder(out, plan)
+            store = Store(plan, backend)
+
         with (
+            _write_files_on_error(folder, as_json=as_json),
             closing(open_executor(lanes, scheduler)) as executor,
             _show_progress(as_json=as_json) as progress,
         ):
             if store.done < len(store.plan.flips) and not rebuild:
                 play_golden_runs(store.plan, executor, store.backend)
-            ended = conduct(
-                store, folder, executor, stop=stop, command=command_line(), progress=progress
+            tally = conduct(
+                store,
+                folder,
+                executor,
+                stop=stop,
+                baseline=baseline_map,
+                command=command_line(),
+                progress=progress,
             )
-        words = describe_defences(store.plan.setup.defences)
-        found = draw_map(store.plan, store.trials(), backend=store.backend, defended=words)
-        page = write_map(found, folder)
-    if as_json:
-        emit(found)
-    click.echo(_summarise(found, ended, page), err=as_json)
-    worse = bool(newly_dangerous(before, found)) or found.detected.control_detected > 0
-    if not worse and (doubt := _explain_no_verdict(before, found)):
-        click.echo(f"no verdict: {doubt}", err=as_json)
-        sys.exit(2)
-    sys.exit(int(worse))
+        del store  # the files are made from the journals, and a large campaign fits in memory once
+        bit_map, result = write_files(folder)
+
+    _print_map(bit_map, folder, tally, as_json=as_json)
+    print_reasons(result, err=as_json)
+    sys.exit(exit_code(result.verdict))
 
 
-def _make_folder(out: Path | None, aimed: MessageSelector, plan: Plan) -> Path:
+def _choose_message(
+    census_of: MessageSelector | None, sample_of: MessageSelector | None
+) -> MessageSelector:
+    selector = census_of or sample_of
+    if selector is None or (census_of and sample_of):
+        raise ValueError(
+            "use --census LINK/KIND for every bit of a message, or --sample LINK/KIND for some"
+        )
+    return selector
+
+
+def _record_on_target(selector: MessageSelector, setup: Setup, *, is_parallel: bool) -> Recorded:
+    if is_parallel and isinstance(find_target(setup.target), Compose):
+        raise ValueError("a compose application runs only once; leave out --lanes and --scheduler")
+    with closing(TargetPlayer()) as player:
+        return record_on_target(player.system(setup.target, setup.seed), selector)
+
+
+def _make_folder(out: Path | None, plan: Plan) -> Path:
     """Create a folder for the campaign and return it.
 
     Raises OSError, and StoreError if it has a campaign already.
     """
-    link = aimed.link.replace(":", "+")
-    name = run_id(
-        f"campaign-{link}-{aimed.kind}", plan.setup.seed, defences_word(plan.setup.defences)
-    )
-    folder = out or Path("straybit-out") / name
+    selector = plan.message.aimed
+    name = f"campaign-{selector.link.replace(':', '+')}-{selector.kind}"
+    defences = defences_word(plan.setup.defences)
+    folder = out or Path("straybit-out") / run_id(name, plan.setup.seed, defences)
     if journal_paths(folder):
         raise StoreError(
             f"{folder} already contains a campaign: "
@@ -204,52 +227,54 @@ def _make_folder(out: Path | None, aimed: MessageSelector, plan: Plan) -> Path:
 
 
 @contextmanager
-def _show_progress(*, as_json: bool) -> Iterator[Callable[[Tally], None]]:
-    """Show the progress: in a live line on a terminal,
-    elsewhere in a line for each tenth of the plan.
-    """
-    console = Console(stderr=as_json, highlight=False)
-    tenths: set[int] = set()
+def _write_files_on_error(folder: Path, *, as_json: bool) -> Iterator[None]:
+    """Report the finished trials if the block breaks off, and raise its error again."""
+    try:
+        yield
+    except BaseException:
+        # There may be no journal yet, or no room on the disk. The first error matters more.
+        with suppress(StoreError, OSError):
+            bit_map, _ = write_files(folder)
+            _print_map(bit_map, folder, None, as_json=as_json)
+        raise
 
-    def plain(tally: Tally) -> None:
-        if (tenth := 10 * tally.done // max(tally.planned, 1)) not in tenths:
-            tenths.add(tenth)
+
+@contextmanager
+def _show_progress(*, as_json: bool) -> Iterator[Callable[[Tally], None]]:
+    """Show the progress: in a live line on a terminal, elsewhere once per tenth of the plan."""
+    console = Console(stderr=as_json, highlight=False)
+    printed_tenths: set[int] = set()
+
+    def print_line(tally: Tally) -> None:
+        tenth = 10 * tally.done // max(tally.planned, 1)
+        if tenth not in printed_tenths:
+            printed_tenths.add(tenth)
             console.print(tally.line(), soft_wrap=True)
 
     if not console.is_terminal:
-        yield plain
+        yield print_line
         return
     with console.status("") as status:
         yield lambda tally: status.update(tally.line())
 
 
-def _summarise(found: Map, ended: Tally, page: Path) -> str:
-    lines = [map_text(found).rstrip()]
-    if ended.played:
-        lines.append(f"{ended.played} trials in {ended.elapsed_s:.1f} s: {ended.per_second:.1f}/s")
-    if ended.stopped and (left := ended.planned - ended.done):
-        lines.append(
-            f"stopped: {ended.stopped}; {left} trials left, continue with --resume {page.parent}"
-        )
-    return "\n".join([*lines, f"map: {page}"])
+def _print_map(bit_map: Map, folder: Path, tally: Tally | None, *, as_json: bool) -> None:
+    """Print the map, and how the session went. `tally` is None if it broke off."""
+    lines = map_text(bit_map).rstrip().split("\n")
+    if tally is None:
+        lines.append(f"stopped early; continue with --resume {folder}")
+    else:
+        if tally.played:
+            rate = f"{tally.per_second:.1f}/s"
+            lines.append(f"{tally.played} trials in {tally.elapsed_s:.1f} s: {rate}")
+        left = tally.planned - tally.done
+        if tally.stopped and left:
+            lines.append(
+                f"stopped: {tally.stopped}; {left} trials left, continue with --resume {folder}"
+            )
+    lines.append(f"map: {folder / 'map.html'}")
 
-
-def _explain_no_verdict(before: Map | None, found: Map) -> str:
-    """Return why a campaign that found nothing (newly) dangerous has no verdict,
-    or an empty string if it has one.
-    """
-    invalid = found.invalid + found.controls_invalid
-    done = found.tried + found.controls + invalid
-    if done < found.planned:
-        return (
-            f"{found.planned - done} of {found.planned} trials are missing, "
-            "and their bits may be dangerous"
-        )
-    if invalid > INVALID_SHARE * done:
-        return f"{invalid} of {done} trials are INVALID"
-    if before is None or before.complete or not newly_dangerous(None, found):
-        return ""
-    return (
-        f"the baseline tried only {before.tried} of {before.bits} bits, "
-        "and others are dangerous now"
-    )
+    if as_json:
+        emit(bit_map)
+    for line in lines:
+        click.echo(gate.quote(line), err=as_json)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import sys
+from collections.abc import Iterator
 from pathlib import Path
 
 import click
@@ -26,16 +27,21 @@ def command(old: Path, new: Path, bits: bool, as_json: bool) -> None:
     Otherwise it is 2 if one of the campaigns ended early.
     """
     with one_line():
-        before, after = read_map(old), read_map(new)
-        found = compare(before, after)
-    lines = [f"old  {headline(before)}", f"new  {headline(after)}", *_describe(found, bits=bits)]
-    emit_or_print(found, lines, as_json=as_json)
-    sys.exit(1 if found.worse else 0 if before.complete and after.complete else 2)
+        before = read_map(old)
+        after = read_map(new)
+        diff = compare(before, after)
+    lines = [f"old  {headline(before)}", f"new  {headline(after)}", *_describe(diff, bits=bits)]
+    emit_or_print(diff, lines, as_json=as_json)
+    if diff.worse:
+        sys.exit(1)
+    sys.exit(0 if before.complete and after.complete else 2)
 
 
-def _describe(found: Diff, *, bits: bool) -> list[str]:
-    lines: list[str] = []
-    for change in found.changes:
-        lines.append(str(change))
-        lines += [f"  {bit}" for bit in change.bits] if bits else []
-    return [*(lines or ["no bit changed"]), *found.partial]
+def _describe(diff: Diff, *, bits: bool) -> Iterator[str]:
+    for change in diff.changes:
+        yield str(change)
+        if bits:
+            yield from (f"  {bit}" for bit in change.bits)
+    if not diff.changes:
+        yield "no bit changed"
+    yield from diff.partial

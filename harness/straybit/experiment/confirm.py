@@ -23,16 +23,27 @@ class MayBeTainted(Protocol):
 T = TypeVar("T", bound=MayBeTainted)
 
 
+def once(probe: Probe[F]) -> Attempts[F, O, O]:
+    """Return the first observation of a probe, without repeating it."""
+    return (yield probe)
+
+
+def all_until_valid(
+    probe: Probe[F], is_valid: Callable[[O], bool], *, attempts: int
+) -> Attempts[F, O, list[O]]:
+    """Return all observations of a probe up to the first valid one, and `attempts` at most."""
+    observations = [(yield probe)]
+    while len(observations) < attempts and not is_valid(observations[-1]):
+        observations.append((yield probe))
+    return observations
+
+
 def until_valid(
     probe: Probe[F], is_valid: Callable[[O], bool], *, attempts: int
 ) -> Attempts[F, O, O]:
     """Return the first valid observation of a probe, or the last one of `attempts`."""
-    observation = yield probe
-    for _ in range(attempts - 1):
-        if is_valid(observation):
-            break
-        observation = yield probe
-    return observation
+    observations = yield from all_until_valid(probe, is_valid, attempts=attempts)
+    return observations[-1]
 
 
 def untainted(probe: Probe[F], first: T, has_effect: Callable[[T], bool]) -> Attempts[F, T, T]:

@@ -42,9 +42,7 @@ class Driver(Protocol[F, O_co]):
     """Runs subjects. It neither chooses faults nor judges them."""
 
     def run(self, probe: Probe[F], /) -> O_co:
-        """Run the subject once with the fault,
-        and restore the subject if the fault disturbed it.
-        """
+        """Run the subject once with the fault, and restore it if the fault disturbed it."""
 
 
 class Judge(Protocol[F, O_contra, R_co]):

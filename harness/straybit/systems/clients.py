@@ -1,6 +1,4 @@
-"""The few requests that ready-made systems make of their servers,
-so that users need not install four drivers.
-"""
+"""Minimal clients for the ready-made systems, so that users need not install four drivers."""
 
 from __future__ import annotations
 
@@ -33,7 +31,8 @@ class Client:
 
     def close(self) -> None:
         """Close the connection."""
-        file, self._file = self._file, None
+        file = self._file
+        self._file = None
         if file is not None:
             file.close()
 
@@ -57,8 +56,13 @@ class Client:
     def _read(self, size: int | None = None) -> bytes:
         """Read `size` bytes, or a line if `size` is None."""
         assert self._file is not None
-        data = self._file.readline() if size is None else self._file.read(size)
-        if len(data) != size and not (size is None and data.endswith(b"\n")):
+        if size is None:
+            data = self._file.readline()
+            is_complete = data.endswith(b"\n")
+        else:
+            data = self._file.read(size)
+            is_complete = len(data) == size
+        if not is_complete:
             raise RefusedError("the server closed the connection")
         return data
 
@@ -70,9 +74,10 @@ class JsonClient(Client):
         """GET a path, or POST `body` to it."""
         with closing(http.client.HTTPConnection(HOST, self.port, timeout=TIMEOUT_S)) as connection:
             try:
-                connection.request(
-                    *(("GET", path) if body is None else ("POST", path, json.dumps(body)))
-                )
+                if body is None:
+                    connection.request("GET", path)
+                else:
+                    connection.request("POST", path, json.dumps(body))
                 reply = connection.getresponse()
                 text = reply.read().decode(errors="replace")
             except http.client.HTTPException as error:
@@ -87,10 +92,10 @@ class RespClient(Client):
 
     def ask(self, *words: str) -> Any:  # noqa: ANN401 - text, None, or a list of them
         """Send a command, and return the reply; without words, return the next message."""
-        parts = [word.encode("latin-1") for word in words]
-        with self._request(
-            b"*%d\r\n" % len(parts) + b"".join(b"$%d\r\n%s\r\n" % (len(one), one) for one in parts)
-        ):
+        request = b"*%d\r\n" % len(words)
+        for word in words:
+            request += b"$%d\r\n%s\r\n" % (len(word), word.encode("latin-1"))
+        with self._request(request):
             return self._reply()
 
     def _reply(self) -> object:
@@ -100,8 +105,10 @@ class RespClient(Client):
                 raise RefusedError(error)
             case "*", count:
                 return [self._reply() for _ in range(int(count))]
+            case "$", "-1":
+                return None
             case "$", size:
-                return None if size == "-1" else self._read(int(size) + 2)[:-2].decode("latin-1")
+                return self._read(int(size) + 2)[:-2].decode("latin-1")
         return line[1:]
 
 
@@ -110,7 +117,8 @@ class PostgresClient(Client):
 
     def ask(self, sql: str) -> str:
         """Run statements, and return the value of the last row, which must have one column."""
-        with self._request(b"Q" + (len(sql.encode()) + 5).to_bytes(4) + sql.encode() + b"\0"):
+        body = sql.encode() + b"\0"
+        with self._request(b"Q" + (len(body) + 4).to_bytes(4) + body):
             return self._reply()
 
     def _log_in(self) -> None:
@@ -119,35 +127,31 @@ class PostgresClient(Client):
             self._reply()
 
     def _reply(self) -> str:
-        kind, value = b"", b""
-        while kind != b"Z":
+        value = b""
+        while True:
             kind, size = struct.unpack("!cI", self._read(5))
             body = self._read(size - 4)
-            if kind == b"E":
-                raise RefusedError(
-                    body.partition(b"\0M")[2].partition(b"\0")[0].decode(errors="replace")
-                )
-            value = body[6:] if kind == b"D" else value
-        return value.decode(errors="replace")
+            if kind == b"E":  # ErrorResponse; its field M is the message
+                message = body.partition(b"\0M")[2].partition(b"\0")[0]
+                raise RefusedError(message.decode(errors="replace"))
+            if kind == b"D":  # DataRow: the number of columns, a length, and the value
+                value = body[6:]
+            if kind == b"Z":  # ReadyForQuery
+                return value.decode(errors="replace")
 
 
 class NatsClient(Client):
     """A client of JetStream."""
 
-    _asked = 0
+    _requests = 0
 
     def ask(self, subject: str, text: str = "") -> Any:  # noqa: ANN401 - JSON
         """Publish a message, and return JetStream's reply."""
-        self._asked += 1
-        inbox = f"reply.{self._asked % 10}"
-        with self._request(
-            (
-                f"SUB {inbox} 1\r\nUNSUB 1 1\r\nPUB {subject} {inbox} {len(text)}\r\n{text}\r\n"
-            ).encode()
-        ):
-            while not (line := self._read()).startswith((b"MSG", b"HMSG")):
-                with self._request(b"PONG\r\n" if line.startswith(b"PING") else b""):
-                    continue
+        self._requests += 1
+        inbox = f"reply.{self._requests % 10}"
+        request = f"SUB {inbox} 1\r\nUNSUB 1 1\r\nPUB {subject} {inbox} {len(text)}\r\n{text}\r\n"
+        with self._request(request.encode()):
+            line = self._read_until_message()
             data = self._read(int(line.split()[-1]) + 2)
             try:
                 reply = json.loads(data)
@@ -156,6 +160,16 @@ class NatsClient(Client):
             if "error" in reply:
                 raise RefusedError(str(reply["error"]))
             return reply
+
+    def _read_until_message(self) -> bytes:
+        """Return the first line of the next message, and answer any pings before it."""
+        while True:
+            line = self._read()
+            if line.startswith((b"MSG", b"HMSG")):
+                return line
+            if line.startswith(b"PING"):
+                with self._request(b"PONG\r\n"):
+                    pass
 
     def _log_in(self) -> None:
         with self._request(b'CONNECT {"verbose":false,"headers":true,"no_responders":true}\r\n'):

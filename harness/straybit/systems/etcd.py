@@ -14,12 +14,12 @@ from straybit.systems.programs import Program
 from straybit.systems.replicated import Replicated
 from straybit.target import Answer
 
-EVERYTHING = {"key": "AA==", "range_end": "AA=="}
+ALL_KEYS = {"key": "AA==", "range_end": "AA=="}
 ERRORS = (
     r'"level":"(error|fatal|panic)"|^panic|"level":"warn".*(proto: '
     r"|CORRUPT|different hash|failed to parse)"
 )
-DATA = (
+DATA_MESSAGES = (
     "proposal=put",
     "proposal=delete",
     "entries=put",
@@ -27,7 +27,7 @@ DATA = (
     "entries=empty",
     "append_reply",
 )
-OTHERS = (
+OTHER_MESSAGES = (
     "heartbeat",
     "heartbeat_reply",
     "read_index",
@@ -38,42 +38,39 @@ OTHERS = (
 
 
 class Etcd(Replicated):
-    """See the module. Settings are options of `etcd`."""
+    """A cluster of etcd. Settings are options of `etcd`."""
 
     program = Program(("etcd",), "apt install etcd-server, or brew install etcd", (3, 4, 10), 3)
     servers = ("etcd-1", "etcd-2", "etcd-3")
     wires = ("straybit.systems.wires.etcd_raft:WIRE",)
-    usual = tuple(f"any:any/down/{kind}" for kind in (*DATA, *OTHERS))
+    usual = tuple(f"any:any/down/{kind}" for kind in (*DATA_MESSAGES, *OTHER_MESSAGES))
     rare = tuple(f"any:any/down/{kind}" for kind in ("timeout_now", "vote", "vote_reply", "append"))
     rejoining = ("any:etcd-1/up/request=GET+/raft/stream/@", "any:any/down/reply=GET+/raft/probing")
     lanes = 5
 
     def launch(self) -> None:
-        """Keep the data on disk: each member reserves 128 MB for its log,
-        which takes long in memory.
-        """
-        host, self.clients = self.backend, self.connect(JsonClient)
-        ports = {name: host.port() for name in self.servers}
-        urls = {
-            name: "http://{}:{}".format(*host.link(f"any:{name}", (HOST, ports[name]), "etcd-raft"))
-            for name in ports
-        }
+        """Start the members."""
+        host = self.backend
+        self.clients = self.connect(JsonClient)
+        peer_ports = {name: host.port() for name in self.servers}
+        peer_urls = {}
+        for name, port in peer_ports.items():
+            proxy_host, proxy_port = host.link(f"any:{name}", (HOST, port), "etcd-raft")
+            peer_urls[name] = f"http://{proxy_host}:{proxy_port}"
+
         for name, client in self.clients.items():
+            client_url = f"http://{HOST}:{client.port}"
             options = {
-                **{
-                    "name": name,
-                    "data-dir": host.home / name,
-                    "logger": "zap",
-                    "unsafe-no-fsync": "true",
-                },
-                **dict.fromkeys(
-                    ("listen-client-urls", "advertise-client-urls"), f"http://{HOST}:{client.port}"
-                ),
-                **{
-                    "listen-peer-urls": f"http://{HOST}:{ports[name]}",
-                    "initial-advertise-peer-urls": urls[name],
-                },
-                "initial-cluster": ",".join(map("=".join, urls.items())),
+                "name": name,
+                # On disk: each member reserves 128 MB for its log, which is slow in memory.
+                "data-dir": host.home / name,
+                "logger": "zap",
+                "unsafe-no-fsync": "true",
+                "listen-client-urls": client_url,
+                "advertise-client-urls": client_url,
+                "listen-peer-urls": f"http://{HOST}:{peer_ports[name]}",
+                "initial-advertise-peer-urls": peer_urls[name],
+                "initial-cluster": ",".join(f"{peer}={url}" for peer, url in peer_urls.items()),
                 **self.settings,
             }
             words = [f"--{key}={value}" for key, value in options.items()]
@@ -94,30 +91,23 @@ class Etcd(Replicated):
 
     def write(self, key: str, value: str | None) -> None:
         """See Replicated."""
-        body = {
-            name: b64encode(text.encode()).decode()
-            for name, text in (("key", key), ("value", value))
-            if text
-        }
-        self.follower.ask("/v3/kv/deleterange" if value is None else "/v3/kv/put", body)
+        if value is None:
+            self.follower.ask("/v3/kv/deleterange", {"key": _encode(key)})
+        else:
+            self.follower.ask("/v3/kv/put", {"key": _encode(key), "value": _encode(value)})
 
     def read(self, server: str) -> Contents:
         """Use a serializable read, which involves no other member."""
-        rows = (
-            self.clients[server]
-            .ask("/v3/kv/range", {**EVERYTHING, "serializable": True})
-            .get("kvs", ())
-        )
-        return {
-            _text(r["key"]): StoredValue(_text(r.get("value", "")), f"revision {r['mod_revision']}")
-            for r in rows
-        }
+        reply = self.clients[server].ask("/v3/kv/range", {**ALL_KEYS, "serializable": True})
+        contents = {}
+        for row in reply.get("kvs", ()):
+            value = _decode(row.get("value", ""))
+            contents[_decode(row["key"])] = StoredValue(value, f"revision {row['mod_revision']}")
+        return contents
 
     def use(self) -> Iterator[Answer]:
-        """Make an ordinary read, for
-        which the follower asks the leader how far the log is committed.
-        """
-        self.follower.ask("/v3/kv/range", EVERYTHING)
+        """Make an ordinary read, for which the follower asks the leader what is committed."""
+        self.follower.ask("/v3/kv/range", ALL_KEYS)
         yield Answer(request="a read")
 
     def rearrange(self) -> None:
@@ -127,5 +117,9 @@ class Etcd(Replicated):
         )
 
 
-def _text(encoded: str) -> str:
+def _encode(text: str) -> str:
+    return b64encode(text.encode()).decode()
+
+
+def _decode(encoded: str) -> str:
     return b64decode(encoded).decode("latin-1")

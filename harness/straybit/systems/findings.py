@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterator, Sequence
+from typing import NamedTuple
 
-import msgspec
-
+from straybit.experiment.trials import UNCONFIRMED_HANG
 from straybit.journal.records import Error, Expectation, JournalRecord, Table, Trial, TrialKind
 from straybit.outcome import DANGEROUS, Outcome
 from straybit.systems.plan import aim_of, name_message
@@ -16,51 +16,47 @@ from straybit_faults.flip import Flip
 HARMFUL = DANGEROUS | {Outcome.NOTICED}
 """NOTICED counts as harmful, because the data is wrong even though an error was logged."""
 
-ATTEMPTS = 3
-"""Number of INVALID trials after which a flip is given up."""
-ONCE = "one trial of this flip ended HANG, and the next did not"
-
-_OTHERS = {
+_OTHER_OUTCOMES = {
     Outcome.DEGRADED: "a request failed, or recovery was slow",
     Outcome.DETECTED: "a server logged an error, and no wrong data was found",
     Outcome.MASKED: "no effect was seen",
     Outcome.INVALID: "no verdict",
 }
+_COLUMNS = ("message", "field", "outcome", "flips", "what happened", "repeat")
+_INDENT = " " * 9
 
 
-def settle(played: Sequence[Trial]) -> Trial | None:
-    """Return the record that stands for these trials of one flip,
-    or None if the flip has to be played again.
+class _Finding(NamedTuple):
+    """A row of the table: a field, and its worst trial."""
 
-    A hang counts only if it happens twice:
-    servers that restart sometimes take long to agree without any flip.
-    """
-    *earlier, last = played
-    hung = [trial for trial in earlier if trial.outcome is Outcome.HANG]
-    if last.outcome is Outcome.INVALID:
-        return last if len(played) - len(hung) >= ATTEMPTS else None
-    if last.outcome is Outcome.HANG:
-        return last if hung else None
-    return msgspec.structs.replace(
-        last, unattributed=(*last.unattributed, *(f"{ONCE}: {one.why}" for one in hung))
-    )
+    message: str
+    field: str
+    outcome: str
+    flips: str
+    explanation: str
+    repeat: str
+
+    @property
+    def name(self) -> str:
+        return f"{self.message}/{self.field}"
 
 
 def tabulate_fields(trials: Sequence[Trial]) -> Table:
     """Return a row for each field with its worst trial, the worst field first."""
-    fields: dict[tuple[str, str, str], list[Trial]] = {}
+    by_field: dict[tuple[str, str, str], list[Trial]] = {}
     for trial in sorted(trials, key=_severity):
-        flip = Flip.parse(trial.flips[0])
         if trial.kind is TrialKind.FAULT:
-            fields.setdefault((str(flip.link), name_message(flip), aim_of(flip).field), []).append(
-                trial
-            )
+            flip = Flip.parse(trial.flips[0])
+            key = (str(flip.link), name_message(flip), aim_of(flip).field)
+            by_field.setdefault(key, []).append(trial)
+
     rows = []
-    for (_, message, field), (worst, *rest) in fields.items():
-        flips = f"{1 + sum(one.outcome is worst.outcome for one in rest)} of {1 + len(rest)}"
+    for (_, message, field), field_trials in by_field.items():
+        worst = field_trials[0]
+        equally_bad = sum(trial.outcome is worst.outcome for trial in field_trials)
+        flips = f"{equally_bad} of {len(field_trials)}"
         rows.append((message, field, str(worst.outcome), flips, _explain(worst), worst.replay))
-    columns = ("message", "field", "outcome", "flips", "what happened", "repeat")
-    return Table(name="fields", columns=columns, rows=tuple(rows))
+    return Table(name="fields", columns=_COLUMNS, rows=tuple(rows))
 
 
 def _severity(trial: Trial) -> tuple[bool, int, bool, str]:
@@ -68,45 +64,56 @@ def _severity(trial: Trial) -> tuple[bool, int, bool, str]:
 
 
 def _explain(trial: Trial) -> str:
-    text = trial.why
-    receivers = {*map(receiver_of, trial.receipts)}
+    parts = [trial.why]
     if trial.detections and trial.outcome is not Outcome.CRASH:
-        first = min(trial.detections, key=lambda one: one.service not in receivers)
-        text += f"; {first.service} logged: {first.detail}"
-    text += "".join(f"; {line}" for line in trial.unattributed if line.startswith(ONCE))
-    return text if text.isprintable() else repr(text)[1:-1]
+        # The receiver's own log says most about the flipped message.
+        receivers = set(map(receiver_of, trial.receipts))
+        detection = min(trial.detections, key=lambda other: other.service not in receivers)
+        parts.append(f"{detection.service} logged: {detection.detail}")
+    parts += [note for note in trial.unattributed if note.startswith(UNCONFIRMED_HANG)]
+    return "; ".join(parts)
 
 
 def describe_fields(version: str, table: Table) -> Iterator[str]:
     """Yield the lines of the report for a terminal."""
-    harmful = [row for row in table.rows if row[2] in HARMFUL]
-    counts = Counter(row[2] for row in table.rows)
-    tried = len(table.rows) - counts[Outcome.INVALID]
-    yield (
-        f"{version}: one flipped bit did harm in {len(harmful)} of {tried} "
-        f"field{'s' * (tried != 1)}."
-    )
+    findings = [_Finding._make(map(str, row)) for row in table.rows]
+    harmful = [finding for finding in findings if finding.outcome in HARMFUL]
+    counts = Counter(finding.outcome for finding in findings)
+    judged = len(findings) - counts[Outcome.INVALID]
+    yield f"{version}: one flipped bit did harm in {len(harmful)} of {_count_fields(judged)}."
     yield ""
-    for message, field, outcome, flips, what, repeat in (
-        table.rows if len(table.rows) == 1 else harmful
-    ):
-        yield from (
-            f"{outcome:<9}{message}/{field} ({flips} flips)",
-            f"{'':9}{what}",
-            f"{'':9}{repeat}",
-            "",
-        )
-    for other, meaning in _OTHERS.items():
-        if counts[other]:
-            yield f"{other:<9}{counts[other]} field{'s' * (counts[other] > 1)}: {meaning}"
-    if unsure := [
-        f"{row[0]}/{row[1]}" for row in table.rows if ONCE in str(row[4]) and row not in harmful
-    ]:
-        yield f"Fields with a hang that did not happen again: {', '.join(unsure)}."
+
+    # Whoever asks for a single field wants its details, even if the flip did no harm.
+    shown = findings if len(findings) == 1 else harmful
+    for finding in shown:
+        yield f"{finding.outcome:<9}{finding.name} ({finding.flips} flips)"
+        yield _INDENT + finding.explanation
+        yield _INDENT + finding.repeat
+        yield ""
+
+    for outcome, meaning in _OTHER_OUTCOMES.items():
+        if counts[outcome]:
+            yield f"{outcome:<9}{_count_fields(counts[outcome])}: {meaning}"
+
+    hung_once = [
+        finding.name
+        for finding in findings
+        if UNCONFIRMED_HANG in finding.explanation and finding not in harmful
+    ]
+    if hung_once:
+        yield f"Fields with a hang that did not happen again: {', '.join(hung_once)}."
 
 
-def conclude(trials: Sequence[Trial]) -> Iterator[JournalRecord]:
-    """Yield the records that decide the verdict. There is no verdict if a control had an effect."""
+def _count_fields(count: int) -> str:
+    return "1 field" if count == 1 else f"{count} fields"
+
+
+def conclude(trials: Sequence[Trial], untried: Sequence[str] = ()) -> Iterator[JournalRecord]:
+    """Yield the records that decide the verdict.
+
+    `untried` has the name of the field or client of each planned trial that was not played.
+    Untried flips rule out an all-clear. A control with an effect rules out any verdict.
+    """
     for trial in trials:
         if trial.kind is TrialKind.CONTROL and trial.outcome is not Outcome.MASKED:
             what = (
@@ -114,10 +121,17 @@ def conclude(trials: Sequence[Trial]) -> Iterator[JournalRecord]:
                 "try again on an idle machine"
             )
             yield Error(what=what, host=True)
+
+    if untried:
+        planned = len(trials) + len(untried)
+        names = ", ".join(dict.fromkeys(untried))
+        yield Error(what=f"{len(untried)} of {planned} trials were not run, for: {names}")
+
     harmful = tuple(trial.id for trial in trials if trial.outcome in HARMFUL)
-    yield Expectation(
-        text="no flipped bit does harm",
-        met=not harmful,
-        detail=f"{len(harmful)} did",
-        about=harmful,
-    )
+    if harmful or not untried:
+        yield Expectation(
+            text="no flipped bit does harm",
+            met=not harmful,
+            detail=f"{len(harmful)} did",
+            about=harmful,
+        )

@@ -14,10 +14,12 @@ import subprocess
 import sys
 from pathlib import Path
 
-_NEW_NETWORK, _NEW_USER = 0x40000000, 0x10000000
-_NEW_IPC = 0x08000000
+_CLONE_NEWNET = 0x40000000
+_CLONE_NEWUSER = 0x10000000
+_CLONE_NEWIPC = 0x08000000
 """A separate IPC namespace frees the shared memory of killed servers when this process exits."""
-_SET_FLAGS, _UP = 0x8914, 1
+_SIOCSIFFLAGS = 0x8914
+_IFF_UP = 1
 
 
 def isolate() -> None:
@@ -25,20 +27,21 @@ def isolate() -> None:
 
     Raises OSError.
     """
-    user, group = os.geteuid(), os.getegid()
-    if ctypes.CDLL(None, use_errno=True).unshare(
-        _NEW_NETWORK | _NEW_IPC | (_NEW_USER if user else 0)
-    ):
-        raise OSError(ctypes.get_errno(), "no network namespace can be created")
-    if user:
-        for name, text in (
-            ("setgroups", "deny"),
-            ("uid_map", f"{user} {user} 1"),
-            ("gid_map", f"{group} {group} 1"),
-        ):
-            Path("/proc/self", name).write_text(text)
+    user = os.geteuid()
+    group = os.getegid()
+    is_root = user == 0
+    flags = _CLONE_NEWNET | _CLONE_NEWIPC
+    if not is_root:  # others may create these namespaces only inside a user namespace
+        flags |= _CLONE_NEWUSER
+    if ctypes.CDLL(None, use_errno=True).unshare(flags) != 0:
+        raise OSError(ctypes.get_errno(), "cannot create a network namespace")
+
+    if not is_root:
+        Path("/proc/self/setgroups").write_text("deny")
+        Path("/proc/self/uid_map").write_text(f"{user} {user} 1")
+        Path("/proc/self/gid_map").write_text(f"{group} {group} 1")
     with socket.socket() as any_socket:
-        fcntl.ioctl(any_socket, _SET_FLAGS, struct.pack("16sH22x", b"lo", _UP))
+        fcntl.ioctl(any_socket, _SIOCSIFFLAGS, struct.pack("16sH22x", b"lo", _IFF_UP))
 
 
 def can_isolate() -> bool:
@@ -46,12 +49,8 @@ def can_isolate() -> bool:
 
     Another process tries it, since a failure can leave no network at all.
     """
-    return (
-        subprocess.run(
-            [sys.executable, "-I", __file__], capture_output=True, check=False
-        ).returncode
-        == 0
-    )
+    attempt = subprocess.run([sys.executable, "-I", __file__], capture_output=True, check=False)
+    return attempt.returncode == 0
 
 
 if __name__ == "__main__":

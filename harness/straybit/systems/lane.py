@@ -1,4 +1,4 @@
-"""A process that plays trials on a ready-made system.
+"""A lane: a process that plays trials on a ready-made system.
 
 Each trial gets new servers, so that no flip is blamed for the damage of another.
 """
@@ -12,10 +12,8 @@ import signal
 import sys
 from collections.abc import Iterator, Mapping
 from contextlib import closing, contextmanager
-from functools import cache
+from functools import cache, partial
 from typing import NamedTuple
-
-import msgspec
 
 from straybit.backends import BackendError
 from straybit.backends.processes.fork_server import ForkServer
@@ -23,24 +21,27 @@ from straybit.backends.processes.host import STALL_S, ProcessHost
 from straybit.backends.signals import STOP_SIGNALS
 from straybit.backends.stalls import HostWatch
 from straybit.capture.messages import CapturedMessage, TrafficReader
-from straybit.journal.records import Trial as Record
-from straybit.journal.records import TrialKind
+from straybit.experiment.trials import TrialDriver
+from straybit.journal.records import Trial
 from straybit.outcome import Outcome
+from straybit.quoting import gate
 from straybit.systems.isolation import isolate
 from straybit.systems.replicated import Replicated
 from straybit.target import Address
 from straybit.trial.errors import TargetError
-from straybit.trial.trial import Trial
 from straybit_faults.client import ProxyError
-from straybit_faults.flip import Flip
 
-START_S = 40.0
-LOOK_S = 4.0
-WATCH_S = 2.5
-"""How long the traffic is recorded; periodic messages must come within that time."""
-READ_S = 0.5
+START_TIMEOUT_S = 40.0
+SCAN_INTERVAL_S = 4.0
+"""The time between two scans of the machine's processes."""
+RECORDING_S = 2.5
+"""How long the traffic is recorded; periodic messages must be sent within that time."""
+READ_TIMEOUT_S = 0.5
 """How long a trial waits for a server to read a message, since no server reports that."""
-_FATAL = re.compile(
+MAX_ERROR_LENGTH = 200
+
+_PR_SET_PDEATHSIG = 1  # see prctl(2)
+_FATAL_ERROR = re.compile(
     r"(?:panic: |PANIC: |FATAL: (?! the database)|terminated by |flag provided|invalid value|"
     r"[=>]{2}> ).*"
 )
@@ -54,10 +55,7 @@ class SystemConfig(NamedTuple):
 
 
 def enter_lane(parent: int, is_isolated: bool) -> None:
-    """Prepare a new process.
-
-    It ends with its parent, and the fork server then stops all servers.
-    """
+    """Prepare a new lane. It exits with its parent, and the fork server then stops all servers."""
     signal.signal(signal.SIGINT, signal.SIG_IGN)
     for number in STOP_SIGNALS:
         if callable(signal.getsignal(number)):  # the parent's handler, after a fork
@@ -65,8 +63,8 @@ def enter_lane(parent: int, is_isolated: bool) -> None:
     if is_isolated:
         isolate()
     if sys.platform == "linux":
-        ctypes.CDLL(None).prctl(1, signal.SIGKILL)  # PR_SET_PDEATHSIG, prctl(2)
-    if os.getppid() != parent:  # the parent died before the line above
+        ctypes.CDLL(None).prctl(_PR_SET_PDEATHSIG, signal.SIGKILL)
+    if os.getppid() != parent:  # the parent exited before the line above
         os._exit(1)
 
 
@@ -76,12 +74,10 @@ def _fork_server() -> ForkServer:
 
 
 class _LaneHost(ProcessHost):
-    """Scans the machine's processes less often,
-    because every lane scans them and there are hundreds.
-    """
+    """Scans the machine's processes less often: every lane scans them, and there are hundreds."""
 
     def watch_host(self) -> HostWatch:
-        return HostWatch(STALL_S, look_s=LOOK_S)
+        return HostWatch(STALL_S, look_s=SCAN_INTERVAL_S)
 
 
 class _ObservedHost(ProcessHost):
@@ -95,87 +91,82 @@ class _ObservedHost(ProcessHost):
 
 
 @contextmanager
-def _start(wanted: SystemConfig, kind: type[ProcessHost] = _LaneHost) -> Iterator[Replicated]:
+def _start_system(config: SystemConfig, host_class: type[ProcessHost]) -> Iterator[Replicated]:
+    gate.learn_environment(config.settings.items())  # a spawned lane has its own gate
     with (
-        closing(kind(_fork_server(), wires=wanted.system.wires)) as host,
-        closing(wanted.system(wanted.settings)) as system,
+        closing(host_class(_fork_server(), wires=config.system.wires)) as host,
+        closing(config.system(config.settings)) as system,
     ):
         system.backend = host
         system.launch()
-        if not host.clock.wait_until(
-            lambda: bool(host.exits()) or not system.steady(), START_S, every_s=0.1
-        ):
-            raise BackendError(
-                f"the system does not work without a flip: {'; '.join(system.steady())}"
-            )
-        for exit in host.exits():
-            raise BackendError(
-                f"{exit.service} ended without a flip: {_last_error(host.log(exit.service))}"
-            )
+
+        def is_ready_or_has_exited() -> bool:
+            return bool(host.exits()) or not system.steady()
+
+        if not host.clock.wait_until(is_ready_or_has_exited, START_TIMEOUT_S, every_s=0.1):
+            problems = "; ".join(system.steady())
+            raise BackendError(f"the system does not work without a flip: {problems}")
+        if exits := host.exits():
+            service = exits[0].service
+            raise BackendError(f"{service} exited without a flip: {_last_error(host.log(service))}")
         yield system
 
 
-def record_traffic(wanted: SystemConfig) -> tuple[CapturedMessage, ...]:
+def record_traffic(config: SystemConfig) -> tuple[CapturedMessage, ...]:
     """Return what the servers send each other once they are running.
 
     Raises BackendError, ProxyError and OSError.
     """
-    with _start(wanted, _ObservedHost) as system:
+    with _start_system(config, _ObservedHost) as system:
         host = system.backend
-        since = host.clock.now()
-        while host.clock.now() < since + WATCH_S:
+        began = host.clock.now()
+        while host.clock.now() < began + RECORDING_S:
             system.drive("")
-        for event in (*([system.rejoin] if system.rejoining else []), system.rearrange):
-            event()
-            host.clock.wait_until(lambda: not system.steady(), START_S)
+
+        events = [system.rejoin, system.rearrange] if system.rejoining else [system.rearrange]
+        for cause_event in events:
+            cause_event()
+            host.clock.wait_until(lambda: not system.steady(), START_TIMEOUT_S)
             for _ in range(3):
                 system.drive("")
-        return (
-            TrafficReader(host.links.wires())
-            .read(host.proxy.traffic().passages, since=since)
-            .messages
-        )
+
+        reader = TrafficReader(host.links.wires())
+        return reader.read(host.proxy.traffic().passages, since=began).messages
 
 
-def play_flip(wanted: SystemConfig, id: str, flip: Flip) -> Record:
-    """Play one trial that ends with a restart. It is INVALID if the system does not start."""
-    budgets = {"detected": READ_S, "recovered": wanted.system.recovery_s}
-    try:
-        with _start(wanted) as system:
-            record = Trial(
-                system, flip, id=id, budgets=budgets, aftershock=True, raises=False
-            ).play()
-            return msgspec.structs.replace(record, why=_explain(record, system))
-    except (BackendError, ProxyError, TargetError, OSError) as error:
-        kind = TrialKind.CONTROL if flip.control else TrialKind.FAULT
-        return Record(
-            id=id,
-            outcome=Outcome.INVALID,
-            kind=kind,
-            flips=(str(flip),),
-            why=" ".join(str(error).split()),
-        )
+def system_driver(config: SystemConfig) -> TrialDriver[Replicated]:
+    """Return a driver that starts new servers for each trial, and ends it with a restart.
 
-
-def _explain(record: Record, system: Replicated) -> str:
-    """Return the reason for an outcome,
-    with the effect of the restart and the last error of a crashed server.
+    A trial is INVALID if the system does not start.
     """
-    why = record.why
-    if record.outcome is Outcome.CRASH:
-        service = system.backend.exits()[0].service
-        why = f"{service} ended: {_last_error(system.backend.log(service))}"
-    if record.outcome in (Outcome.LATENT, Outcome.CRASH, Outcome.HANG) and system.has_restarted:
-        return f"after a restart, {why}"
-    return why + ", also after a restart" * (
-        record.survives_restart and record.outcome is not Outcome.INVALID
+    return TrialDriver(
+        supply_system=partial(_start_system, config, _LaneHost),
+        budgets={"detected": READ_TIMEOUT_S, "recovered": config.system.recovery_s},
+        aftershock=True,
+        explain=_explain,
+        invalid_on=(BackendError, ProxyError, TargetError, OSError),
     )
 
 
+def _explain(trial: Trial, system: Replicated) -> str:
+    """Return the reason for an outcome, with the effect of the restart and a crash's last error."""
+    why = trial.why
+    if trial.outcome is Outcome.CRASH:
+        service = system.backend.exits()[0].service
+        why = f"{service} exited: {_last_error(system.backend.log(service))}"
+    if trial.outcome in (Outcome.LATENT, Outcome.CRASH, Outcome.HANG) and system.has_restarted:
+        return f"after a restart, {why}"
+    if trial.survives_restart and trial.outcome is not Outcome.INVALID:
+        return f"{why}, also after a restart"
+    return why
+
+
 def _last_error(log: str) -> str:
-    """Return the line that says why a server ended.
+    """Return the line that says why a server exited.
 
     After a panic or a usage error, that is not the last line.
     """
-    found = _FATAL.findall(log)
-    return str((found or log.strip().splitlines() or ["it wrote nothing"])[-1])[:200]
+    lines: list[str] = _FATAL_ERROR.findall(log) or log.strip().splitlines()
+    if not lines:
+        return "its log is empty"
+    return gate.mask(lines[-1])[:MAX_ERROR_LENGTH]

@@ -17,22 +17,27 @@ from straybit.systems.replicated import Replicated
 from straybit.target import Answer
 
 STREAM = {"name": "ORDERS", "subjects": ["orders.*"], "num_replicas": 3}
-RECORD = struct.Struct("<IQqH")
-"""The header of a message in a stream's file:
-size, sequence number, time, and length of the subject.
-"""
-RAFT = (
+RECORD_HEADER = struct.Struct("<IQqH")
+"""The header of a message in a stream's file: size, sequence number, time, subject length."""
+RECORD_HASH_BYTES = 8
+ERRORS = r"\[(ERR|FTL)\]|\[WRN\] (RAFT|Error)|^panic"
+RAFT_MESSAGES = (
     "append=stream+message",
     "append=stream+heartbeat",
     "append_reply=stream",
     "append=meta+heartbeat",
     "append_reply=meta",
 )
-ROUTED = ("message=@+orders.@", "message=@+reply.@", "subscribe=@+reply.@", "unsubscribe=@+reply.@")
+ROUTED_MESSAGES = (
+    "message=@+orders.@",
+    "message=@+reply.@",
+    "subscribe=@+reply.@",
+    "unsubscribe=@+reply.@",
+)
 
 
 class Nats(Replicated):
-    """See the module. Settings are lines of the configuration file."""
+    """A cluster of NATS. Settings are lines of the configuration file."""
 
     program = Program(
         ("nats-server", "/usr/sbin/nats-server"),
@@ -42,71 +47,69 @@ class Nats(Replicated):
     )
     servers = ("nats-1", "nats-2", "nats-3")
     wires = ("straybit.systems.wires.nats_route:WIRE",)
-    usual = tuple(f"any:any/up/{kind}" for kind in (*RAFT, *ROUTED))
+    usual = tuple(f"any:any/up/{kind}" for kind in (*RAFT_MESSAGES, *ROUTED_MESSAGES))
     rare = tuple(f"any:any/up/{kind}" for kind in ("vote=stream", "vote_reply=stream"))
     rejoining = tuple(f"any:any/up/{kind}" for kind in ("connect", "info", "ping", "pong"))
-    can_change, lanes, recovery_s = False, 8, 12.0  # an election may begin only after 9 s
+    can_change = False
+    lanes = 8
+    recovery_s = 12.0  # an election may begin only after 9 s
     follower = ""
 
     def launch(self) -> None:
-        """See Replicated.
-
-        Newer servers would compress, and open several connections to each other.
-        """
-        host, self.clients, self.monitors = (
-            self.backend,
-            self.connect(NatsClient),
-            self.connect(JsonClient),
-        )
+        """Start the servers."""
+        host = self.backend
+        self.clients = self.connect(NatsClient)
+        self.monitors = self.connect(JsonClient)
         self.acks: list[dict[str, Any]] = []
         ports = {name: host.port() for name in self.servers}
-        routes = {
-            name: "{}:{}".format(*host.link(f"any:{name}", (HOST, ports[name]), "nats-route"))
-            for name in ports
-        }
+        routes = {}
+        for name, port in ports.items():
+            proxy_host, proxy_port = host.link(f"any:{name}", (HOST, port), "nats-route")
+            routes[name] = f"{proxy_host}:{proxy_port}"
+
         for name in self.servers:
-            cluster = {
-                "name": "shop",
-                "listen": f"{HOST}:{ports[name]}",
-                "advertise": routes[name],
-                "no_advertise": True,
-            }
-            cluster["routes"] = [
-                f"nats://{address}" for other, address in routes.items() if other != name
-            ]
-            cluster |= (
-                {"pool_size": -1, "compression": "off"} if self.program.version >= (2, 10) else {}
-            )
-            options = {
-                "server_name": name,
-                "cluster": cluster,
-                "jetstream": {"store_dir": str(host.folder / name)},
-            }
-            options |= {
-                "listen": f"{HOST}:{self.clients[name].port}",
-                "http": f"{HOST}:{self.monitors[name].port}",
-            }
-            lines = {**{key: json.dumps(value) for key, value in options.items()}, **self.settings}
             config = host.folder / f"{name}.conf"
-            config.write_text("".join(f"{key}: {value}\n" for key, value in lines.items()))
-            host.run(
-                name,
-                [self.program.path, "-c", str(config)],
-                errors=r"\[(ERR|FTL)\]|\[WRN\] (RAFT|Error)|^panic",
-            )
+            config.write_text(self._configure(name, ports[name], routes))
+            host.run(name, [self.program.path, "-c", str(config)], errors=ERRORS)
+
+    def _configure(self, name: str, cluster_port: int, routes: dict[str, str]) -> str:
+        """Return the configuration file of a server."""
+        cluster = {
+            "name": "shop",
+            "listen": f"{HOST}:{cluster_port}",
+            "advertise": routes[name],
+            "no_advertise": True,
+            "routes": [f"nats://{address}" for peer, address in routes.items() if peer != name],
+        }
+        if self.program.version >= (2, 10):
+            # Newer servers would compress, and open several connections to each other.
+            cluster |= {"pool_size": -1, "compression": "off"}
+        options = {
+            "server_name": name,
+            "cluster": cluster,
+            "jetstream": {"store_dir": str(self.backend.folder / name)},
+            "listen": f"{HOST}:{self.clients[name].port}",
+            "http": f"{HOST}:{self.monitors[name].port}",
+        }
+        lines = {key: json.dumps(value) for key, value in options.items()}
+        lines.update(self.settings)
+        return "".join(f"{key}: {value}\n" for key, value in lines.items())
 
     def problems(self) -> Iterator[str]:
         """Create the stream as soon as that is possible, and find a follower."""
         states = [monitor.ask("/jsz?streams=true") for monitor in self.monitors.values()]
-        accounts = [one for state in states for one in state.get("account_details") or ()]
-        streams = [one for account in accounts for one in account.get("stream_detail", ())]
-        leaders = [one.get("cluster", {}).get("leader") for one in streams]
-        if not (streams or self.follower) and all(
-            state.get("meta_cluster", {}).get("leader") for state in states
-        ):
+        streams = []
+        for state in states:
+            for account in state.get("account_details") or ():
+                streams += account.get("stream_detail", ())
+
+        is_ready = all(state.get("meta_cluster", {}).get("leader") for state in states)
+        if is_ready and not streams and not self.follower:
             self.clients["nats-1"].ask("$JS.API.STREAM.CREATE.ORDERS", json.dumps(STREAM))
+
+        leaders = [stream.get("cluster", {}).get("leader") for stream in streams]
         if any(leaders.count(name) == len(self.servers) for name in self.servers):
-            self.follower = min({*self.servers} - {*leaders})
+            self.follower = min(set(self.servers) - set(leaders))
         else:
             yield "the servers do not agree on a leader of the stream"
 
@@ -116,27 +119,33 @@ class Nats(Replicated):
 
     def use(self) -> Iterator[Answer]:
         """Compare the acknowledgements of the last two writes."""
-        if self.acks[-2] != (right := {**self.acks[-1], "seq": self.acks[-1].get("seq", 0) - 1}):
-            yield Answer(
-                request="",
-                wrong=f"a write was acknowledged with {self.acks[-2]} instead of {right}",
-            )
+        previous, last = self.acks[-2:]
+        expected = {**last, "seq": last.get("seq", 0) - 1}
+        if previous != expected:
+            wrong = f"a write was acknowledged with {previous} instead of {expected}"
+            yield Answer(request="", wrong=wrong)
 
     def read(self, server: str) -> Contents:
         """Read the server's files: a client cannot choose which server answers it."""
-        found = {}
+        contents: dict[str, StoredValue] = {}
         for path in (self.backend.folder / server).glob("jetstream/*/streams/ORDERS/msgs/*.blk"):
-            data = path.read_bytes()
-            while len(data) > RECORD.size and 0 < (
-                size := int.from_bytes(data[:3], "little")
-            ) <= len(data):
-                _, sequence, time, length = RECORD.unpack_from(data)
-                text, data = data[RECORD.size : size - 8].decode("latin-1"), data[size:]
-                if length:  # otherwise it marks a deleted message
-                    key = text[:length].removeprefix("orders.")
-                    found[key] = StoredValue(text[length:], f"number {sequence}, time {time}")
-        return found
+            contents.update(_read_block(path.read_bytes()))
+        return contents
 
     def rearrange(self) -> None:
         """Ask the stream's leader to step down."""
         self.clients[self.follower].ask("$JS.API.STREAM.LEADER.STEPDOWN.ORDERS")
+
+
+def _read_block(data: bytes) -> Iterator[tuple[str, StoredValue]]:
+    """Yield the key and the value of each complete message in a file of a stream."""
+    while len(data) > RECORD_HEADER.size:
+        size = int.from_bytes(data[:3], "little")  # the fourth byte has flags
+        if not 0 < size <= len(data):
+            return
+        _, sequence, time, subject_length = RECORD_HEADER.unpack_from(data)
+        text = data[RECORD_HEADER.size : size - RECORD_HASH_BYTES].decode("latin-1")
+        data = data[size:]
+        if subject_length:  # otherwise the record marks a deleted message
+            key = text[:subject_length].removeprefix("orders.")
+            yield key, StoredValue(text[subject_length:], f"number {sequence}, time {time}")

@@ -8,7 +8,9 @@ from __future__ import annotations
 
 import random
 import re
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
+from fnmatch import fnmatchcase
+from itertools import zip_longest
 
 import msgspec
 
@@ -17,29 +19,38 @@ from straybit_faults.flip import FieldAim, Flip
 from straybit_faults.identity import matches
 from straybit_faults.wire import Field, FieldClass, Form
 
-LENGTH_BITS = 12
-"""Only these low bits of a length are flipped:
-a server may allocate as much memory as a length announces.
-"""
-OPEN_BYTES = 64
+MAX_LENGTH_BITS = 12
+"""Only these low bits of a length are flipped: a server may allocate what a length announces."""
+MAX_OPEN_BYTES = 64
 """Only these first bytes are flipped in a field that does not announce its length."""
-_REPEATED = re.compile(r"gossip[2-9]\.|.*\.unused$")
+_SKIPPED_FIELDS = re.compile(r"gossip[2-9]\.|.*\.unused$")
+"""Fields that repeat an earlier one, and padding."""
 
 
 class FieldPlan(msgspec.Struct, frozen=True):
-    """The flips, the messages that never came, the kinds that no flip is aimed at,
-    and the fields with addresses.
-    """
+    """The flips of a check, and what they leave out."""
 
     flips: tuple[Flip, ...]
     missing: tuple[str, ...]
+    """Messages that the system lists, but did not send."""
     others: tuple[str, ...]
+    """Messages that the system sent, but does not list."""
     addresses: tuple[str, ...]
+    """Fields with addresses, which are flipped only in a network namespace."""
+
+    def describe_omissions(self) -> list[str]:
+        """Return a sentence for each kind of thing that is left out."""
+        omissions = {
+            "Messages that were not seen": self.missing,
+            "Messages that are not flipped": self.others,
+            "Addresses that are not flipped, because there is no network namespace": self.addresses,
+        }
+        return [f"{title}: {', '.join(names)}." for title, names in omissions.items() if names]
 
 
 def plan_flips(
     messages: Sequence[str],
-    seen: Sequence[CapturedMessage],
+    captured: Sequence[CapturedMessage],
     *,
     bits: int,
     seed: int,
@@ -49,88 +60,165 @@ def plan_flips(
 
     A field gets half as many if it is always zero, or if an earlier message uses it too.
     """
-    flips, missing, addresses, covered = list[Flip](), list[str](), list[str](), set[int]()
-    planned: set[str] = set()
+    flips: list[Flip] = []
+    missing: list[str] = []
+    addresses: list[str] = []
+    fully_planned: set[str] = set()
+    unlisted = list(captured)
+
     for message in messages:
-        like = Flip.parse(f"2/{message}/0/any/0")
-        aim = aim_of(like)
-        samples = [
-            one
-            for one in seen
-            if one.kind == aim.kind and matches(aim.identity or "*", one.identity)
-        ]
-        fields = [*_common_fields(samples)]
-        missing += [] if fields else [name_message(like)]
-        covered.update(map(id, samples))
-        for field, is_used in fields:
-            chosen = _choose_bits(field, random.Random(f"{seed}/{message}/{field.name}"))
-            del chosen[bits if is_used and field.name not in planned else (bits + 1) // 2 :]
-            planned |= {field.name} if is_used else set()
+        prototype = Flip.parse(f"2/{message}/0/any/0")
+        aim = aim_of(prototype)
+        samples = [sample for sample in captured if _is_aimed_at(aim, sample)]
+        unlisted = [sample for sample in unlisted if not _is_aimed_at(aim, sample)]
+        fields = _common_fields(samples)
+        if not fields:
+            missing.append(name_message(prototype))
+
+        nonzero = _nonzero_fields(samples)
+        for field in fields:
+            count = (bits + 1) // 2
+            if field.name in nonzero and field.name not in fully_planned:
+                count = bits
+                fully_planned.add(field.name)
             if field.cls is FieldClass.ADDRESS and not is_isolated:
                 addresses.append(field.name)
-            else:
-                flips += (Flip.parse(f"2/{message}/0/{field.name}/{bit}") for bit in chosen)
-    others = sorted({_name_kind(one) for one in seen if id(one) not in covered})
-    return FieldPlan(tuple(flips), tuple(missing), tuple(others), tuple(dict.fromkeys(addresses)))
+                continue
+            rng = random.Random(f"{seed}/{message}/{field.name}")
+            for bit in _order_bits(field, rng)[:count]:
+                flips.append(Flip.parse(f"2/{message}/0/{field.name}/{bit}"))
+
+    return FieldPlan(
+        flips=tuple(flips),
+        missing=tuple(missing),
+        others=tuple(sorted(set(map(_name_kind, unlisted)))),
+        addresses=tuple(dict.fromkeys(addresses)),
+    )
+
+
+def select_fields(flips: Sequence[Flip], patterns: Sequence[str]) -> list[Flip]:
+    """Return the flips in the fields that match a pattern, or all flips if there is none.
+
+    Raises ValueError if a pattern matches no field.
+    """
+    patterns = patterns or ["*"]
+    for pattern in patterns:
+        if not any(_is_selected(flip, pattern) for flip in flips):
+            messages = ", ".join(dict.fromkeys(map(name_message, flips))) or "none"
+            fields = ", ".join(sorted({aim_of(flip).field for flip in flips})) or "none"
+            raise ValueError(
+                f"no field matches {pattern!r}. Messages: {messages}. Fields: {fields}."
+            )
+    return [flip for flip in flips if any(_is_selected(flip, pattern) for pattern in patterns)]
+
+
+def with_controls(flips: Iterable[Flip]) -> list[Flip]:
+    """Return the flips, with a control before the first flip in each message."""
+    planned = []
+    controlled = set()
+    for flip in flips:
+        message = (flip.link, flip.direction, name_message(flip))
+        if message not in controlled:
+            controlled.add(message)
+            planned.append(msgspec.structs.replace(flip, control=True))
+        planned.append(flip)
+    return planned
 
 
 def aim_of(flip: Flip) -> FieldAim:
     """Return the aim of a flip in a field. Raises ValueError for any other flip."""
     if not isinstance(flip.aim, FieldAim):
-        raise ValueError(f"{flip} is not aimed at a field; take a flip from the report")  # noqa: TRY004 - user's input
+        raise ValueError(f"{flip} is not aimed at a field; use a flip from the report")  # noqa: TRY004 - user's input
     return flip.aim
 
 
 def name_message(flip: Flip) -> str:
     """Return a short name for the message that a flip is aimed at, such as `entries put`."""
     aim = aim_of(flip)
-    return f"{aim.kind} {(aim.identity or '').strip('*. ')}".strip()
+    return f"{aim.kind} {_short_identity(aim)}".strip()
 
 
-def _name_kind(sent: CapturedMessage) -> str:
-    return " ".join(dict.fromkeys((sent.kind, sent.identity.partition(" ")[0])))
+def name_field(flip: Flip) -> str:
+    """Return the field of a flip as findings print it, such as `entries put/put.value`."""
+    return f"{name_message(flip)}/{aim_of(flip).field}"
 
 
-def _common_fields(samples: Sequence[CapturedMessage]) -> Iterator[tuple[Field, bool]]:
-    """Yield the fields that most samples have, with their smallest size,
-    and whether they are ever other than zero.
-
-    A field that contains others is left out.
-    """
-    used = {
-        field.name
-        for sent in samples
-        for field in sent.fields
-        if any(sent.data[field.at :][: field.length])
-    }
-    found: dict[str, list[Field]] = {}
-    for sent in samples:
-        for field, following in zip(sent.fields, (*sent.fields[1:], None), strict=False):
-            length = OPEN_BYTES if field.length is None else field.length
-            if (
-                length
-                and (following is None or following.at != field.at)
-                and not _REPEATED.match(field.name)
-            ):
-                found.setdefault(field.name, []).append(
-                    msgspec.structs.replace(field, length=length)
-                )
-    for fields in found.values():
-        if 2 * len(fields) > len(samples):
-            yield min(fields, key=lambda field: field.length or 0), fields[0].name in used
+def field_key(flip: Flip) -> tuple[object, ...]:
+    """Return a key that is equal for all flips in the same field of the same message."""
+    return flip.link, flip.direction, name_field(flip)
 
 
-def _choose_bits(field: Field, draw: random.Random) -> list[int]:
-    """Return the bits of a field in the order in which they are tried:
-    from its upper and lower part in turn.
+def _short_identity(aim: FieldAim) -> str:
+    return (aim.identity or "").strip("*. ")
 
-    The upper part of a number makes it far too large, and the lower part leaves it nearly right.
+
+def _is_selected(flip: Flip, pattern: str) -> bool:
+    """Return whether a pattern matches a field, alone or with any name of its message."""
+    aim = aim_of(flip)
+    names = [aim.field, name_field(flip), f"{aim.kind}/{aim.field}"]
+    if identity := _short_identity(aim):
+        names.append(f"{identity}/{aim.field}")
+    # A name may contain characters that have a meaning in patterns, such as brackets.
+    return pattern in names or any(fnmatchcase(name, pattern) for name in names)
+
+
+def _is_aimed_at(aim: FieldAim, message: CapturedMessage) -> bool:
+    return message.kind == aim.kind and matches(aim.identity or "*", message.identity)
+
+
+def _name_kind(message: CapturedMessage) -> str:
+    first_word = message.identity.partition(" ")[0]
+    if first_word == message.kind:
+        return message.kind
+    return f"{message.kind} {first_word}"
+
+
+def _nonzero_fields(samples: Iterable[CapturedMessage]) -> set[str]:
+    """Return the names of the fields that are not always zero."""
+    names = set()
+    for sample in samples:
+        for field in sample.fields:
+            if any(sample.data[field.at :][: field.length]):
+                names.add(field.name)
+    return names
+
+
+def _common_fields(samples: Sequence[CapturedMessage]) -> list[Field]:
+    """Return the fields that most samples have, each with its smallest size."""
+    occurrences: dict[str, list[Field]] = {}
+    for sample in samples:
+        for field in _flippable_fields(sample):
+            occurrences.setdefault(field.name, []).append(field)
+    return [
+        min(fields, key=lambda field: field.length or 0)
+        for fields in occurrences.values()
+        if 2 * len(fields) > len(samples)
+    ]
+
+
+def _flippable_fields(message: CapturedMessage) -> Iterator[Field]:
+    """Yield the fields that are not empty and contain no others, each with a length."""
+    for field, following in zip_longest(message.fields, message.fields[1:]):
+        length = MAX_OPEN_BYTES if field.length is None else field.length
+        contains_others = following is not None and following.at == field.at
+        if length and not contains_others and not _SKIPPED_FIELDS.match(field.name):
+            yield msgspec.structs.replace(field, length=length)
+
+
+def _order_bits(field: Field, rng: random.Random) -> list[int]:
+    """Return the bits of a field in the order in which they are tried.
+
+    In a number, a high bit comes first, which makes it far too large,
+    and then a low bit, which leaves it nearly right.
     """
     size = 7 if field.form is Form.VARINT else 8 * (field.length or 0)
     if field.is_number:
-        size = min(size, LENGTH_BITS) if field.cls is FieldClass.LENGTH else size
-        first, second = range(size * 2 // 3 + 1, size), range(2)
+        if field.cls is FieldClass.LENGTH:
+            size = min(size, MAX_LENGTH_BITS)
+        first = rng.choice(range(size * 2 // 3 + 1, size))
+        second = rng.choice(range(2))
     else:
-        first, second = range(3), range(size // 2, size)  # the first character stays plausible
-    chosen = [draw.choice(first), draw.choice(second)]
-    return [*dict.fromkeys([*chosen, *draw.sample(range(size), size)])]
+        first = rng.choice(range(3))  # the first character stays plausible
+        second = rng.choice(range(size // 2, size))
+    rest = rng.sample(range(size), size)
+    return list(dict.fromkeys([first, second, *rest]))

@@ -11,7 +11,7 @@ from pathlib import Path
 
 from straybit.backends import BackendError
 
-VERSION_S = 30.0
+VERSION_TIMEOUT_S = 30.0
 
 
 @dataclass
@@ -31,36 +31,40 @@ class Program:
     def path(self) -> str:
         """Where the program is. Raises BackendError if it is missing."""
         for name in self.names:
-            found = (
-                max(Path("/").glob(name[1:]), default=None)
-                if name.startswith("/")
-                else shutil.which(name)
-            )
-            if found is not None:
-                return str(found)
+            if name.startswith("/"):
+                path = max(Path("/").glob(name[1:]), default=None)
+                if path is not None:
+                    return str(path)
+            elif on_path := shutil.which(name):
+                return on_path
         raise BackendError(f"there is no {self.names[0]} on PATH; install it: {self.install}")
 
     @cached_property
     def version(self) -> tuple[int, ...]:
         """The version that the program reports.
 
-        Raises BackendError if straybit does not know that one.
+        Raises BackendError if straybit does not support it.
         """
         try:
-            said = subprocess.run(
-                [self.path, "--version"], capture_output=True, timeout=VERSION_S, check=False
+            output = subprocess.run(
+                [self.path, "--version"],
+                capture_output=True,
+                timeout=VERSION_TIMEOUT_S,
+                check=False,
             ).stdout
         except (OSError, subprocess.TimeoutExpired) as error:
             raise BackendError(
                 f"{self.path} does not run ({error}); install it again: {self.install}"
             ) from None
-        found = re.search(r"\d+(\.\d+)+", said.decode(errors="replace"))
-        version = tuple(map(int, found[0].split("."))) if found else ()
+
+        match = re.search(r"\d+(\.\d+)+", output.decode(errors="replace"))
+        version = tuple(map(int, match[0].split("."))) if match else ()
         if not self.oldest <= version < (self.newest + 1,):
-            has = f"has version {found[0]}" if found else "does not tell its version"
-            known = f"{'.'.join(map(str, self.oldest))} to {self.newest}.x"
+            problem = f"has version {match[0]}" if match else "does not report its version"
+            supported = f"{'.'.join(map(str, self.oldest))} to {self.newest}.x"
             raise BackendError(
-                f"{self.path} {has}, and straybit knows {known}; install one: {self.install}"
+                f"{self.path} {problem}, and straybit supports {supported}; "
+                f"install one: {self.install}"
             )
         return version
 

@@ -1,6 +1,4 @@
-"""What ready-made systems have in common:
-servers that replicate keys and values, and a shop that writes prices.
-"""
+"""The base of ready-made systems: servers that replicate keys, and a shop that writes prices."""
 
 from __future__ import annotations
 
@@ -19,7 +17,8 @@ from straybit_faults.flip import Flip
 
 C = TypeVar("C", bound=Client)
 
-PRICE, OTHER_PRICE = "19.99", "24.50"
+PRICE = "19.99"
+OTHER_PRICE = "24.50"
 PERIOD_S = 0.3
 """Pause between two rounds of traffic that wait for a periodic message."""
 
@@ -59,16 +58,18 @@ class Replicated(System, ABC):
     """
 
     backend: ProcessHost
-    steady_s, restart_within_s, drives_after = 0.0, 20.0, 1
+    steady_s = 0.0
+    restart_within_s = 20.0
+    drives_after = 1
 
     def __init__(self, settings: Mapping[str, str] = {}) -> None:
         self.settings = settings
         self.has_restarted = False
         self._history = History()
-        self._numbers = itertools.count(1000)
-        self._due = 1  # number of writes that every server must have applied
+        self._key_numbers = itertools.count(1000)
+        self._due_writes = 1  # number of writes that every server must have applied
         self._drives = 0
-        self._event: Callable[[], None] | None = None  # what causes the message that is flipped
+        self._cause_message: Callable[[], None] | None = None  # if ordinary traffic does not
         self._clients = ExitStack()
 
     # -- what a system provides --------------------------------------------------------------------
@@ -94,9 +95,7 @@ class Replicated(System, ABC):
         return ()
 
     def view(self, server: str) -> Mapping[str, object]:
-        """Return facts apart from the data that must not change,
-        such as the server's list of members.
-        """
+        """Return other facts that must not change, such as the server's list of members."""
         return {}
 
     def use(self) -> Iterable[Answer]:
@@ -125,12 +124,7 @@ class Replicated(System, ABC):
     def prepare(self, flips: Sequence[Flip]) -> Iterable[str]:
         """See System."""
         self._drives = 0
-        events = dict.fromkeys(self.rare, self.rearrange) | dict.fromkeys(
-            self.rejoining, self.rejoin
-        )
-        self._event = next(
-            (events[one] for flip in flips for one in events if f"/{one}/" in str(flip)), None
-        )
+        self._cause_message = self._find_cause(flips)
         return self.steady()
 
     def steady(self) -> Iterable[str]:
@@ -139,12 +133,12 @@ class Replicated(System, ABC):
         If not, write again, to distinguish a lost write from a late one.
         """
         try:
-            if found := [*self.problems()]:
-                return found
-            if self._behind():
+            if problems := list(self.problems()):
+                return problems
+            if self._lagging_servers():
                 self._write(self._new_key(), PRICE)
-                self.backend.clock.wait_until(lambda: not self._behind(), PERIOD_S)
-            return [f"{name} is behind" for name in self._behind()]
+                self.backend.clock.wait_until(lambda: not self._lagging_servers(), PERIOD_S)
+            return [f"{name} is behind" for name in self._lagging_servers()]
         except OSError as error:
             return [f"a request failed: {error}"]
 
@@ -154,26 +148,19 @@ class Replicated(System, ABC):
         Each call uses new keys, so later writes cannot hide a flip's damage.
         """
         self._drives += 1
-        if self._event is not None and self._drives == 1:
-            with suppress(OSError):  # what counts is whether the system works afterwards
-                self._event()
-            if self._await_steady(
-                self.restart_within_s / 2
-            ):  # a server may have only a copy, and not follow yet
-                self._due = len(self._history) + 1
-                self._await_steady(self.restart_within_s / 8)
+        if self._cause_message is not None and self._drives == 1:
+            self._run_event(self._cause_message)
         elif self._drives > 2:
             self.backend.clock.pause(PERIOD_S)
+
         kept, changed, deleted, last = (self._new_key() for _ in range(4))
-        changes = [
-            (changed, PRICE),
-            (deleted, PRICE),
-            (changed, OTHER_PRICE),
-            (deleted, None),
-        ] * self.can_change
+        writes: list[tuple[str, str | None]] = [(kept, PRICE)]
+        if self.can_change:
+            writes += [(changed, PRICE), (deleted, PRICE), (changed, OTHER_PRICE), (deleted, None)]
+        writes.append((last, PRICE))
         try:
-            for key, value in ((kept, PRICE), *changes, (last, PRICE)):
-                self._due = len(self._history) + 1
+            for key, value in writes:
+                self._due_writes = len(self._history) + 1
                 self._write(key, value)
             return [*self.use()]
         except OSError:
@@ -188,14 +175,16 @@ class Replicated(System, ABC):
                 if name in (self.holders or self.servers):
                     held[name] = self.read(name)
                 state[name] = self.view(name)
+
         for name, contents in held.items():
+            view = state[name]
+            if view is None:
+                continue
             wrong = self._history.compare(contents) or compare_stamps(contents, [*held.values()])
-            if (view := state[name]) is not None:
-                state[name] = (
-                    {**view, **wrong}
-                    if wrong or self._history.position(contents) >= self._due
-                    else Late()
-                )
+            if wrong or self._history.position(contents) >= self._due_writes:
+                state[name] = {**view, **wrong}
+            else:
+                state[name] = Late()
         return state
 
     def aftershock(self) -> Iterator[Step]:
@@ -217,12 +206,31 @@ class Replicated(System, ABC):
         """Close the clients."""
         self._clients.close()
 
+    def _find_cause(self, flips: Sequence[Flip]) -> Callable[[], None] | None:
+        """Return the event that causes the message of a flip, if it needs one."""
+        events = dict.fromkeys(self.rare, self.rearrange)
+        events.update(dict.fromkeys(self.rejoining, self.rejoin))
+        for flip in flips:
+            for message, event in events.items():
+                if f"/{message}/" in str(flip):
+                    return event
+        return None
+
+    def _run_event(self, event: Callable[[], None]) -> None:
+        with suppress(OSError):  # what counts is whether the system works afterwards
+            event()
+        if self._await_steady(self.restart_within_s / 2):
+            # A server may have only a copy so far. Wait until it follows new writes, too.
+            self._due_writes = len(self._history) + 1
+            self._await_steady(self.restart_within_s / 8)
+
     def _restart(self, servers: Sequence[str]) -> bool:
         """Stop these servers and start them again.
 
         Return whether every server then gets a new write.
         """
-        host, self._due = self.backend, len(self._history) + 1
+        host = self.backend
+        self._due_writes = len(self._history) + 1
         for name in reversed(servers):
             host.terminate(name)
         for name in servers:
@@ -238,16 +246,16 @@ class Replicated(System, ABC):
         return is_over and not host.exits()
 
     def _new_key(self) -> str:
-        return f"order-{next(self._numbers)}"
+        return f"order-{next(self._key_numbers)}"
 
     def _write(self, key: str, value: str | None) -> None:
         self._history.append(ClientWrite(key, value, is_acknowledged=False))
         self.write(key, value)
         self._history[-1] = ClientWrite(key, value, is_acknowledged=True)
 
-    def _behind(self) -> list[str]:
+    def _lagging_servers(self) -> list[str]:
         return [
             name
             for name in self.holders or self.servers
-            if self._history.position(self.read(name)) < self._due
+            if self._history.position(self.read(name)) < self._due_writes
         ]

@@ -1,6 +1,4 @@
-"""A new bucket at an S3 endpoint,
-which is removed afterwards with everything that was written to it.
-"""
+"""A new bucket at an S3 endpoint, which is removed afterwards with all its objects."""
 
 from __future__ import annotations
 
@@ -13,21 +11,25 @@ from urllib.parse import urlsplit
 
 from straybit.backends import BackendError
 from straybit.capture.allowlist import HostAllowlist
+from straybit.quoting import gate
 from straybit.target import Address
 from straybit.workload.s3_clients import MODES, S3, Reply
 
 DEADLINE_S = 10.0
-VARIABLES = ("AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY")
+KEY_VARIABLES = ("AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY")
 
 
 def find_keys() -> tuple[str, str]:
-    """Return the access key and the secret key from the environment,
-    or ones for a server that accepts any.
-    """
-    return os.environ.get(VARIABLES[0], "straybit"), os.environ.get(VARIABLES[1], "straybit-secret")
+    """Return the access key and the secret key. The defaults suit a server that accepts any."""
+    access_variable, secret_variable = KEY_VARIABLES
+    if secret_variable in os.environ:
+        gate.learn(secret_variable, os.environ[secret_variable])
+    access_key = os.environ.get(access_variable, "straybit")
+    secret_key = os.environ.get(secret_variable, "straybit-secret")
+    return access_key, secret_key
 
 
-def parse_endpoint(url: str, permit: HostAllowlist) -> tuple[Address, str]:
+def parse_endpoint(url: str, allowlist: HostAllowlist) -> tuple[Address, str]:
     """Return the address in a URL, and the bucket if it names one. Raises ValueError."""
     parts = urlsplit(url if "://" in url else f"http://{url}")
     if parts.scheme != "http" or not parts.hostname:
@@ -36,8 +38,8 @@ def parse_endpoint(url: str, permit: HostAllowlist) -> tuple[Address, str]:
             "with https, TLS notices every flip before S3 sees it"
         )
     if parts.username:
-        raise ValueError(f"leave the keys out of the URL, and set {' and '.join(VARIABLES)}")
-    if not permit.allows(parts.hostname):
+        raise ValueError(f"leave the keys out of the URL, and set {' and '.join(KEY_VARIABLES)}")
+    if not allowlist.allows(parts.hostname):
         raise ValueError(
             f"the check writes damaged objects to {parts.hostname}; "
             f"allow it with --may-damage {parts.hostname}"
@@ -65,21 +67,23 @@ class BucketClient(S3):
         """
 
         def upload() -> object:
-            begun = self._client.create_multipart_upload(
+            created = self._client.create_multipart_upload(
                 Bucket=bucket, Key=key, ChecksumAlgorithm="CRC32"
             )
-            where: Any = {"Bucket": bucket, "Key": key, "UploadId": begun["UploadId"]}
+            upload_id: Any = {"Bucket": bucket, "Key": key, "UploadId": created["UploadId"]}
             try:
-                done: Any = self._client.upload_part(
-                    **where, PartNumber=1, Body=body, ChecksumAlgorithm="CRC32"
+                uploaded: Any = self._client.upload_part(
+                    **upload_id, PartNumber=1, Body=body, ChecksumAlgorithm="CRC32"
                 )
-                digests = {name: done[name] for name in ("ETag", "ChecksumCRC32") if name in done}
+                digests = {
+                    name: uploaded[name] for name in ("ETag", "ChecksumCRC32") if name in uploaded
+                }
                 part: Any = {"PartNumber": 1, **digests}
                 return self._client.complete_multipart_upload(
-                    **where, MultipartUpload={"Parts": [part]}
+                    **upload_id, MultipartUpload={"Parts": [part]}
                 )
             except BaseException:
-                self._call(lambda: self._client.abort_multipart_upload(**where))
+                self._call(lambda: self._client.abort_multipart_upload(**upload_id))
                 raise
 
         return self._call(upload)
@@ -99,41 +103,51 @@ class BucketClient(S3):
 
         Raises BackendError.
         """
-        name, keys = name or f"straybit-{secrets.token_hex(6)}", list[str]()
-        if (found := self.look_for(name)).code != "NoSuchBucket":
-            raise BackendError(self._explain(name, found))
-        location = {"LocationConstraint": self._region}
-        place: Any = {} if self._region == "us-east-1" else {"CreateBucketConfiguration": location}
-        if not (made := self._call(lambda: self._client.create_bucket(Bucket=name, **place))).ok:
+        name = name or f"straybit-{secrets.token_hex(6)}"
+        listing = self.look_for(name)
+        if listing.code != "NoSuchBucket":
+            raise BackendError(self._explain(name, listing))
+
+        options: Any = {}
+        if self._region != "us-east-1":  # S3 rejects its default region as a constraint
+            options["CreateBucketConfiguration"] = {"LocationConstraint": self._region}
+        creation = self._call(lambda: self._client.create_bucket(Bucket=name, **options))
+        if not creation.ok:
             raise BackendError(
-                f"{self.url} did not create the bucket {name} ({made.code}); "
+                f"{self.url} did not create the bucket {name} ({creation.code}); "
                 "use a valid name and keys that allow it"
             )
+
+        keys: list[str] = []
         try:
             yield name, keys
         finally:
-            for key in keys:
-                if self.delete(name, key).is_lost:
-                    break
-            if not (gone := self._call(lambda: self._client.delete_bucket(Bucket=name))).ok:
-                raise BackendError(
-                    f"the bucket {name} at {self.url} could not be removed ({gone.code}); remove it"
-                )
+            self._remove_bucket(name, keys)
 
-    def _explain(self, name: str, found: Reply) -> str:
-        if found.ok:
+    def _remove_bucket(self, name: str, keys: list[str]) -> None:
+        for key in keys:
+            if self.delete(name, key).is_lost:
+                break  # the server is gone, and each further request would time out
+        removal = self._call(lambda: self._client.delete_bucket(Bucket=name))
+        if not removal.ok:
+            raise BackendError(
+                f"the bucket {name} at {self.url} could not be removed ({removal.code}); remove it"
+            )
+
+    def _explain(self, name: str, reply: Reply) -> str:
+        if reply.ok:
             return f"the bucket {name} exists already; name a new one, or none"
-        if found.code in ("ParamValidationError", "InvalidBucketName"):
+        if reply.code in ("ParamValidationError", "InvalidBucketName"):
             return f"{name!r} is not a valid name for a bucket; name another one, or none"
-        if found.is_lost:
+        if reply.is_lost:
             return (
-                f"nothing answers at {self.url} ({found.code}); "
+                f"nothing answers at {self.url} ({reply.code}); "
                 "start the server, or correct the address"
             )
-        if found.status in (400, 401, 403) and not found.code.isdigit():
+        if reply.status in (400, 401, 403) and not reply.code.isdigit():
             return (
-                f"{self.url} refuses the keys ({found.code}); "
-                f"set {', '.join(VARIABLES)} and AWS_REGION"
+                f"{self.url} refuses the keys ({reply.code}); "
+                f"set {', '.join(KEY_VARIABLES)} and AWS_REGION"
             )
         return (
             f"{self.url} does not answer like S3; "

@@ -1,6 +1,6 @@
 """A Valkey cluster of three primaries.
 
-The first one has all keys of the shop, and the replica `valkey-4`.
+The first one holds all keys of the shop, and `valkey-4` is its replica.
 """
 
 from __future__ import annotations
@@ -15,15 +15,16 @@ from straybit.systems.replicated import PRICE, Replicated
 from straybit.target import Answer
 
 IDS = {f"valkey-{number}": str(number) * 40 for number in (1, 2, 3, 4)}
+NAMES = {node_id: name for name, node_id in IDS.items()}
 ROLES = (
     "master - 0 0 1 connected 0-5460",
     "master - 0 0 2 connected 5461-10922",
     "master - 0 0 3 connected 10923-16383",
+    f"slave {IDS['valkey-1']} 0 0 1 connected",
 )
-REPLICA = f"slave {IDS['valkey-1']} 0 0 1 connected"
 KEY = "b"
 """The hash with all prices; its slot is 3300."""
-EPOCHS = 10
+IMPLAUSIBLE_EPOCH = 10
 """No trial has enough elections to reach this epoch."""
 OPTIONS = {
     "bind": HOST,
@@ -32,7 +33,7 @@ OPTIONS = {
     "repl-diskless-sync-delay": 0,
 }
 ERRORS = r" # (?!Config|Fail|Manual|Start|All|Received r|Setting|Conn)"
-COPYING = (
+SYNC_MESSAGES = (
     "up/command=PSYNC@",
     "down/reply=PSYNC@",
     "down/reply=REPLCONF@",
@@ -42,7 +43,7 @@ COPYING = (
 
 
 class ValkeyCluster(Replicated):
-    """See the module. Settings are options of `valkey-server`."""
+    """A cluster of Valkey. Settings are options of `valkey-server`."""
 
     program = Program(
         ("valkey-server", "redis-server"),
@@ -50,7 +51,9 @@ class ValkeyCluster(Replicated):
         (7, 0),
         9,
     )
-    servers, holders, lanes = tuple(IDS), ("valkey-1", "valkey-4"), 8
+    servers = tuple(IDS)
+    holders = ("valkey-1", "valkey-4")
+    lanes = 8
     wires = ("straybit.systems.wires.valkey_bus:WIRE",)
     usual = (
         *(f"valkey-1:valkey-2/{kind}" for kind in ("up/ping", "down/pong", "up/publish")),
@@ -64,44 +67,42 @@ class ValkeyCluster(Replicated):
         "valkey-4:valkey-2/up/auth_request",
         "valkey-2:valkey-4/up/auth_ack",
     )
-    rejoining, away_s = ("any:any/up/fail", *(f"valkey-4:valkey-1/{kind}" for kind in COPYING)), 7.0
+    rejoining = ("any:any/up/fail", *(f"valkey-4:valkey-1/{kind}" for kind in SYNC_MESSAGES))
+    away_s = 7.0
 
     def launch(self) -> None:
         """Write each node's list of nodes, so that the cluster is complete when it starts."""
-        host, self.clients = self.backend, self.connect(RespClient)
-        ports, buses = (
-            {name: one.port for name, one in self.clients.items()},
-            {name: host.port() for name in IDS},
-        )
-        told = {
-            **ports,
-            "valkey-1": host.link("valkey-4:valkey-1", (HOST, ports["valkey-1"]), "resp")[1],
-        }
-        proxies = {
-            name: host.link(f"any:{name}", (HOST, buses[name]), "valkey-bus")[1] for name in IDS
-        }
-        for me in IDS:
-            rows = (
-                (
-                    f"{IDS[name]} {HOST}:{told[name]}@{proxies[name]} "
-                    f"{'myself,' * (name == me)}{role}\n"
-                )
-                for name, role in zip(IDS, (*ROLES, REPLICA), strict=True)
-            )
-            (host.folder / me).mkdir()
-            (host.folder / me / "nodes.conf").write_text(
-                f"{''.join(rows)}vars currentEpoch 3 lastVoteEpoch 0\n"
-            )
+        host = self.backend
+        self.clients = self.connect(RespClient)
+        ports = {name: client.port for name, client in self.clients.items()}
+        bus_ports = {name: host.port() for name in IDS}
+
+        # Each node announces the ports of its proxies, so that the others connect through them.
+        announced = dict(ports)
+        _, announced["valkey-1"] = host.link("valkey-4:valkey-1", (HOST, ports["valkey-1"]), "resp")
+        announced_bus = {}
+        for name, port in bus_ports.items():
+            _, announced_bus[name] = host.link(f"any:{name}", (HOST, port), "valkey-bus")
+
+        for name in IDS:
+            folder = host.folder / name
+            folder.mkdir()
+            (folder / "nodes.conf").write_text(_list_nodes(name, announced, announced_bus))
             options = {
                 **OPTIONS,
-                "port": ports[me],
-                "dir": host.folder / me,
-                "cluster-port": buses[me],
+                "port": ports[name],
+                "dir": folder,
+                "cluster-port": bus_ports[name],
+                "cluster-announce-port": announced[name],
+                "cluster-announce-bus-port": announced_bus[name],
+                "cluster-announce-ip": HOST,
+                "cluster-node-timeout": 4000,
+                **self.settings,
             }
-            options |= {"cluster-announce-port": told[me], "cluster-announce-bus-port": proxies[me]}
-            options |= {"cluster-announce-ip": HOST, "cluster-node-timeout": 4000, **self.settings}
-            words = [word for key, value in options.items() for word in (f"--{key}", str(value))]
-            host.run(me, [self.program.path, *words], errors=ERRORS)
+            words = [self.program.path]
+            for key, value in options.items():
+                words += [f"--{key}", str(value)]
+            host.run(name, words, errors=ERRORS)
 
     def problems(self) -> Iterator[str]:
         """See Replicated."""
@@ -114,27 +115,29 @@ class ValkeyCluster(Replicated):
 
         A primary and its replica may change roles.
         """
+        client = self.clients[server]
         facts: dict[str, object] = {}
-        for row in map(str.split, self.clients[server].ask("CLUSTER", "NODES").splitlines()):
-            name = {id: name for name, id in IDS.items()}.get(row[0], row[0])
-            facts |= {f"address of {name}": row[1], f"epoch of {name}": _epoch(row[6])}
-            facts |= {
-                f"owner of slots {slots}": name.replace("valkey-4", "valkey-1") for slots in row[8:]
-            }
-        epoch = (
-            self.clients[server]
-            .ask("CLUSTER", "INFO")
-            .partition("cluster_current_epoch:")[2]
-            .split()[0]
-        )
-        return {**facts, "currentEpoch": _epoch(epoch)}
+        for line in client.ask("CLUSTER", "NODES").splitlines():
+            columns = line.split()
+            name = NAMES.get(columns[0], columns[0])
+            facts[f"address of {name}"] = columns[1]
+            facts[f"epoch of {name}"] = _describe_epoch(columns[6])
+            for slots in columns[8:]:
+                facts[f"owner of slots {slots}"] = name.replace("valkey-4", "valkey-1")
+
+        info = client.ask("CLUSTER", "INFO")
+        epoch = info.partition("cluster_current_epoch:")[2].split()[0]
+        facts["currentEpoch"] = _describe_epoch(epoch)
+        return facts
 
     def write(self, key: str, value: str | None) -> None:
         """See Replicated."""
-        primary = self.clients[
-            "valkey-4" if self.clients["valkey-4"].ask("ROLE")[0] == "master" else "valkey-1"
-        ]
-        primary.ask(*(("HDEL", KEY, key) if value is None else ("HSET", KEY, key, value)))
+        has_taken_over = self.clients["valkey-4"].ask("ROLE")[0] == "master"
+        primary = self.clients["valkey-4" if has_taken_over else "valkey-1"]
+        if value is None:
+            primary.ask("HDEL", KEY, key)
+        else:
+            primary.ask("HSET", KEY, key, value)
 
     def read(self, server: str) -> Contents:
         """See Replicated."""
@@ -147,10 +150,9 @@ class ValkeyCluster(Replicated):
         with closing(self.clients["valkey-2"]) as subscriber:
             subscriber.ask("SUBSCRIBE", "prices")
             self.clients["valkey-1"].ask("PUBLISH", "prices", PRICE)
-            got = subscriber.ask()[-1]
-        yield Answer(
-            request="", wrong="" if got == PRICE else f"a subscriber got {got} instead of {PRICE}"
-        )
+            price = subscriber.ask()[-1]
+        wrong = "" if price == PRICE else f"a subscriber got {price} instead of {PRICE}"
+        yield Answer(request="", wrong=wrong)
 
     def rearrange(self) -> None:
         """Let the replica take over."""
@@ -160,5 +162,15 @@ class ValkeyCluster(Replicated):
         )
 
 
-def _epoch(text: str) -> str:
-    return text if int(text) >= EPOCHS else f"less than {EPOCHS}"
+def _list_nodes(myself: str, ports: dict[str, int], bus_ports: dict[str, int]) -> str:
+    """Return the nodes.conf of a node."""
+    lines = []
+    for (name, node_id), role in zip(IDS.items(), ROLES, strict=True):
+        flag = "myself," if name == myself else ""
+        lines.append(f"{node_id} {HOST}:{ports[name]}@{bus_ports[name]} {flag}{role}\n")
+    return "".join(lines) + "vars currentEpoch 3 lastVoteEpoch 0\n"
+
+
+def _describe_epoch(text: str) -> str:
+    """Return the same text for all plausible epochs, since an election changes the epoch."""
+    return text if int(text) >= IMPLAUSIBLE_EPOCH else f"less than {IMPLAUSIBLE_EPOCH}"

@@ -1,4 +1,4 @@
-"""Find out whether a target reports the effect of a flip, by flipping a bit that certainly has one.
+"""Check that a target reports the effect of a flip, by flipping a bit that certainly has one.
 
 Such a bit is in the data of a message, and leaves the value plausible: `19.99` becomes `18.99`.
 In a reply, it gives a client wrong data. In a request, it gives the server wrong data.
@@ -7,109 +7,123 @@ In a reply, it gives a client wrong data. In a request, it gives the server wron
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterable, Iterator
-from itertools import takewhile
+from collections.abc import Iterable, Iterator, Sequence
+from functools import partial
+from typing import NamedTuple
 
 from straybit.backends.processes.fork_server import ForkServer
 from straybit.capture.change import changed_value
 from straybit.capture.messages import CapturedMessage, TrafficReader
+from straybit.experiment.loop import run_experiment
+from straybit.experiment.model import Probe
+from straybit.experiment.trials import PlannedTrial, TrialDriver, retry_invalid
+from straybit.journal.records import Trial
 from straybit.outcome import Outcome
 from straybit.target import System, Target
 from straybit.targets.start import start_target
 from straybit.trial.errors import TargetError
 from straybit.trial.guard import Guard
-from straybit.trial.trial import Trial
 from straybit_faults.flip import FieldAim, Flip, Link
 from straybit_faults.values import about_wire, plausible_bits, values_in
 from straybit_faults.wire import Direction
 
-TRIES = 3
-"""Number of values that are changed in each direction, one after the other,
-until the target reports an effect.
-"""
+MAX_CHANGES_PER_DIRECTION = 3
+"""Values are changed one after the other until the target reports an effect, up to this many."""
+
+_ADVICE = {
+    Direction.DOWN: "let drive() compare what its clients get",
+    Direction.UP: "return what is stored from state(), or read it again in reread()",
+}
+
+
+class _Change(NamedTuple):
+    """A flip, and what it does in words."""
+
+    flip: Flip
+    description: str
 
 
 def find_unreported(target: Target, fork_server: ForkServer) -> Iterator[str]:
-    """Yield a line for each direction in which the target reports none of the changes.
+    """Yield a warning for each direction in which the target reports none of the changes.
 
     Each change is made on a new system. Raises TargetError and BackendError.
     """
-    with start_target(target, fork_server=fork_server) as system:
-        sent = [
-            message
-            for link in system.backend.links.wires()
-            for message in _messages_on(system, link)
-        ]
+    start_system = partial(start_target, target, fork_server=fork_server)
+    messages: list[CapturedMessage] = []
+    with start_system() as system:
+        for link in system.backend.links.wires():
+            messages += _capture_messages(system, link)
+
+    driver = TrialDriver(supply_system=start_system)
     for direction in (Direction.DOWN, Direction.UP):
-        changes = [*_changes_in(one for one in sent if one.direction is direction)]
-        chosen = changes[::-1][
-            :TRIES
-        ]  # the last ones, since keys and names come before what they name
-        lines = [
-            *takewhile(
-                bool, (_try_change(target, fork_server, flip, change) for flip, change in chosen)
-            )
-        ]
-        if len(lines) == len(chosen):
-            yield from lines[:1]
-
-
-def _try_change(target: Target, fork_server: ForkServer, flip: Flip, change: str) -> str:
-    """Play the flip, and return what is wrong with the target, or an empty string."""
-    with start_target(target, fork_server=fork_server) as system:
+        changes = list(_changes_in(m for m in messages if m.direction is direction))
+        changes.reverse()  # keys and names come before the values that they name
+        chosen = changes[:MAX_CHANGES_PER_DIRECTION]
         try:
-            record = Trial(system, flip, budgets=dict(system.trial_budgets), raises=False).play()
-        except (
-            TargetError
-        ):  # one of its methods raised an exception, so the flip had a visible effect
-            return ""
-    if record.outcome is Outcome.INVALID:
-        return f"{change}, and the trial proves nothing: {record.why}"
-    if record.outcome is not Outcome.MASKED:
-        return ""
-    advice = (
-        "let drive() compare what its clients get"
-        if flip.direction is Direction.DOWN
-        else "return what is stored from state(), or read it again in reread()"
-    )
-    return f"{change}, and the target reported nothing: {advice}"
+            trials = run_experiment(driver, partial(_plan_until_reported, chosen), retry_invalid)
+        except TargetError:
+            # The target raised an exception, so the flip had a visible effect,
+            # unless the target no longer starts at all. Then this raises again.
+            with start_system():
+                continue
+        if trials and not any(map(_has_effect, trials)):
+            yield _describe_unreported(chosen[0], trials[0])
 
 
-def _messages_on(system: System, link: str) -> tuple[CapturedMessage, ...]:
-    """Return the messages that one call of `drive` sends over new connections of `link`,
-    and their replies.
-    """
+def _plan_until_reported(
+    changes: Sequence[_Change], so_far: Sequence[Trial]
+) -> Iterator[Probe[PlannedTrial]]:
+    for number, change in enumerate(changes, 1):
+        if any(map(_has_effect, so_far)):
+            return
+        yield Probe("target", PlannedTrial(f"t{number}", (change.flip,)))
+
+
+def _has_effect(trial: Trial) -> bool:
+    return trial.outcome not in (Outcome.INVALID, Outcome.MASKED)
+
+
+def _describe_unreported(change: _Change, trial: Trial) -> str:
+    if trial.outcome is Outcome.INVALID:
+        return f"{change.description}, and the trial proves nothing: {trial.why}"
+    advice = _ADVICE[change.flip.direction]
+    return f"{change.description}, and the target reported nothing: {advice}"
+
+
+def _capture_messages(system: System, link: str) -> tuple[CapturedMessage, ...]:
+    """Return the requests and replies of one call of `drive`, on new connections of `link`."""
     proxy = system.backend.proxy
     with proxy.observe(link):
         proxy.cut(link)
         Guard(system).drive(link)
-        passages = [one for one in proxy.traffic().passages if one.proxy == link]
-    return TrafficReader(system.backend.links.wires()).read(passages).messages
+        events = [event for event in proxy.traffic().passages if event.proxy == link]
+    return TrafficReader(system.backend.links.wires()).read(events).messages
 
 
-def _changes_in(messages: Iterable[CapturedMessage]) -> Iterator[tuple[Flip, str]]:
+def _changes_in(messages: Iterable[CapturedMessage]) -> Iterator[_Change]:
     """Yield the changes of all messages that do not set up a connection."""
-    numbers = Counter[tuple[str, str]]()
-    for sent in messages:
-        if not about_wire(sent.wire).is_setup(sent):
-            yield from _changes_of(sent, numbers[sent.link, sent.kind])
-        numbers[sent.link, sent.kind] += 1
+    ordinals = Counter[tuple[str, str]]()
+    for message in messages:
+        if not about_wire(message.wire).is_setup(message):
+            yield from _changes_of(message, ordinals[message.link, message.kind])
+        ordinals[message.link, message.kind] += 1
 
 
-def _changes_of(sent: CapturedMessage, number: int) -> Iterator[tuple[Flip, str]]:
-    """Yield a flip for each value that can stay plausible, and what it does.
+def _changes_of(message: CapturedMessage, ordinal: int) -> Iterator[_Change]:
+    """Yield a change for each value that can stay plausible.
 
-    `number` counts messages of the kind.
+    `ordinal` is the number of earlier messages of the same kind.
     """
-    message = f"the reply to {sent.identity}" if sent.direction is Direction.DOWN else sent.identity
-    for value in values_in(sent.wire, sent):
-        if not (bits := [*plausible_bits(sent, value)]):
+    name = message.identity
+    if message.direction is Direction.DOWN:
+        name = f"the reply to {name}"
+
+    for value in values_in(message.wire, message):
+        bits = list(plausible_bits(message, value))
+        if not bits:
             continue
         bit = bits[len(bits) // 2]
-        if change := changed_value(sent, value.field, bit):
-            flip = Flip(
-                Link.parse(sent.link),
-                sent.direction,
-                FieldAim(sent.kind, number, value.field, (bit,)),
-            )
-            yield flip, f"{message} was changed from {change.before!r} to {change.after!r}"
+        if change := changed_value(message, value.field, bit):
+            aim = FieldAim(message.kind, ordinal, value.field, (bit,))
+            flip = Flip(Link.parse(message.link), message.direction, aim)
+            yield _Change(flip, f"{name} was changed from {change.before!r} to {change.after!r}")

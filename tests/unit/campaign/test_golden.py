@@ -1,4 +1,4 @@
-"""The golden run: a plan whose first trial is not steady without its fault proves nothing."""
+"""The baseline run: a plan whose first trial is not steady without its fault proves nothing."""
 
 import msgspec
 import pytest
@@ -29,10 +29,10 @@ class Lanes:
 
 
 def test_it_is_the_plans_first_flip_as_a_control_twice():
-    """The golden run has the same message and setup, and changes no bit."""
+    """The baseline run has the same message and setup, and changes no bit."""
     lanes = Lanes()
     play_golden_runs(PLAN, lanes, "sim")
-    assert [spec.id for spec in lanes.specs] == ["golden-1", "golden-2"]
+    assert [spec.id for spec in lanes.specs] == ["baseline-1", "baseline-2"]
     for spec in lanes.specs:
         assert (spec.flips, spec.setup) == (PLAN.flips[:1], PLAN.setup)
         assert Flip.parse(*spec.flips).control
@@ -72,5 +72,5 @@ def test_two_runs_of_one_seed_are_the_same_in_the_simulator_alone():
     """Two runs must be identical in virtual time, but not with real processes."""
     changes = ({}, {"reached": ("gossip-3",)})
     play_golden_runs(PLAN, Lanes(*changes), "process")
-    with pytest.raises(BackendError, match="two golden runs of one seed differ"):
+    with pytest.raises(BackendError, match="two baseline runs with the same seed differ"):
         play_golden_runs(PLAN, Lanes(*changes), "sim")

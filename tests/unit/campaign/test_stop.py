@@ -5,7 +5,7 @@ from collections import Counter
 import pytest
 
 from straybit.campaign.conduct import Tally
-from straybit.campaign.stop import Stop, read_duration, read_stop
+from straybit.campaign.stop import Stop, read_stop
 from straybit.outcome import Outcome
 
 
@@ -20,16 +20,10 @@ def test_the_first_of_a_kind_or_so_many_end_it():
 
 def test_a_time_budget_ends_it():
     """After five minutes, not before."""
-    stop = read_stop([], "5m")
+    stop = read_stop([], 300.0)
     assert stop.reason(Counter(), 299.9) == ""
-    assert stop.reason(Counter(), 300.0) == "300 s are over"
+    assert stop.reason(Counter(), 300.0) == "the time limit of 300 s was reached"
     assert Stop().reason(Counter({Outcome.SPREAD: 10**6}), 1e9) == ""
-
-
-@pytest.mark.parametrize(("text", "seconds"), [("90", 90), ("90s", 90), ("1.5m", 90), ("2h", 7200)])
-def test_durations_are_read_with_their_unit(text, seconds):
-    """A number without a unit means seconds."""
-    assert read_duration(text) == seconds
 
 
 @pytest.mark.parametrize("text", ["SPRED", "SPREAD=0", "SPREAD=x", "=3"])
@@ -39,13 +33,6 @@ def test_a_stop_that_cannot_be_is_refused(text):
         ValueError, match=r"is not an outcome; choose from|is not OUTCOME or OUTCOME=N"
     ):
         read_stop([text], None)
-
-
-@pytest.mark.parametrize("text", ["", "soon", "0", "5d", "-3s"])
-def test_a_duration_that_cannot_be_is_refused(text):
-    """The error shows valid examples."""
-    with pytest.raises(ValueError, match="such as 90s, 5m or 1h"):
-        read_duration(text)
 
 
 def test_the_count_knows_its_rate_and_what_is_left():

@@ -32,7 +32,11 @@ class Lanes:
         self.error = error
         self.played = []
 
-    def run(self, backend, specs):
+    def run(self, backend, specs, on_result):
+        for attempts in self.play(specs):
+            on_result(attempts)
+
+    def play(self, specs):
         for spec in specs:
             if len(self.played) == self.dies_at:
                 raise self.error
@@ -69,7 +73,7 @@ def test_a_control_that_the_host_failed_once_does_not_stop_a_campaign(store, tmp
     """
 
     class FailsOnce(Lanes):
-        def run(self, backend, specs):
+        def play(self, specs):
             for spec in specs:
                 yield (Trial(id=spec.id, outcome=Outcome.INVALID, flips=spec.flips), one(spec, {}))
 
@@ -89,8 +93,8 @@ def test_progress_counts_earlier_sessions_and_new_verdicts_once(store, tmp_path,
         store.put(trial)
 
     class Late(Lanes):
-        def run(self, backend, specs):
-            for spec in specs[:10]:
+        def play(self, specs):
+            for spec in itertools.islice(specs, 10):
                 yield (one(PLAN.trials()[1], dict.fromkeys(FIELDS, "CRASH")), one(spec, self.ends))
 
     tally = conduct(store, tmp_path, Late(dict.fromkeys(FIELDS, "SPREAD")))
@@ -235,7 +239,7 @@ def test_every_try_is_in_the_journal_and_one_counts(store, tmp_path):
     """
 
     class Hard(Lanes):
-        def run(self, backend, specs):
+        def play(self, specs):
             for spec in list(specs)[:1]:
                 bad = replace(one(spec, {}), outcome="INVALID", why="the host failed: no")
                 bad = msgspec.convert(msgspec.to_builtins(bad), type(bad))

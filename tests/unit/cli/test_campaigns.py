@@ -7,12 +7,16 @@ from types import SimpleNamespace
 
 import pytest
 
+from straybit.campaign import files
+from straybit.campaign.reference.player import Player
 from straybit.campaign.store import DATABASE
 from straybit.cli import main
+from straybit.journal.result import exit_code
 from straybit.targets.reference.cluster import Cluster
 
 STATE = "gossip-1:gossip-2/state"
 FLIP = "1/gossip-1:gossip-2/up/state/0/gossip-3.version/62"
+REPORTS = ("result.json", "summary.md", "junit.xml", "report.html")
 
 
 @pytest.fixture
@@ -55,7 +59,7 @@ def test_every_command_has_a_help_text(straybit, command):
         (["campaign", "--census", "gossip-1:gossip-9/state"], "there is no link gossip-1:gossip-9"),
         (
             ["campaign", "--census", "gossip-1:gossip-2/place"],
-            "never came; what came on that link, in that direction",
+            "was not seen. Messages seen on that link, in that direction",
         ),
         (
             ["campaign", "--census", STATE, "--field", "colour"],
@@ -72,7 +76,7 @@ def test_every_command_has_a_help_text(straybit, command):
         ),
         (
             ["campaign", "--census", STATE, "--time", "soon"],
-            "'soon' is not a duration, such as 90s, 5m or 1h",
+            "'soon' is not a duration",
         ),
         (["campaign", "--census", STATE, "--nodes", "1"], "1 is not in the range"),
         (["campaign", "--census", STATE, "--lanes", "0"], "0 is not in the range"),
@@ -81,7 +85,7 @@ def test_every_command_has_a_help_text(straybit, command):
         (["campaign", "--census", STATE, "--out", "/proc/nope/c"], "/proc/nope"),
         (["campaign", "moon", "--census", STATE], "there is no target 'moon'; give MODULE:ATTR"),
         (["diff", "a", "b"], "a cannot be read (No such file or directory)"),
-        (["agree", "--backends", "sim"], "is not two backends or more"),
+        (["agree", "--backends", "sim"], "expected at least two backends"),
         (["agree", "--backends", "sim,moon"], "there are"),
         (["agree", "--backends", "sim,sim", "--sample", "2"], "a sample of 2 cannot cover"),
         (["shrink", "1/gossip-1:gossip-2"], "is too short"),
@@ -274,3 +278,99 @@ def test_a_stepped_replay_has_an_aftershock_by_default(straybit, flags, is_on):
     """A stepped replay has the same default as a campaign."""
     trial = json.loads(straybit("replay", FLIP, "--stepped", "--json", *flags).stdout)
     assert ("--no-aftershock" not in trial["replay"]) is is_on
+
+
+def read_result(folder):
+    return json.loads((folder / "result.json").read_bytes())
+
+
+@pytest.mark.parametrize(
+    ("resumed_with", "code"), [((), 1), (("--baseline", "old"), 0), (("--stop-at", "SPREAD"), 1)]
+)
+def test_all_files_are_made_again_from_the_journals(straybit, tmp_path, resumed_with, code):
+    """The reports cover all sessions, and have the verdict of the last one."""
+    census(straybit, "old")
+    census(straybit, "c", "--stop-at", "SPREAD")
+    assert straybit("campaign", "--resume", "c", *resumed_with).returncode == code
+    paths = [tmp_path / "c" / name for name in (*REPORTS, "map.json", "map.txt")]
+    written = [path.read_bytes() for path in paths]
+    for path in (*paths, tmp_path / "c" / DATABASE):
+        path.unlink()
+    assert files.is_campaign(tmp_path / "c")
+    assert exit_code(files.rewrite(tmp_path / "c").verdict) == code
+    assert [path.read_bytes() for path in paths] == written
+    assert straybit("report", "c").returncode == code
+
+
+def test_a_large_campaign_reports_its_worst_trials(straybit, tmp_path, monkeypatch):
+    """The counts still cover all trials, and the report says what it leaves out."""
+    monkeypatch.setattr(files, "MAX_REPORTED_TRIALS", 5)
+    census(straybit, "c")
+    result = read_result(tmp_path / "c")
+    assert [trial["kind"] for trial in result["trials"]] == ["fault"] * 5
+    assert sum(result["outcomes"].values()) == 16
+    assert "only the worst 5 of 18 trials" in result["not_tested"][-1]
+
+
+@pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16"])
+def test_a_map_is_read_in_the_encodings_of_windows(straybit, tmp_path, encoding):
+    """Both `diff` and `--baseline` accept it."""
+    (tmp_path / "saved.json").write_text(census(straybit, "c", "--json").stdout, encoding=encoding)
+    assert straybit("diff", "saved.json", "c").returncode == 0
+    assert census(straybit, "new", "--baseline", "saved.json").returncode == 0
+
+
+@pytest.mark.parametrize(
+    ("words", "trials", "printed"),
+    [
+        (("campaign", "--census", STATE, "--field", "load"), 6, "continue with --resume out"),
+        (("agree", "--backends", "sim,sim", "--sample", "20"), 24, "4 of 4, 100.0%"),
+        (("shrink", FLIP, "--defences", "none"), 1, "def test_state_version_62"),
+    ],
+)
+def test_what_was_finished_is_reported_after_ctrl_c(
+    straybit, tmp_path, monkeypatch, words, trials, printed
+):
+    """The run has all its files, but no verdict."""
+    attempts = Player.attempts
+    allowed = [None] * trials
+
+    def interrupt_in_the_end(*arguments):
+        if not allowed:
+            raise KeyboardInterrupt
+        allowed.pop()
+        return attempts(*arguments)
+
+    monkeypatch.setattr(Player, "attempts", interrupt_in_the_end)
+    assert printed in straybit(*words, "--out", "out").stdout
+    assert read_result(tmp_path / "out")["verdict"] == "no-verdict"
+    assert all((tmp_path / "out" / name).is_file() for name in REPORTS)
+
+
+@pytest.mark.parametrize(
+    ("words", "untried"),
+    [
+        (("campaign", "--census", STATE, "--field", "load"), "may be dangerous: gossip-1.load"),
+        (("agree", "--backends", "sim,sim"), "not tried on every backend: 1/gossip-1:gossip-2/"),
+        (("shrink", FLIP), "the next candidate was 1/gossip-1:gossip-2/"),
+    ],
+)
+def test_a_time_limit_names_what_was_not_tried(straybit, tmp_path, words, untried):
+    """It is never an all-clear."""
+    done = straybit(*words, "--time", "0.001ms", "--out", "out")
+    assert done.returncode == 2
+    assert untried in done.stdout + done.stderr
+    assert untried in read_result(tmp_path / "out")["reasons"][0]
+
+
+@pytest.mark.parametrize(
+    "words",
+    [("shrink", FLIP, "--defences", "none"), ("agree", "--backends", "sim,sim", "--sample", "20")],
+)
+def test_report_repeats_the_result_of_agree_and_shrink(straybit, tmp_path, words):
+    """It has the same exit code, and writes the same file."""
+    assert straybit(*words, "--out", "out").returncode == 0
+    result = read_result(tmp_path / "out")
+    (tmp_path / "out" / "result.json").unlink()
+    assert straybit("report", "out").returncode == 0
+    assert read_result(tmp_path / "out") == result

@@ -6,7 +6,8 @@ from straybit.capture.messages import CapturedMessage
 from straybit.journal.records import Error, Trial, TrialKind
 from straybit.outcome import Outcome
 from straybit.systems.findings import conclude, describe_fields, tabulate_fields
-from straybit.systems.plan import plan_flips
+from straybit.systems.plan import name_field, plan_flips, select_fields, with_controls
+from straybit_faults.flip import Flip
 from straybit_faults.wire import Direction, Field, FieldClass
 
 FIELDS = (
@@ -67,6 +68,39 @@ def test_no_length_asks_for_much_memory():
     }
 
 
+AIMS = ("entries=put/0/put.value", "entries=delete/0/count", "copy_data=COMMIT/0/end_lsn")
+FLIPS = [Flip.parse(f"2/a:b/down/{aim}/1") for aim in AIMS]
+
+
+@pytest.mark.parametrize(
+    ("pattern", "selected"),
+    [
+        ("put.value", [0]),
+        ("entries put/put.value", [0]),
+        ("entries/put.value", [0]),
+        ("entries/*", [0, 1]),
+        ("COMMIT/*", [2]),
+        ("copy_data COMMIT/end_lsn", [2]),
+    ],
+)
+def test_a_field_is_selected_by_any_name_of_its_message(pattern, selected):
+    """Findings print the kind and the identity of a message, and the docs name either."""
+    assert select_fields(FLIPS, [pattern]) == [FLIPS[index] for index in selected]
+
+
+def test_a_pattern_that_matches_nothing_is_refused():
+    """The error lists the messages and the fields."""
+    with pytest.raises(ValueError, match=r"'BEGIN/\*'.*copy_data COMMIT.*put\.value"):
+        select_fields(FLIPS, ["count", "BEGIN/*"])
+
+
+def test_each_message_has_a_control_before_its_first_flip():
+    """A check that ends early has then spent its time on flips, and has their controls."""
+    planned = with_controls([FLIPS[0], FLIPS[0], FLIPS[2]])
+    assert [flip.control for flip in planned] == [True, False, False, True, False]
+    assert name_field(planned[3]) == "copy_data COMMIT/end_lsn"
+
+
 def trial(field, outcome, **more):
     return Trial(
         id=field + outcome, outcome=Outcome(outcome), flips=(f"1/a:b/up/ping/0/{field}/0",), **more
@@ -77,12 +111,12 @@ def test_a_field_is_as_bad_as_its_worst_flip_and_an_invalid_one_clears_nothing()
     trials = [trial(*pair.split()) for pair in ("a MASKED", "b INVALID", "c MASKED", "c INVALID")]
     lines = [
         *describe_fields(
-            "it 1", tabulate_fields([*trials, trial("b", "NOTICED", why="\x1b!", replay="again")])
+            "it 1", tabulate_fields([*trials, trial("b", "NOTICED", why="wrong", replay="again")])
         )
     ]
     assert [line.strip() for line in lines if line] == [
         "it 1: one flipped bit did harm in 1 of 2 fields.",
-        *("NOTICED  ping/b (1 of 2 flips)", "\\x1b!", "again"),
+        *("NOTICED  ping/b (1 of 2 flips)", "wrong", "again"),
         *("MASKED   1 field: no effect was seen", "INVALID  1 field: no verdict"),
     ]
 

@@ -13,9 +13,9 @@ from straybit.systems.programs import Program
     ("prints", "error"),
     [
         (None, "no shop on PATH"),
-        ("v3.3.9", "version 3.3.9, and straybit knows 3.4 to 3.x"),
+        ("v3.3.9", "version 3.3.9, and straybit supports 3.4 to 3.x"),
         ("4.0", "version 4.0"),
-        ("hello", "does not tell"),
+        ("hello", "does not report"),
     ],
 )
 def test_the_error_says_how_to_install_it(tmp_path, monkeypatch, prints, error):

@@ -1,10 +1,15 @@
 """Which trial stands for a flip that was played more than once."""
 
+from types import SimpleNamespace
+
 import pytest
 
+from straybit.experiment.loop import settle
+from straybit.experiment.model import Probe
+from straybit.experiment.trials import confirm_hangs
 from straybit.journal.records import Trial, TrialKind
 from straybit.outcome import Outcome
-from straybit.systems.findings import describe_fields, settle, tabulate_fields
+from straybit.systems.findings import describe_fields, tabulate_fields
 
 FLIP = "1/any:any/up/vote/0/peer/1"
 
@@ -17,6 +22,12 @@ def played(outcomes):
     ]
 
 
+def judge(trials):
+    """Return the result of a flip whose trials are taken from this list."""
+    driver = SimpleNamespace(run=lambda _: trials.pop(0))
+    return settle(driver, confirm_hangs, Probe("shop", None))
+
+
 @pytest.mark.parametrize(
     "outcomes",
     [
@@ -27,18 +38,20 @@ def played(outcomes):
         "INVALID HANG INVALID HANG",
         "INVALID INVALID INVALID",
         "HANG INVALID INVALID INVALID",
+        "INVALID HANG INVALID INVALID",
     ],
 )
 def test_a_flip_is_played_until_it_is_settled(outcomes):
-    """One hang is not enough, and the last trial decides."""
+    """One hang is not enough, the third INVALID trial is the last, and the last trial decides."""
     trials = played(outcomes)
-    assert [settle(trials[:count]) for count in range(1, len(trials))] == [None] * (len(trials) - 1)
-    assert settle(trials).outcome is trials[-1].outcome
+    last = trials[-1]
+    assert judge(trials).outcome is last.outcome
+    assert trials == []
 
 
 def test_a_hang_that_does_not_happen_again_is_no_harm_but_is_reported():
     """The record keeps its reason."""
-    record = settle(played("HANG MASKED"))
+    record = judge(played("HANG MASKED"))
     assert record.unattributed == ("one trial of this flip ended HANG, and the next did not: hang",)
     first, *_, last = describe_fields("shop", tabulate_fields([*played("MASKED"), record]))
     assert first == "shop: one flipped bit did harm in 0 of 1 field."

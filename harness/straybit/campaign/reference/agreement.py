@@ -17,7 +17,7 @@ from straybit.stats import wilson
 from straybit_faults.flip import Flip
 from straybit_nodes.defences import GROUPS
 
-SAME_OUTCOME_MAX = 0.6
+MAX_SAME_OUTCOME_SHARE = 0.6
 """Largest share of flips that may have the same outcome.
 
 With more, agreement would prove little.
@@ -25,9 +25,7 @@ With more, agreement would prove little.
 
 
 class FlipGroup(msgspec.Struct, frozen=True, kw_only=True):
-    """A group of flips: the targeted message, the defences that are on,
-    and the group's share of all flips.
-    """
+    """A group of flips: its message, its defences, and its share of all flips."""
 
     aimed: str
     defences: frozenset[str]
@@ -51,20 +49,21 @@ Repaired flips pass checksums, for variety.
 
 _WRITE = {"method": 24, "target": 200, "header.x-amz-checksum-crc32": 64, "body": 4096}
 _READ = {"status": 24, "header.etag": 272, "body": 4096}
-SERVED_MIX = tuple(
-    (f"1/{message}/{field}", bits, GROUPS[defended])
-    for message, fields in (
-        ("lb-1:storage-1/up/request/0", _WRITE),
-        ("lb-1:storage-2/down/reply/1", _READ),
-    )
-    for field, bits in fields.items()
-    for defended in ("none", "all")
-)
-"""Flips in what clients write and read, but not in framing:
-flip id without the bit, number of bits, defences.
+
+
+def _list_served_fields() -> Iterator[tuple[str, int, frozenset[str]]]:
+    messages = {"lb-1:storage-1/up/request/0": _WRITE, "lb-1:storage-2/down/reply/1": _READ}
+    for message, fields in messages.items():
+        for field, bits in fields.items():
+            for defended in ("none", "all"):
+                yield f"1/{message}/{field}", bits, GROUPS[defended]
+
+
+SERVED_MIX = tuple(_list_served_fields())
+"""The fields that clients write and read: flip id without the bit, number of bits, and defences.
 
 The messages are a write on its way to the coordinator,
-and the coordinator's reply to the read that follows.
+and the coordinator's reply to the read that follows. Their framing is not flipped.
 """
 
 
@@ -79,14 +78,14 @@ def choose_trials(
     """
     gossip = size - size // 2 if served else size
     if gossip < len(MIX):
-        raise ValueError(f"a sample of {size} cannot cover {len(MIX)} groups of flips; take more")
-    flips = [*_gossip(gossip, nodes, seed), *_served(size - gossip, nodes, seed)]
+        raise ValueError(f"a sample of {size} cannot cover {len(MIX)} groups of flips; use more")
+    flips = [*_gossip_flips(gossip, nodes, seed), *_served_flips(size - gossip, nodes, seed)]
     return tuple(
         TrialSpec(id=f"a-{n}", flips=(flip,), setup=setup) for n, (flip, setup) in enumerate(flips)
     )
 
 
-def _served(size: int, nodes: int, seed: int) -> Iterator[tuple[str, Setup]]:
+def _served_flips(size: int, nodes: int, seed: int) -> Iterator[tuple[str, Setup]]:
     """Yield flips for each field in turn, with and without defences.
 
     The seed determines the bits.
@@ -94,28 +93,24 @@ def _served(size: int, nodes: int, seed: int) -> Iterator[tuple[str, Setup]]:
     rng = Random(f"{seed}/served")
     for number in range(size):
         aim, bits, defences = SERVED_MIX[number % len(SERVED_MIX)]
-        yield (
-            f"{aim}/{rng.randrange(bits)}",
-            Setup(nodes=nodes, defences=tuple(sorted(defences)), seed=seed),
-        )
+        setup = Setup(nodes=nodes, defences=tuple(sorted(defences)), seed=seed)
+        yield f"{aim}/{rng.randrange(bits)}", setup
 
 
-def _gossip(size: int, nodes: int, seed: int) -> Iterator[tuple[str, Setup]]:
-    sizes = allocate(
-        {str(number): round(1_000_000 * group.share) for number, group in enumerate(MIX)}, size
-    )
-    for number, group in enumerate(MIX):
+def _gossip_flips(size: int, nodes: int, seed: int) -> Iterator[tuple[str, Setup]]:
+    weights = {str(number): round(1_000_000 * group.share) for number, group in enumerate(MIX)}
+    group_sizes = allocate(weights, size)
+    for group, group_size in zip(MIX, group_sizes.values(), strict=True):
         setup = Setup(nodes=nodes, defences=tuple(sorted(group.defences)), seed=seed)
         message = record_message(MessageSelector.parse(group.aimed), setup)
-        plan = sample(message, setup, Margin(), repair=group.repair, size=sizes[str(number)])
+        plan = sample(message, setup, Margin(), repair=group.repair, size=group_size)
         faults = [flip for flip in plan.flips if not Flip.parse(flip).control]
-        yield from ((flip, setup) for flip in faults[: sizes[str(number)]])
+        for flip in faults[:group_size]:
+            yield flip, setup
 
 
 class GroupAgreement(msgspec.Struct, frozen=True, kw_only=True):
-    """How many flips had one outcome,
-    and how many of them had it on all backends, with a 95% Wilson interval.
-    """
+    """The flips with one outcome: how many had it on all backends, with a 95% Wilson interval."""
 
     name: str
     flips: int
@@ -136,6 +131,7 @@ class Agreement(msgspec.Struct, frozen=True, kw_only=True):
     """The result of the comparison.
 
     A flip that was INVALID on any backend is in `invalid` and `differing` only.
+    One that was not played on every backend is in `untried` only.
     """
 
     backends: tuple[str, ...]
@@ -146,6 +142,7 @@ class Agreement(msgspec.Struct, frozen=True, kw_only=True):
     undefended: int
     invalid: int
     differing: tuple[Differing, ...]
+    untried: tuple[str, ...] = ()
 
     @property
     def share(self) -> float:
@@ -156,38 +153,54 @@ class Agreement(msgspec.Struct, frozen=True, kw_only=True):
     def lopsided(self) -> str:
         """A line about the outcome that too many flips share, or an empty string."""
         for row in self.rows:
-            if row.flips > SAME_OUTCOME_MAX * self.overall.flips:
+            if row.flips > MAX_SAME_OUTCOME_SHARE * self.overall.flips:
                 return f"{row.flips} of {self.overall.flips} flips ended {row.name}"
         return ""
 
 
 def agreement(specs: Sequence[TrialSpec], played: dict[str, dict[str, Trial]]) -> Agreement:
     """Compare the trials in `played`, given by backend and id, with those of the first backend."""
-    backends = tuple(played)
-    first = played[backends[0]]
-    valid = [
-        s for s in specs if all(played[b][s.id].outcome is not Outcome.INVALID for b in backends)
+    flips_by_outcome: Counter[Outcome] = Counter()
+    same_by_outcome: Counter[Outcome] = Counter()
+    undefended = 0
+    invalid = 0
+    differing = []
+    untried = []
+
+    for spec in specs:
+        if any(spec.id not in trials for trials in played.values()):
+            untried.append(spec.flips[0])
+            continue
+        by_backend = {backend: trials[spec.id] for backend, trials in played.items()}
+        outcomes = [trial.outcome for trial in by_backend.values()]
+        if Outcome.INVALID in outcomes:
+            invalid += 1
+        else:
+            flips_by_outcome[outcomes[0]] += 1
+            if not spec.setup.defences:
+                undefended += 1
+            if len(set(outcomes)) == 1:
+                same_by_outcome[outcomes[0]] += 1
+                continue
+        differing.append(
+            Differing(flip=spec.flips[0], defences=spec.setup.defences, trials=by_backend)
+        )
+
+    rows = [
+        _row(str(outcome), flips_by_outcome[outcome], same_by_outcome[outcome])
+        for outcome in Outcome
+        if flips_by_outcome[outcome]
     ]
-    same = [s for s in valid if len({played[b][s.id].outcome for b in backends}) == 1]
-    ended, alike = (Counter(first[spec.id].outcome for spec in group) for group in (valid, same))
-    agreed = {spec.id for spec in same}
     return Agreement(
-        backends=backends,
+        backends=tuple(played),
         nodes=specs[0].setup.nodes,
         seed=specs[0].setup.seed,
-        overall=_row("overall", len(valid), len(same)),
-        rows=tuple(_row(str(o), ended[o], alike[o]) for o in Outcome if ended[o]),
-        undefended=sum(not spec.setup.defences for spec in valid),
-        invalid=len(specs) - len(valid),
-        differing=tuple(
-            Differing(
-                flip=s.flips[0],
-                defences=s.setup.defences,
-                trials={b: played[b][s.id] for b in backends},
-            )
-            for s in specs
-            if s.id not in agreed
-        ),
+        overall=_row("overall", flips_by_outcome.total(), same_by_outcome.total()),
+        rows=tuple(rows),
+        undefended=undefended,
+        invalid=invalid,
+        differing=tuple(differing),
+        untried=tuple(untried),
     )
 
 

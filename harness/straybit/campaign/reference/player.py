@@ -5,11 +5,16 @@ from __future__ import annotations
 import shlex
 from collections.abc import Callable, Iterator
 from contextlib import closing, contextmanager
+from itertools import count
 from pathlib import Path
 
 from straybit.backends import BackendError
 from straybit.campaign.spec import Setup, TrialSpec
 from straybit.campaign.target_player import TargetPlayer
+from straybit.experiment.confirm import all_until_valid
+from straybit.experiment.loop import run_attempts
+from straybit.experiment.model import Probe
+from straybit.experiment.trials import MAX_INVALID_ATTEMPTS, is_valid
 from straybit.journal.records import Trial as Record
 from straybit.outcome import Outcome
 from straybit.targets.reference.backends import BACKENDS
@@ -31,16 +36,15 @@ from straybit_nodes.defences import parse_defences
 from straybit_nodes.gossip.rules import Rules
 from straybit_nodes.topology import Topology
 
-ATTEMPTS = 3
-"""Maximum number of times that a trial is played if it keeps ending INVALID."""
-PATIENCE = 4.0
-"""Factor for all timeouts.
+ATTEMPTS = MAX_INVALID_ATTEMPTS
+TIMEOUT_FACTOR = 4.0
+"""All timeouts are longer by this factor.
 
 No outcome here depends on them, but a late replica would be replaced by another.
 """
-DELIVERED_S = 2.0
-KEPT = 8
-"""Maximum number of clusters that keep running: one for each kind that a campaign uses in turn."""
+DELIVERY_TIMEOUT_S = 2.0
+MAX_RUNNING_CLUSTERS = 8
+"""Enough for one cluster of each kind that a campaign uses in turn."""
 
 SERVED = Topology.sized(eu=(3, 1), us=(3, 1))
 """The cluster for flips in requests: the smallest one that replicates in both regions."""
@@ -50,71 +54,80 @@ class Player:
     """Plays trials, each on a system that is as good as new."""
 
     def __init__(self) -> None:
-        self.clusters = Clusters(KEPT)
+        self.clusters = Clusters(MAX_RUNNING_CLUSTERS)
         self._on_targets = TargetPlayer()
         self._written: set[tuple[Path, str]] = set()
 
     def attempts(self, backend: str, spec: TrialSpec) -> tuple[Record, ...]:
-        """Play a trial, and repeat it at most twice while it is INVALID; the last try counts.
+        """Play a trial, and repeat it at most twice while it is INVALID; the last attempt counts.
 
-        On a target, the answer may include a new verdict of an earlier trial,
-        if damage showed up late.
+        If damage showed up late on a target, the result also corrects an earlier trial.
         Raises FlipIdError, and BackendError for a backend that does not exist or cannot start.
         """
         if spec.setup.target:
-            tries = play_until_valid(spec, lambda _: self._on_targets.play(spec))
-            return (*tries, *self._on_targets.attribute(spec))
+            attempts = play_until_valid(spec, lambda _: self._on_targets.play(spec))
+            return (*attempts, *self._on_targets.attribute(spec))
         if backend not in BACKENDS:
             raise BackendError(
                 f"there is no backend {backend!r}; choose from {', '.join(BACKENDS)}"
             )
-        play = self._play_served if is_served(spec) else self._play_stepped
-        return play_until_valid(spec, lambda number: play(backend, spec, number))
+        if is_served(spec):
+            return play_until_valid(spec, lambda attempt: self._play_served(backend, spec, attempt))
+        return play_until_valid(spec, lambda _: self._play_stepped(backend, spec))
 
-    def _play_stepped(self, backend: str, spec: TrialSpec, _: int) -> Record:
+    def _play_stepped(self, backend: str, spec: TrialSpec) -> Record:
         setup = spec.setup
         if backend == "sim":
-            return play_steps(
-                CoreMembers(setup.nodes, defences=setup.defences, seed=setup.seed), spec
-            )
-        topology, defences = Topology.gossip_only(setup.nodes), frozenset(setup.defences)
-        wanted = (
-            backend,
-            Spec(topology=topology, defences=defences, rules=STEPPED, seed=setup.seed, ticks=False),
+            cores = CoreMembers(setup.nodes, defences=setup.defences, seed=setup.seed)
+            return play_steps(cores, spec)
+
+        cluster_spec = Spec(
+            topology=Topology.gossip_only(setup.nodes),
+            defences=frozenset(setup.defences),
+            rules=STEPPED,
+            seed=setup.seed,
+            ticks=False,
         )
-        return play_steps(self.clusters.get(wanted, lambda: self._members(wanted)), spec, backend)
+        config = (backend, cluster_spec)
+        members = self.clusters.get(config, lambda: self._members(config))
+        return play_steps(members, spec, backend)
 
     @contextmanager
-    def _members(self, wanted: ClusterConfig) -> Iterator[ClusterMembers]:
-        with self.clusters.launch(wanted) as cluster:
+    def _members(self, config: ClusterConfig) -> Iterator[ClusterMembers]:
+        with self.clusters.launch(config) as cluster:
             yield ClusterMembers(cluster)
 
-    def _play_served(self, backend: str, spec: TrialSpec, number: int) -> Record:
+    def _play_served(self, backend: str, spec: TrialSpec, attempt: int) -> Record:
         """Play a flip in a request or reply of a client, on a small cluster.
 
         Each trial has its own keys, and the seed determines the bytes,
         so a message is the same on every backend.
         """
         setup = spec.setup
-        rules = Rules().patient(PATIENCE)
-        wanted = (
-            backend,
-            Spec(topology=SERVED, defences=frozenset(setup.defences), rules=rules, seed=setup.seed),
+        cluster_spec = Spec(
+            topology=SERVED,
+            defences=frozenset(setup.defences),
+            rules=Rules().patient(TIMEOUT_FACTOR),
+            seed=setup.seed,
         )
-        cluster, keys = self.clusters.cluster(wanted), f"{spec.id.rpartition('-')[2]:0>6}-{number}"
-        if (
-            cluster.folder,
-            keys,
-        ) in self._written:  # a repeated trial would read its own old objects
-            self.clusters.forget(wanted)
-            cluster = self.clusters.cluster(wanted)
+        config = (backend, cluster_spec)
+        cluster = self.clusters.cluster(config)
+        keys = f"{spec.id.rpartition('-')[2]:0>6}-{attempt}"
+        if (cluster.folder, keys) in self._written:
+            # A repeated trial would read its own old objects.
+            self.clusters.forget(config)
+            cluster = self.clusters.cluster(config)
         self._written.add((cluster.folder, keys))
+
         system = ClusterSystem(cluster, keys=keys)
         flips = spec.parsed()
-        replay = system.replay_command(flips, {}) + (" --aftershock" if setup.aftershock else "")
-        return Trial(
+        replay = system.replay_command(flips, {})
+        if setup.aftershock:
+            replay += " --aftershock"
+        trial = Trial(
             system, *flips, id=spec.id, replay=replay, aftershock=setup.aftershock, raises=False
-        ).play()
+        )
+        return trial.play()
 
     def close(self) -> None:
         """Stop every system."""
@@ -122,19 +135,30 @@ class Player:
             self.clusters.close()
 
 
+class _NumberedAttempts:
+    """A driver that passes the number of each attempt to `play`, counted from 0."""
+
+    def __init__(self, play: Callable[[int], Record]) -> None:
+        self._play = play
+        self._numbers = count()
+
+    def run(self, probe: Probe[TrialSpec], /) -> Record:
+        try:
+            return self._play(next(self._numbers))
+        except (BackendError, ControlError, ProxyError, TargetError, OSError) as error:
+            spec = probe.fault
+            why = f"the host failed: {error}"
+            return Record(id=spec.id, outcome=Outcome.INVALID, flips=spec.flips, why=why)
+
+
 def play_until_valid(spec: TrialSpec, play: Callable[[int], Record]) -> tuple[Record, ...]:
     """Play a trial, and repeat it while it is INVALID, up to `ATTEMPTS` times in total.
 
-    `play` gets the number of the try, counted from 0. If the host fails, the try is INVALID.
+    `play` gets the number of the attempt, counted from 0. If the host fails, it is INVALID.
     """
-    attempts: list[Record] = []
-    while len(attempts) < ATTEMPTS and (not attempts or attempts[-1].outcome is Outcome.INVALID):
-        try:
-            attempts.append(play(len(attempts)))
-        except (BackendError, ControlError, ProxyError, TargetError, OSError) as error:
-            why = f"the host failed: {error}"
-            attempts.append(Record(id=spec.id, outcome=Outcome.INVALID, flips=spec.flips, why=why))
-    return tuple(attempts)
+    probe = Probe(spec.setup.target or "reference", spec)
+    attempts = all_until_valid(probe, is_valid, attempts=ATTEMPTS)
+    return tuple(run_attempts(_NumberedAttempts(play), attempts))
 
 
 def play_steps(members: Members, spec: TrialSpec, backend: str = "sim") -> Record:
@@ -142,16 +166,17 @@ def play_steps(members: Members, spec: TrialSpec, backend: str = "sim") -> Recor
 
     Raises FlipIdError for an impossible flip.
     """
-    flips, setup = spec.parsed(), spec.setup
+    flips = spec.parsed()
+    setup = spec.setup
     system = SteppedSystem(
         members, seed=setup.seed, rounds=setup.rounds, aftershock=setup.aftershock
     )
     trial = Trial(system, *flips, id=spec.id, replay=stepped_command(spec, backend))
     with trial.phases():
         trial.begin()
-        arrived = trial.wait_delivered(0.0) or (
-            not trial.unsent() and trial.wait_delivered(DELIVERED_S)
-        )
+        arrived = trial.wait_delivered(0.0)
+        if not arrived and not trial.unsent():  # the message is still on its way
+            arrived = trial.wait_delivered(DELIVERY_TIMEOUT_S)
         trial.revert()
         if arrived:
             trial.go_on()
@@ -199,13 +224,8 @@ def stepped_command(spec: TrialSpec, backend: str) -> str:
     """Return the complete command that replays this trial."""
     setup = spec.setup
     words = ["straybit", "replay", *spec.flips, "--stepped", "--gossip-only", str(setup.nodes)]
-    words += [
-        "--defences",
-        defences_word(setup.defences),
-        "--backend",
-        backend,
-        "--seed",
-        str(setup.seed),
-    ]
-    words += ["--rounds", str(setup.rounds), *([] if setup.aftershock else ["--no-aftershock"])]
+    words += ["--defences", defences_word(setup.defences), "--backend", backend]
+    words += ["--seed", str(setup.seed), "--rounds", str(setup.rounds)]
+    if not setup.aftershock:
+        words.append("--no-aftershock")
     return shlex.join(words)

@@ -1,13 +1,11 @@
-"""Record the message of a campaign:
-play the stepped script up to the flip, once, in the simulator.
-"""
+"""Record the message of a campaign, by playing the stepped script once in the simulator."""
 
 from __future__ import annotations
 
 import google_crc32c
 
 from straybit.campaign.space import Recorded, describe_message
-from straybit.campaign.spec import MessageSelector, NeverCameError, Setup
+from straybit.campaign.spec import MessageSelector, NeverCameError, Setup, describe_unseen
 from straybit.targets.reference.stepped.on_cores import CoreMembers
 from straybit.targets.reference.stepped.system import SteppedSystem
 from straybit.trial.flips import check_link
@@ -17,32 +15,32 @@ from straybit_faults.wires import find_wire
 from straybit_nodes.topology import Topology
 
 
-def record_message(aimed: MessageSelector, setup: Setup) -> Recorded:
-    """Return the message that a flip of `aimed` would hit.
+def record_message(selector: MessageSelector, setup: Setup) -> Recorded:
+    """Return the message that a flip of `selector` would hit.
 
     Raises NeverCameError, FlipIdError for an unknown link.
     """
-    flip = Flip(Link.parse(aimed.link), aimed.direction, OffsetAim(0, 0, 0))
+    flip = Flip(Link.parse(selector.link), selector.direction, OffsetAim(0, 0, 0))
     check_link(flip.link, Topology.gossip_only(setup.nodes))
     members = CoreMembers(setup.nodes, defences=setup.defences, seed=setup.seed)
     system = SteppedSystem(members)
     system.prepare([flip])
-    system.drive(aimed.link)
+    system.drive(selector.link)
     frames = [members.cores.encode(*sent) for sent in members.cores.sent]
-    frames = [frame for frame in frames if _read(frame).kind == aimed.kind]
-    if aimed.ordinal < len(frames):
-        frame = frames[aimed.ordinal]
-        return describe_message(aimed, _read(frame), frame, f"{google_crc32c.value(frame):08x}")
-    there = (
-        ", ".join(f"{kind}/{n}" for kind, count in members.came().items() for n in range(count))
-        or "nothing"
-    )
-    raise NeverCameError(
-        f"message {aimed} never came; what came on that link, in that direction: {there}"
-    )
+    frames = [frame for frame in frames if _parse_frame(frame).kind == selector.kind]
+    if selector.ordinal < len(frames):
+        frame = frames[selector.ordinal]
+        return describe_message(
+            selector, _parse_frame(frame), frame, f"{google_crc32c.value(frame):08x}"
+        )
+
+    seen = []
+    for kind, count in members.came().items():
+        seen += [f"{kind}/{ordinal}" for ordinal in range(count)]
+    raise NeverCameError(describe_unseen(selector, seen))
 
 
-def _read(frame: bytes) -> Message:
+def _parse_frame(frame: bytes) -> Message:
     message = find_wire("gossip").open().up.read(frame)
     if not isinstance(message, Message):
         raise NeverCameError("the wire cannot read the message that was recorded")

@@ -1,5 +1,4 @@
-"""Shrink a trial: the fewest nodes and bits,
-the earliest message and the shortest run with the same outcome.
+"""Shrink a trial to the fewest nodes, bits and steps that still give the same outcome.
 
 Try one dimension after another, the largest reduction first,
 until no smaller trial has the same outcome.
@@ -8,6 +7,7 @@ until no smaller trial has the same outcome.
 from __future__ import annotations
 
 import itertools
+import time
 from collections.abc import Callable, Iterator
 
 import msgspec
@@ -15,43 +15,69 @@ import msgspec
 from straybit.campaign.spec import TrialSpec
 from straybit.journal.records import Trial
 from straybit.outcome import DANGEROUS, Outcome
+from straybit.quoting import gate
 from straybit.targets.reference.settings import defences_word
 from straybit_faults.flip import FieldAim, Flip, Link
 
-TRIALS_MAX = 500
-"""Maximum number of candidates to play."""
-BITS_MAX = 3
-"""Candidates have at most this many of a flip's bits:
-larger combinations are rarely worse or needed.
-"""
+MAX_TRIALS = 500
+MAX_CANDIDATE_BITS = 3
+"""A candidate keeps at most this many of a flip's bits; more are rarely needed."""
+MAX_REASON_LENGTH = 70
 _MEMBER = "gossip-"
 
 
-class Shrunk(msgspec.Struct, frozen=True):
-    """The smallest trial found, its record, and the number of candidates that were played."""
+class NothingToShrinkError(ValueError):
+    """The original trial is INVALID."""
+
+
+class Shrunk(msgspec.Struct, frozen=True, omit_defaults=True):
+    """The smallest trial found, its record, and the number of trials that were played.
+
+    `untried` is the next candidate, if the search ran out of time.
+    """
 
     spec: TrialSpec
     trial: Trial
     played: int
+    untried: TrialSpec | None = None
 
 
-def shrink(spec: TrialSpec, play: Callable[[TrialSpec], Trial]) -> Shrunk:
-    """Return the smallest trial with the same outcome as `spec`.
+def shrink(
+    spec: TrialSpec,
+    play: Callable[[TrialSpec], Trial],
+    *,
+    time_s: float | None = None,
+    on_step: Callable[[Shrunk], None] = lambda _: None,
+) -> Shrunk:
+    """Return the smallest trial with the same outcome as `spec` that is found within `time_s`.
 
-    Raises ValueError if `spec` is INVALID.
+    `on_step` gets the original trial, and then each smaller one.
+    Raises NothingToShrinkError.
     """
-    first = play(spec)
-    if first.outcome is Outcome.INVALID:
-        raise ValueError(f"the trial is INVALID, and shrinking it proves nothing: {first.why}")
-    best, record, played = spec, first, 1
-    candidates = _candidates(best)
-    while played < TRIALS_MAX and (candidate := next(candidates, None)) is not None:
-        played += 1
+    began = time.monotonic()
+    original = play(spec)
+    if original.outcome is Outcome.INVALID:
+        raise NothingToShrinkError(
+            f"the trial is INVALID, and shrinking it proves nothing: {original.why}"
+        )
+    played = 1
+    best = Shrunk(spec, original, played)
+    on_step(best)
+
+    candidates = _candidates(spec)
+    while played < MAX_TRIALS:
+        candidate = next(candidates, None)
+        if candidate is None:
+            break
+        if time_s is not None and time.monotonic() - began >= time_s:
+            return Shrunk(best.spec, best.trial, played, untried=candidate)
         trial = play(candidate)
-        if (trial.outcome, trial.detected_by) == (first.outcome, first.detected_by):
-            best, record = candidate, trial
-            candidates = _candidates(best)
-    return Shrunk(best, record, played)
+        played += 1
+        if (trial.outcome, trial.detected_by) == (original.outcome, original.detected_by):
+            best = Shrunk(candidate, trial, played)
+            on_step(best)
+            candidates = _candidates(candidate)
+    return Shrunk(best.spec, best.trial, played)
 
 
 def _candidates(spec: TrialSpec) -> Iterator[TrialSpec]:
@@ -98,68 +124,77 @@ def _rename_flip(flip: Flip, names: dict[str, str]) -> Flip:
 
 
 def _smaller_aims(spec: TrialSpec) -> Iterator[tuple[str, ...]]:
-    """Yield the flips with one of them aimed at an earlier message of its kind,
-    then with one of them at fewer bits.
-    """
+    """Yield the flips with one aimed at an earlier message, and then with one at fewer bits."""
     aimed = [
-        (place, flip, flip.aim)
-        for place, flip in enumerate(spec.parsed())
+        (index, flip, flip.aim)
+        for index, flip in enumerate(spec.parsed())
         if isinstance(flip.aim, FieldAim)
     ]
-    for place, flip, aim in aimed:
+    for index, flip, aim in aimed:
         for ordinal in range(aim.ordinal):
-            yield _replace_aim(spec, place, flip, ordinal=ordinal)
-    for place, flip, aim in aimed:
-        for count in range(1, min(len(aim.bits), BITS_MAX + 1)):
+            yield _replace_aim(spec, index, flip, ordinal=ordinal)
+    for index, flip, aim in aimed:
+        for count in range(1, min(len(aim.bits), MAX_CANDIDATE_BITS + 1)):
             for bits in itertools.combinations(aim.bits, count):
-                yield _replace_aim(spec, place, flip, bits=bits)
+                yield _replace_aim(spec, index, flip, bits=bits)
 
 
-def _replace_aim(spec: TrialSpec, place: int, flip: Flip, **changes: object) -> tuple[str, ...]:
+def _replace_aim(spec: TrialSpec, index: int, flip: Flip, **changes: object) -> tuple[str, ...]:
     changed = msgspec.structs.replace(flip, aim=msgspec.structs.replace(flip.aim, **changes))
-    return (*spec.flips[:place], str(changed), *spec.flips[place + 1 :])
+    return (*spec.flips[:index], str(changed), *spec.flips[index + 1 :])
 
 
 def paste(shrunk: Shrunk) -> str:
-    """Return a test of at most 15 lines that fails while the outcome is dangerous,
-    or once a harmless one changes.
+    """Return the source of a test of at most 15 lines.
+
+    The test fails while the outcome is dangerous, or once a harmless outcome changes.
     """
-    spec, trial = shrunk.spec, shrunk.trial
-    setup, name = spec.setup, _test_name(spec)
-    docstring = f'    """It ended {trial.outcome}: {_shorten(trial.why)}"""\n'
+    spec = shrunk.spec
+    trial = shrunk.trial
+    setup = spec.setup
+    signature = f"def test_{_test_name(spec)}"
+    docstring = f'    """It ended {trial.outcome}: {_shorten(gate.quote(trial.why))}"""\n'
     if setup.target:
         flips = "".join(f'        Flip.parse("{flip}"),\n' for flip in spec.flips)
         return (
             "from straybit import Flip\n\n\n"
-            f"def test_{name}(cluster):  # pytest --straybit-target={setup.target}\n{docstring}"
+            f"{signature}(cluster):  # pytest --straybit-target={setup.target}\n{docstring}"
             f"    with cluster.trial(\n{flips}    ):\n"
             "        pass\n"
         )
-    options = [f"nodes={setup.nodes}", f'defences="{defences_word(setup.defences)}"']
-    options += [f"seed={setup.seed}", f"rounds={setup.rounds}"] + (
-        [] if setup.aftershock else ["aftershock=False"]
-    )
+
+    options = [
+        f"nodes={setup.nodes}",
+        f'defences="{defences_word(setup.defences)}"',
+        f"seed={setup.seed}",
+        f"rounds={setup.rounds}",
+    ]
+    if not setup.aftershock:
+        options.append("aftershock=False")
+    if trial.outcome in DANGEROUS:
+        imports = "DANGEROUS, stepped"
+        condition = "trial.outcome not in DANGEROUS"
+    else:
+        imports = "stepped"
+        condition = f'trial.outcome == "{trial.outcome}"'
     flips = "".join(f'        "{flip}",\n' for flip in spec.flips)
-    dangerous = trial.outcome in DANGEROUS
-    check = "trial.outcome not in DANGEROUS" if dangerous else f'trial.outcome == "{trial.outcome}"'
-    names = "DANGEROUS, stepped" if dangerous else "stepped"
     return (
-        f"from straybit import {names}\n\n\n"
-        f"def test_{name}():\n{docstring}"
+        f"from straybit import {imports}\n\n\n"
+        f"{signature}():\n{docstring}"
         f"    trial = stepped(\n{flips}        {', '.join(options)},\n    )\n"
-        f"    assert {check}, trial.why\n"
+        f"    assert {condition}, trial.why\n"
     )
 
 
 def _test_name(spec: TrialSpec) -> str:
     aim = spec.parsed()[0].aim
-    words = (
-        (aim.kind, aim.field.rpartition(".")[2], *map(str, aim.bits))
-        if isinstance(aim, FieldAim)
-        else ("flip",)
-    )
-    return "_".join(word.replace("-", "_").replace(".", "_") for word in words)
+    if not isinstance(aim, FieldAim):
+        return "flip"
+    words = (aim.kind, aim.field.rpartition(".")[2], *map(str, aim.bits))
+    return "_".join(words).replace("-", "_").replace(".", "_")
 
 
 def _shorten(why: str) -> str:
-    return f"{why}." if len(why) <= 70 else f"{why[:67]}..."
+    if len(why) <= MAX_REASON_LENGTH:
+        return f"{why}."
+    return f"{why[: MAX_REASON_LENGTH - 3]}..."

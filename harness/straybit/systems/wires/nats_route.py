@@ -1,11 +1,10 @@
-"""The wire `nats-route`: what the servers of a NATS cluster tell each other.
+"""The wire `nats-route`: the messages between NATS servers; see `route.go` and `raft.go`.
 
-See `route.go` and `raft.go`.
 Both directions are alike.
 JetStream replicates with Raft, whose messages are the payload of routed ones.
-Identity of these: the group, `meta` or `stream`,
-and for `append` whether it has a `message`, `other` entries or
-none (`heartbeat`). Any other routed message has its account and subject, as in `$G orders.new`.
+Their identity is the group, `meta` or `stream`.
+For `append`, it also says what the entries are: a `message`, `other` ones, or none (`heartbeat`).
+The identity of any other routed message is its account and subject, as in `$G orders.new`.
 """
 
 from __future__ import annotations
@@ -19,41 +18,41 @@ from straybit_faults.wires.framed import Part, locate, number
 from straybit_faults.wires.lines import LineKind, Lines
 
 
-def _eight(*names: str) -> list[Part]:
+def _int64s(*names: str) -> list[Part]:
     return [number(name, 8) for name in names]
 
 
-def _text(name: str, size: int) -> tuple[Part, Part]:
-    return number(f"{name}.length", size, FieldClass.LENGTH, nullable=False), Part(
-        name, f"{name}.length"
-    )
+def _prefixed_text(name: str, size: int) -> tuple[Part, Part]:
+    length = number(f"{name}.length", size, FieldClass.LENGTH, nullable=False)
+    return length, Part(name, f"{name}.length")
 
 
 _ENTRY = (
-    *(
-        number("entry.length", 4, FieldClass.LENGTH),
-        number("entry.type", 1),
-        number("entry.operation", 1),
-    ),
-    *_eight("message.sequence", "message.time"),
-    *(*_text("message.subject", 2), *_text("message.reply", 2)),
-    *(*_text("message.headers", 2), *_text("message.data", 4)),
+    number("entry.length", 4, FieldClass.LENGTH),
+    number("entry.type", 1),
+    number("entry.operation", 1),
+    *_int64s("message.sequence", "message.time"),
+    *_prefixed_text("message.subject", 2),
+    *_prefixed_text("message.reply", 2),
+    *_prefixed_text("message.headers", 2),
+    *_prefixed_text("message.data", 4),
 )
-_ENTRIES = number("count", 2, FieldClass.LENGTH)
+_ENTRY_COUNT = number("count", 2, FieldClass.LENGTH)
 _RAFT: dict[str, tuple[Part, ...]] = {
     "append": (
         Part("leader", 8),
-        *_eight("term", "commit", "previous_term", "previous_index"),
-        _ENTRIES,
+        *_int64s("term", "commit", "previous_term", "previous_index"),
+        _ENTRY_COUNT,
     ),
-    "append_reply": (*_eight("term", "index"), Part("peer", 8), number("success", 1)),
-    "vote": (*_eight("term", "last_term", "last_index"), Part("candidate", 8)),
+    "append_reply": (*_int64s("term", "index"), Part("peer", 8), number("success", 1)),
+    "vote": (*_int64s("term", "last_term", "last_index"), Part("candidate", 8)),
     "vote_reply": (number("term", 8), Part("peer", 8), number("granted", 1)),
 }
-_COUNT, _TYPE = slice(40, 42), slice(46, 48)
-_STORE = b"\x00\x04"
+_COUNT_BYTES = slice(40, 42)
+_TYPE_BYTES = slice(46, 48)
+_STORES_MESSAGE = b"\x00\x04"
 """Type and operation of an entry that stores a message in a stream."""
-_GENERATED = re.compile(r"(?<=\.)(?=\w*[a-z0-9])(?=\w*[A-Z])\w{8,}")
+_RANDOM_TOKEN = re.compile(r"(?<=\.)(?=\w*[a-z0-9])(?=\w*[A-Z])\w{8,}")
 
 
 class _Session:
@@ -65,30 +64,34 @@ class _Session:
     def name(self, message: Message, text: Callable[[Field], bytes]) -> Message:
         texts = {field.name: text(field) for field in message.fields}
         account, subject, reply = (
-            texts.get(one, b"").decode("latin-1") for one in ("account", "subject", "reply_to")
+            texts.get(name, b"").decode("latin-1") for name in ("account", "subject", "reply_to")
         )
         if message.kind not in _RAFT:
-            identity = _GENERATED.sub("*", f"{account} {subject}").strip() or message.kind
+            identity = _RANDOM_TOKEN.sub("*", f"{account} {subject}").strip() or message.kind
             return Message(message.kind, message.size, message.fields, identity)
         *fields, payload = message.fields
-        data, layout = texts["payload"], _RAFT[message.kind]
+        data = texts["payload"]
+        layout = _RAFT[message.kind]
         identity = "meta" if subject.endswith("._meta_") else "stream"
         if message.kind.endswith("reply"):
             identity = self._groups.get(subject, "unknown")
         else:
             self._groups[reply] = identity
         if message.kind == "append":
-            what = (
-                "heartbeat"
-                if not any(data[_COUNT])
-                else "message"
-                if data[_TYPE] == _STORE
-                else "other"
-            )
-            layout = (*layout, *{"heartbeat": (), "message": _ENTRY, "other": _ENTRY[:2]}[what])
-            identity += f" {what}"
+            content, entry_layout = _classify_entries(data)
+            layout += entry_layout
+            identity += f" {content}"
         fields += [field.move(payload.at) for field in locate(layout, data, little=True)]
         return Message(message.kind, message.size, tuple(fields), identity)
+
+
+def _classify_entries(append: bytes) -> tuple[str, tuple[Part, ...]]:
+    """Return what the entries of an `append` are, and the layout of the first one."""
+    if not any(append[_COUNT_BYTES]):
+        return "heartbeat", ()
+    if append[_TYPE_BYTES] == _STORES_MESSAGE:
+        return "message", _ENTRY
+    return "other", _ENTRY[:2]
 
 
 def _routed(kind: str, subject: bytes, size: bytes = rb"\d{1,10}") -> LineKind:
@@ -117,7 +120,9 @@ _LINES = (
 
 class _Route(Lines):
     def fields(self, kind: str) -> tuple[tuple[str, FieldClass, int | None], ...]:
-        layout = (*_RAFT.get(kind, ()), *(_ENTRY if kind == "append" else ()))
+        layout = _RAFT.get(kind, ())
+        if kind == "append":
+            layout += _ENTRY
         return (*super().fields(kind), *((part.name, part.cls, None) for part in layout))
 
 
