@@ -13,11 +13,20 @@ from markdown_it import MarkdownIt
 from report_samples import SAMPLES, control, july_trial, started, write_demo, write_sample
 from rich.console import Console
 
-from straybit.journal.records import Error, Expectation, RunEnded, Table
+from straybit.journal.records import (
+    Detection,
+    Error,
+    Expectation,
+    RunEnded,
+    Table,
+    Trial,
+    TrialPhases,
+)
 from straybit.journal.result import Series, fold
 from straybit.outcome import Outcome
 from straybit.report import facts, figures
 from straybit.report.ci import LIMIT_BYTES, junit_xml, summary_md
+from straybit.report.pytest_run import ReportedTest, describe_tests
 from straybit.report.terminal import print_result
 from straybit.report.write import load_result, write_reports
 
@@ -297,3 +306,32 @@ def test_two_flips_in_one_message_count_once():
     assert facts.sentence(fold([started("x"), repeated, RunEnded()])).startswith(
         "All 3 corrupted messages were"
     )
+
+
+def detected_trial(name, *checks, **more):
+    """Return a trial that was detected by these pairs of a check and its algorithm."""
+    return Trial(
+        id=name,
+        outcome=Outcome.DETECTED,
+        flips=("1/a:b/up/state/0/body/1",),
+        detected_by=tuple(check for check, _ in checks),
+        detections=tuple(Detection(by=check, algorithm=algorithm) for check, algorithm in checks),
+        **more,
+    )
+
+
+def test_checksums_of_content_and_gossip_are_named_by_their_algorithms():
+    """The gossip checksum keeps its name if it is the only check."""
+    content = detected_trial("1", ("content-checksum", "md5"))
+    gossip = detected_trial("2", ("gossip-crc", "crc32c"))
+    assert facts.sentence(fold([content, gossip])).endswith("by MD5 and CRC32C.")
+    assert facts.sentence(fold([gossip])).endswith("by gossip-crc.")
+
+
+def test_pytest_says_when_a_flip_was_detected_by_luck():
+    """Otherwise a parser's error would read like a checksum's."""
+    times = {"phases": TrialPhases(detected_s=0.5), "budgets": {"detected": 2.0}}
+    trial = detected_trial("1", ("parse", ""), by_luck=True, **times)
+    summary = msgspec.to_builtins(ReportedTest(test="test_a", trials=(trial,)))
+    _, line = describe_tests([summary], verbose=True)
+    assert line.startswith("  DETECTED by parse, by luck, after")
