@@ -280,6 +280,7 @@ def test_a_failure_is_reported_in_a_few_lines(failures):
     )
     repeated = [name for name, lines in parts.items() if "straybit replay" in "".join(lines)]
     assert repeated == ["test_silent", "test_own_mistake"]
+    assert any(line.startswith("the whole test: pytest ") for line in parts["test_own_mistake"])
     assert (
         f"repeat: {REPLAY} --backend sim --seed 0 --budget recovered=0.5s" in parts["test_silent"]
     )

@@ -130,9 +130,10 @@ def _explain_failure(
         if config.getoption("tbstyle") == "auto" and not config.getoption("fulltrace"):
             report.longrepr = shorten_failure(call.excinfo, item, replay)
     else:
-        report.sections.append(("straybit: repeat it", replay))
+        commands = replay
         if replay != whole_test:  # a trial alone lacks the test's own requests and assertions
-            report.sections.append(("straybit: repeat the whole test", whole_test))
+            commands += f"\nthe whole test: {whole_test}"
+        report.sections.append(("straybit: repeat it", commands))
 
     test.failure = str(error or report.longrepr).partition("\n")[0] or "failed"
     test.unproven = hasattr(report, UNPROVEN)
