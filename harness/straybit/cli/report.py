@@ -8,14 +8,15 @@ from pathlib import Path
 
 import click
 
-from straybit.campaign.store import DATABASE
+from straybit.campaign.files import is_campaign
+from straybit.campaign.files import rewrite as rewrite_campaign
+from straybit.campaign.store import StoreError
 from straybit.check.report.files import rewrite as rewrite_check
 from straybit.cli._findings import describe_missing_journal
-from straybit.cli._nested import run_command
 from straybit.cli._screen import Screen, busy
 from straybit.follow.files import rewrite as rewrite_follow
 from straybit.journal.file import JOURNAL, JournalError, read_journal
-from straybit.journal.records import Campaign, Detail, Trial
+from straybit.journal.records import Detail, Trial
 from straybit.journal.result import RunResult, exit_code
 from straybit.report.write import write_reports
 
@@ -30,13 +31,11 @@ def command(folder: Path, as_json: bool) -> None:
     The exit code is that of the run, or 2 if the journal is damaged.
     """
     kind = _kind_of_run(folder)
-    if kind == "campaign":
-        json_flag = ["--json"] if as_json else []
-        sys.exit(run_command(["campaign", f"--rebuild={folder}", *json_flag]))
-
     try:
         with busy(f"reading {folder}"):  # a long run's journal takes a while
             result = _rewrite(folder, kind)
+    except StoreError as error:
+        raise click.UsageError(str(error)) from None
     except OSError as error:
         raise click.UsageError(
             f"{folder} cannot be written: {error.strerror}; copy it to another place"
@@ -50,23 +49,24 @@ def _kind_of_run(folder: Path) -> str:
 
     Raises click.UsageError if the folder has no run.
     """
-    if (folder / DATABASE).is_file():
-        return "campaign"
+    with suppress(JournalError):
+        if is_campaign(folder):
+            return "campaign"
     if not (folder / JOURNAL).is_file():
         raise click.UsageError(describe_missing_journal(folder))
 
     with suppress(JournalError):  # the common report says what is wrong with the journal
         for record in read_journal(folder / JOURNAL):
-            if isinstance(record, Campaign):
-                return "campaign"
             if isinstance(record, Detail):
                 return record.of
-            if isinstance(record, Trial):  # the records above come before the first trial
+            if isinstance(record, Trial):  # a Detail comes before the first trial
                 break
     return ""
 
 
 def _rewrite(folder: Path, kind: str) -> RunResult:
+    if kind == "campaign":
+        return rewrite_campaign(folder)
     if kind == "check":
         return rewrite_check(folder)
     if kind == "follow":
