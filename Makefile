@@ -19,7 +19,7 @@ SPREAD := -n 3 --dist worksteal
 SPREAD_CLUSTERS := -n 2 --dist worksteal
 HERE := not docker and not fetched
 ALONE = $(shell grep -rl --include='*.py' mark.alone tests)
-LATER := $(addprefix --ignore=tests/,docker docs plugin quality released systems)
+LATER := $(addprefix --ignore=tests/,answers docker docs plugin quality released systems)
 
 SEEDS ?= 20
 TWICE_FOR ?=

@@ -29,20 +29,22 @@ import msgspec
 from defects import Defect
 from noticed import Project, Runner
 
-REFERENCE = ("alarms", "beliefs", "cluster", "control", "probe", "receivers")
-REFERENCE += ("restore", "restore_plan", "system", "traffic")
+REFERENCE = ("alarms", "beliefs", "cluster", "control", "inspector", "probe", "receivers")
+REFERENCE += ("bit_rot", "trial_logs", "restore", "restore_plan", "system", "traffic")
 STRAYBIT = Project(
     root=Path(__file__).parents[1],
     decides=(
         *("harness/straybit/*.py", "harness/straybit/journal/*.py", "harness/straybit/trial/*.py"),
         *("harness/straybit/workload/*.py", "harness/straybit/campaign/*.py"),
         *("harness/straybit/scenarios/*.py", "harness/straybit/scenarios/*/*.py"),
+        *(f"harness/straybit/experiment/{name}.py" for name in ("confirm", "loop", "trials")),
         *(f"harness/straybit/targets/reference/{name}.py" for name in REFERENCE),
         *(f"harness/straybit/campaign/reference/{name}.py" for name in ("agreement", "player")),
     ),
     leaves_out=r"/(__init__|map_page|map_words|testing|executors|worker)\.py$",
     tests=(
-        *(f"tests/unit/test_{name}.py" for name in ("outcome", "passwords", "stats")),
+        *(f"tests/unit/test_{name}.py" for name in ("outcome", "stats")),
+        "tests/unit/experiment",
         "tests/unit/journal",
         *(f"tests/unit/report/test_{name}.py" for name in ("result", "texts", "page")),
         *("tests/unit/scenarios", "tests/unit/trial", "tests/unit/campaign", "tests/unit/workload"),
@@ -56,7 +58,10 @@ STRAYBIT = Project(
             f"tests/unit/simulator/test_{name}.py"
             for name in ("verdicts", "evidence", "backend", "gates", "served", "host_trials")
         ),
-        *(f"tests/unit/simulator/test_{name}.py" for name in ("june", "july", "bad_links")),
+        *(
+            f"tests/unit/simulator/test_{name}.py"
+            for name in ("june", "july", "bad_links", "chaos")
+        ),
         *(
             "tests/unit/cli/test_campaigns.py",
             "tests/targets/test_guard.py",

@@ -15,6 +15,7 @@ from hypothesis import HealthCheck, settings
 from straybit.backends import BackendError
 from straybit.backends.processes.host import STALL_S
 from straybit.backends.stalls import HostWatch
+from straybit.quoting import gate
 
 TESTS = Path(__file__).parent
 SLOW_FOLDERS = {"docs", "plugin", "quality", "released"}
@@ -154,6 +155,13 @@ def _lean_pytest_runs():
     with pytest.MonkeyPatch.context() as patch:
         patch.setenv("PYTEST_ADDOPTS", LEAN)
         yield
+
+
+@pytest.fixture(autouse=True)
+def _forget_secrets():
+    """There is one gate in a process, and it would keep masking the secrets of earlier tests."""
+    yield
+    gate.forget()
 
 
 @pytest.fixture

@@ -6,6 +6,7 @@ Loopback addresses are always called directly, even if HTTP_PROXY is set.
 
 from __future__ import annotations
 
+import time
 import weakref
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import contextmanager
@@ -30,6 +31,8 @@ T = TypeVar("T")
 
 TIMEOUT_S = 2.0
 """Time limit for one call; a healthy proxy answers in milliseconds, even under load."""
+MAX_IDLE_S = 5.0
+"""A connection is not reused after this long. The server closes it after 10 s, even mid-call."""
 _ONCE = urllib3.Retry(0, read=False)
 LOOPBACK = frozenset({"127.0.0.1", "::1", "localhost"})
 """Hosts that are always called directly; for all others, the environment's proxy settings apply."""
@@ -127,6 +130,7 @@ class ProxyServer:
         between = None if host in LOOPBACK or proxy_bypass(host) else getproxies().get("http")
         self._http = urllib3.PoolManager() if between is None else urllib3.ProxyManager(between)
         weakref.finalize(self, self._http.clear)  # urllib3 1.26 would leave the sockets open
+        self._last_call = time.monotonic()
 
     def version(self) -> str:
         """Return the server's version, such as 2.12.0."""
@@ -302,6 +306,9 @@ class ProxyServer:
             rest["headers"] = {"Content-Type": "application/json"}
         address = format_address(self.host.strip("[]"), self.port)
         where = f"proxy server {address}: {method.upper()} {path}"
+        if time.monotonic() - self._last_call > MAX_IDLE_S:
+            self._http.clear()
+        self._last_call = time.monotonic()
         try:
             url = f"http://{address}{path}"
             response = self._http.request(
