@@ -59,7 +59,7 @@ def test_every_module_keeps_to_the_arrows():
 FRONT_DOORS = ("campaign", "check", "follow", "scenarios", "systems")
 """The features behind the commands. Only the command line and the plugin import them."""
 LAYERS = (
-    ("target", "environment", "outcome", "stats", "passwords", "inputs", "quoting"),
+    ("target", "environment", "outcome", "stats", "inputs", "quoting"),
     ("workload", "journal", "compat"),
     ("backends",),
     ("trial",),
