@@ -3,12 +3,12 @@
 import json
 
 import pytest
-from straybit.quoting.gate import quote_command
 
 from straybit.capture.addresses import addresses_of
 from straybit.inputs.commands import split_command
 from straybit.inputs.files import read_json_bytes
 from straybit.inputs.units import parse_duration, parse_share
+from straybit.quoting.gate import quote_command
 
 
 @pytest.mark.parametrize(
