@@ -105,10 +105,10 @@ def test_closed_cluster_leaves_no_process_and_no_port(backend):
 def test_folder_that_cannot_be_made_is_an_error(backend, tmp_path):
     """A folder that cannot be made, or has no room for data, is an error that names it."""
     (tmp_path / "file").touch()
-    with pytest.raises(BackendError, match=r"folder cannot be made: .*/file"):
+    with pytest.raises(BackendError, match=r"folder cannot be created: .*/file"):
         backend.start(GOSSIP, folder=tmp_path / "file")
     (tmp_path / "data").touch()
-    with pytest.raises(BackendError, match=r"folder for data cannot be made: .*/data"):
+    with pytest.raises(BackendError, match=r"folder for data cannot be created: .*/data"):
         backend.start(GOSSIP, folder=tmp_path, keep=True)
 
 
@@ -119,7 +119,8 @@ def test_node_that_dies_is_an_error_with_its_last_words(backend, tmp_path):
     """
     (tmp_path / "logs" / "gossip-2.ndjson").mkdir(parents=True)
     with pytest.raises(
-        BackendError, match=r"(?s)gossip-2 ended with 1 before it was ready.*IsADirectoryError"
+        BackendError,
+        match=r"(?s)gossip-2 exited with status 1 before it was ready.*IsADirectoryError",
     ):
         backend.start(GOSSIP, folder=tmp_path)
     assert not (tmp_path / "data").exists()

@@ -118,7 +118,7 @@ def test_the_script_brings_everybody_to_the_same_view(members):
             "1/lb-1:storage-1/up/request/0/body/9/control",
             (),
             "MASKED",
-            "nobody noticed, nothing differs",
+            "no check noticed the flip, and nothing differs",
         ),
     ],
 )

@@ -87,7 +87,7 @@ def test_a_message_that_was_never_read_proves_nothing(backend, rules):
     # with timers, a digest could be flipped and read before the receiver is paused
     with backend.start(Topology.gossip_only(3), rules=rules, ticks=False) as cluster:
         with pytest.raises(  # noqa: PT012 - it raises when the block is left
-            InvalidTrial, match="gossip-2 acknowledged the flipped message and never read it"
+            InvalidTrial, match="gossip-2 acknowledged the flipped message but never read it"
         ):
             with Trial(cluster.system, flip, budgets={"detected": 0.2, "recovered": 0.1}) as trial:
                 cluster.pause("gossip-2")
@@ -101,7 +101,7 @@ def test_a_message_that_was_never_read_proves_nothing(backend, rules):
 def test_a_process_that_somebody_else_kills_proves_nothing(gossip):
     """The exit is not attributed to the flip, whether or not the flip reached the process."""
     with (
-        pytest.raises(InvalidTrial, match="gossip-3: somebody else ended it with SIGKILL"),
+        pytest.raises(InvalidTrial, match="gossip-3: another process killed it with SIGKILL"),
         Trial(gossip.system, STATE, budgets={"recovered": 0.5}),
     ):
         os.kill(gossip.pid("gossip-3"), signal.SIGKILL)

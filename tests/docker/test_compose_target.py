@@ -86,7 +86,7 @@ class TestOnOneApplication:
             BitFlip("worker:queue", direction="down", value="19.99", bit=6)
         ) as trial:
             trial.expect_outcome("CRASH")
-        assert 'the last line of worker: "json.decoder.JSONDecodeError' in trial.record.why
+        assert 'the last log line of worker: "json.decoder.JSONDecodeError' in trial.record.why
         trial.expect_recovered(within_s=10)
 
     def test_controls_on_two_proxies_report_nothing(self, cluster):
@@ -105,7 +105,7 @@ class TestOnOneApplication:
     def test_a_value_that_never_comes_proves_nothing(self, cluster):
         """A trial is invalid if no message contains the value to flip."""
         with (
-            pytest.raises(InvalidTrial, match="no message came"),
+            pytest.raises(InvalidTrial, match="no message matched"),
             cluster.trial(BitFlip("web:db", value="77.77")),
         ):
             pass

@@ -18,7 +18,7 @@ import msgspec
 import pytest
 
 from straybit.backends.containers.engine import find_engine
-from straybit.backends.containers.subnets import free_nets
+from straybit.backends.containers.subnets import free_subnets
 from straybit_nodes.defences import DEFENCES
 from straybit_nodes.gossip.rules import Rules
 
@@ -53,7 +53,7 @@ def project_in(folder, name, **settings):
     with socket.create_server(("127.0.0.1", 0)) as free:
         port = free.getsockname()[1]
     with closing(find_engine()) as engine:
-        net = free_nets(engine)[0]
+        net = free_subnets(engine)[0]
     environment = {
         **os.environ,
         **settings,

@@ -106,7 +106,7 @@ def test_what_goes_down_is_delivered_only_when_it_was_felt(gossip):
     record = lost.finish()
     assert (record.outcome, record.why) == (
         Outcome.INVALID,
-        "a flip was sent, and its receiver never acknowledged it",
+        "a flip was sent, but its receiver never acknowledged it",
     )
     (receipt,) = gossip.proxy.receipts(LINK, toxic=record.receipts[0].toxic)
     assert receipt.delivered is not None  # by Toxiproxy's kernel

@@ -148,7 +148,7 @@ def test_a_container_that_ends_at_once_is_reported_with_its_last_words(image, mo
     before = things()
     with (
         DockerBackend() as backend,
-        pytest.raises(BackendError, match=r"(?s)(ended with 3|publish).*no heart to go on"),
+        pytest.raises(BackendError, match=r"(?s)(exited with status 3|publish).*no heart to go on"),
     ):
         backend.start(GOSSIP)
     assert things() == before
@@ -206,7 +206,7 @@ def test_what_a_user_runs_beside_is_not_touched(backend, engine, straybit, monke
     )
     try:
         api.start(mine["Id"])
-        monkeypatch.setattr(containers, "free_nets", lambda _: ["10.206.0", "10.206.1"])
+        monkeypatch.setattr(containers, "free_subnets", lambda _: ["10.206.0", "10.206.1"])
         with backend.start(GOSSIP) as cluster:
             assert cluster.prove_clean()
         assert straybit("sweep").returncode == 0
@@ -221,5 +221,5 @@ def test_what_a_user_runs_beside_is_not_touched(backend, engine, straybit, monke
 
 def test_a_folder_that_cannot_be_created_is_reported(backend):
     """The error for a folder that cannot be created names the folder."""
-    with pytest.raises(BackendError, match="folder cannot be made: .*/proc/"):
+    with pytest.raises(BackendError, match="folder cannot be created: .*/proc/"):
         backend.start(GOSSIP, folder=Path("/proc/straybit"))

@@ -107,7 +107,7 @@ def test_an_undefended_cluster_fails_with_one_replay_line(run, pytester):
     result.assert_outcomes(failed=1)
     line = f"{REPLAY} --backend sim --seed 7 --gossip-only 3"
     said = [
-        "gossip-crc did not notice within 2 s; nobody did",
+        "gossip-crc did not notice within 2 s; no other check did",
         "The defence gossip-crc is off.",
         "",
         "*.py:*: trial.expect_detected(*",
@@ -166,7 +166,7 @@ def test_a_trial_that_proved_nothing_is_an_error(run, pytester):
     result.stdout.fnmatch_lines(
         [
             "*ERROR at call of test_nothing_asked*",
-            "INVALID: no message came that matches 1/gossip-1:gossip-2/up/failed*",
+            "INVALID: no message matched 1/gossip-1:gossip-2/up/failed*",
             (
                 "a trial of 1/gossip-1:gossip-2/up/failed* was created but never judged: "
                 "use it in a `with` statement"

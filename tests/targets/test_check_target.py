@@ -27,7 +27,7 @@ def test_a_sound_target_passes(recwarn):
         ({"state": f"{CLIENT} INCR asked"}, r"state\(\) changes although nothing is wrong"),
         (
             {"client": f"{CLIENT} APPEND price 9"},
-            r"the system is not steady: .* printed ':\d+', and ':\d+' before",
+            r"the system is not steady: .* printed ':\d+', but earlier ':\d+'",
         ),
     ],
     ids=["silent", "restless", "unsteady"],

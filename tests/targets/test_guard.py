@@ -168,7 +168,7 @@ def test_a_service_that_dies_at_the_start_shows_its_last_output(start_target):
     dead = shop(start=start, steady=lambda _: ["no till answers"])
     with (
         pytest.raises(
-            TargetError, match="Shop is not steady: no till answers; till ended: .*no paper"
+            TargetError, match="Shop is not steady: no till answers; till exited: .*no paper"
         ),
         start_target(dead),
     ):
@@ -199,7 +199,7 @@ def test_a_service_that_has_died_makes_the_next_trial_invalid(start_target):
     with start_target(shop(start=crash, sent_within_s=0.1)) as system:
         assert LIVE.wait_until(system.backend.exits, 5)
         with pytest.raises(
-            InvalidTrial, match="not steady before the flip: till ended with status 1"
+            InvalidTrial, match="not steady before the flip: till exited with status 1"
         ):
             with Trial(system, FLIP, budgets={"recovered": 0.1}):
                 pass
@@ -231,8 +231,8 @@ def test_processes_that_a_service_started_end_with_it(start_target, tmp_path):
         return self
 
     with start_target(shop(start=start), folder=tmp_path) as system:
-        assert LIVE.wait_until(lambda: system.backend.last_words("shop").strip().isdigit(), 5)
-        child = psutil.Process(int(system.backend.last_words("shop")))
+        assert LIVE.wait_until(lambda: system.backend.last_output("shop").strip().isdigit(), 5)
+        child = psutil.Process(int(system.backend.last_output("shop")))
         folder = system.backend.folder
     assert LIVE.wait_until(
         lambda: not child.is_running() or child.status() == psutil.STATUS_ZOMBIE, 5
@@ -285,10 +285,10 @@ def test_a_system_is_used_again_unless_something_is_wrong_with_it(forks):
 @pytest.mark.parametrize(
     ("changes", "says"),
     [
-        ({"client": "date +%N"}, "date .* printed '.*', and '.*' before"),
+        ({"client": "date +%N"}, "date .* printed '.*', but earlier '.*'"),
         (
             {"client": "sleep 9", "client_within_s": 0.1},
-            "sleep 9 was killed: it did not end within 0.1 s",
+            "sleep 9 was killed: it did not exit within 0.1 s",
         ),
     ],
 )
@@ -320,7 +320,7 @@ def test_a_client_that_hangs_leaves_no_process_behind(start_target, tmp_path):
         system._command = msgspec.structs.replace(
             command, client=shlex.join(["sh", "-c", script]), client_within_s=1.0
         )
-        assert "did not end within 1 s" in "; ".join(system.steady())
+        assert "did not exit within 1 s" in "; ".join(system.steady())
         assert LIVE.wait_until(has_ended, 5)
 
 
@@ -339,7 +339,7 @@ def test_a_client_ends_with_its_system(start_target):
 @pytest.mark.parametrize(
     ("name", "says"),
     [
-        ("shop", "there is no target 'shop'.*; give MODULE:ATTR"),
+        ("shop", "there is no target 'shop'.*; pass MODULE:ATTR"),
         ("no_such:Shop", "target 'no_such:Shop' cannot be loaded: ModuleNotFoundError"),
         ("json:dumps", r"target 'json:dumps' has no method start\(backend\)"),
     ],

@@ -19,7 +19,7 @@ from straybit.backends.containers.engine import (
     find_engine,
     is_older,
 )
-from straybit.backends.containers.images import image_doubts, images
+from straybit.backends.containers.images import image_problems, images
 
 OLDEST_API = "1.41"
 """The API of engine 20.10, the oldest one that was tested."""
@@ -122,6 +122,6 @@ def _check_version(engine: Engine, info: Mapping[str, Any]) -> Finding:
 
 
 def _check_images(engine: Engine) -> Iterator[Finding]:
-    problems = image_doubts(engine)
+    problems = image_problems(engine)
     for name in images().values():
         yield Finding("docker", f"image {name}", name not in problems, problems.get(name, "there"))

@@ -16,17 +16,17 @@ EXTERNAL_SIGNALS = frozenset(
 """Signals that come from a user or from a kernel short of memory, never from a crash."""
 
 
-def ended_from_outside(status: int) -> str:
+def describe_external_cause(status: int) -> str:
     """Describe the external cause of an unexpected exit, or return an empty string for a crash.
 
     `status` is as in `Exit`. A node exits with 0 only if it is told to stop.
     Shells and Java exit with 128 plus the number of the signal that killed them or their child.
     """
     if status == 0:
-        return "somebody else ended it"
+        return "another process stopped it"
     signal_number = status - 128 if status > 128 else -status
     if signal_number in EXTERNAL_SIGNALS:
-        return f"somebody else ended it with {signal.Signals(signal_number).name}"
+        return f"another process killed it with {signal.Signals(signal_number).name}"
     return ""
 
 
@@ -78,7 +78,7 @@ class ExitTracker:
             state = self._states.get(name)
             return state.exit if state is not None else None
 
-    def taken_away(self, name: str) -> bool:
+    def is_down_on_purpose(self, name: str) -> bool:
         """Return whether a service is paused, or has exited because it was told to."""
         with self._mutex:
             state = self._states[name]
@@ -205,7 +205,7 @@ class ExitTracker:
         """Return why an unexpected exit says nothing about a flip; empty for a real crash."""
         if name in self._harness:
             return "it is part of straybit, and exited unexpectedly"
-        return ended_from_outside(status)
+        return describe_external_cause(status)
 
     def lose(self, name: str, why: str) -> None:
         """Record that evidence from `name` was lost. This counts as an exit caused by the host."""

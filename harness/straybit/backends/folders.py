@@ -36,7 +36,7 @@ def cluster_folder(
         (home / "logs").mkdir(parents=True, exist_ok=True)
     except OSError as error:
         raise BackendError(
-            f"the cluster's folder cannot be made: {error}; name another one"
+            f"the cluster's folder cannot be created: {error}; name another one"
         ) from None
     return home
 
@@ -63,7 +63,7 @@ def data_folder(
         return _create_temporary("straybit-data-", root or RAM_DISK, register_cleanup)
     except OSError as error:
         raise BackendError(
-            f"the folder for data cannot be made: {error}; name another in {DATA_VARIABLE}"
+            f"the folder for data cannot be created: {error}; name another in {DATA_VARIABLE}"
         ) from None
 
 

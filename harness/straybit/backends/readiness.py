@@ -21,7 +21,7 @@ class Watched(Protocol):
     def ended(self, name: str) -> Exit | None:
         """Return the service's exit, or None if it is still running."""
 
-    def last_words(self, name: str) -> str:
+    def last_output(self, name: str) -> str:
         """Return the last lines that the service wrote."""
 
 
@@ -58,8 +58,8 @@ def await_call(
         retrying(probe)
     except error as last_error:
         if exit := watched.ended(name):
-            problem = f"ended with {exit.status} before it was ready"
+            problem = f"exited with status {exit.status} before it was ready"
         else:
             problem = f"was not ready within {budget_s:g} s ({last_error})"
-        output = watched.last_words(name)
+        output = watched.last_output(name)
         raise BackendError(f"{name} {problem}; its last output:\n{output}") from None

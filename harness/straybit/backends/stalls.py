@@ -12,7 +12,7 @@ from straybit.compat.clusters import WatchAttributes
 
 TICK_S = 0.02
 """How often the watching thread wakes up."""
-STALL = 0.6
+MAX_STALL_FRACTION = 0.6
 """The longest harmless stall, as a fraction of a timeout. A longer one may make it expire."""
 SAMPLE_INTERVAL_S = 1.0
 """Interval for measuring the processor time that other programs take."""
@@ -26,7 +26,7 @@ OVERLOAD_AFTER_S = 3.0
 
 def describe_stall(seconds: float) -> str:
     """Return the message that reports a stall of this length."""
-    return f"the machine stalled for {seconds:.2f} s, as long as a timeout"
+    return f"the machine stalled for {seconds:.2f} s, long enough to cause a timeout"
 
 
 class HostWatch(WatchAttributes):

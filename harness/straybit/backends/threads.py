@@ -27,7 +27,7 @@ T = TypeVar("T")
 U = TypeVar("U")
 
 
-class HeldBack:
+class DeferredSignals:
     """Defers SIGINT, SIGTERM and SIGHUP during the block; they take effect when it ends.
 
     Signals without a Python handler, such as SIGTERM by default, are not deferred.
@@ -94,7 +94,7 @@ class Workers:
         Waits for all calls, then raises the first error in that order.
         """
         finished: SimpleQueue[Future[U]] = SimpleQueue()
-        with HeldBack():
+        with DeferredSignals():
             futures = [self._pool.submit(work, item) for item in items]
             for future in futures:
                 future.add_done_callback(finished.put)
@@ -107,7 +107,7 @@ class Workers:
 
         Its result and its errors are ignored.
         """
-        with HeldBack():
+        with DeferredSignals():
             self._pool.submit(work)
 
     def close(self) -> None:

@@ -13,7 +13,7 @@ from straybit.capture.candidates import PlannedFlip
 from straybit.capture.link_names import is_gone, link_names
 from straybit.capture.messages import Capture, TrafficReader
 from straybit.target import Address
-from straybit.trial.flips import toxic_in
+from straybit.trial.flips import toxic_for_wire
 from straybit_faults.client import STREAMS, ProxyError, ProxyServer
 from straybit_faults.proxy.address import format_address
 from straybit_faults.receipt import Receipt
@@ -199,7 +199,7 @@ class ProxyLinks:
 
     def arm(self, planned: PlannedFlip) -> None:
         """Arm a flip in the next message that `planned` names."""
-        toxic_in(planned.wire, planned.flip).arm(self.server, FLIP)
+        toxic_for_wire(planned.wire, planned.flip).arm(self.server, FLIP)
         self.armed = planned.link
 
     def arm_at(self, link: str, direction: Direction, aim: Mapping[str, Any]) -> None:

@@ -23,12 +23,13 @@ from collections import defaultdict
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from itertools import count
 
-from straybit.capture.candidates import Candidate, PlannedFlip, ValueKey, draw
+from straybit.capture.candidates import Candidate, PlannedFlip, ValueKey
 from straybit.capture.proxy_links import ProxyLinks
 from straybit.capture.recording import Recording
 from straybit.check.driver import CheckDriver
 from straybit.check.flip_judge import FlipJudge
 from straybit.check.observation import Inside
+from straybit.check.planner import draw
 from straybit.check.result import Repetition, Result, Skipped
 from straybit.check.tracing.explain import TracedFlip
 from straybit.check.values import is_settled

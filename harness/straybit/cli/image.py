@@ -7,7 +7,7 @@ from contextlib import closing
 import click
 
 from straybit.backends.containers.engine import ask_docker, find_engine
-from straybit.backends.containers.images import image_doubts, images
+from straybit.backends.containers.images import image_problems, images
 from straybit.backends.containers.node_image import BASE, BASE_PYTHON, DOWNLOAD_S, build_node_image
 from straybit.cli._options import option
 from straybit.cli._screen import busy
@@ -33,7 +33,7 @@ def command(base: str, python: str) -> None:
         with busy(f"building {nodes}"):
             build_node_image(engine, nodes, base=base, python=python)
         click.echo(f"Built {nodes}.")
-        if toxiproxy in image_doubts(engine):
+        if toxiproxy in image_problems(engine):
             with busy(f"downloading {toxiproxy}"):
                 ask_docker(["pull", "--quiet", toxiproxy], budget_s=DOWNLOAD_S)
             click.echo(f"Downloaded {toxiproxy}.")

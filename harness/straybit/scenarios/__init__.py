@@ -45,7 +45,7 @@ def load_scenario(text: str) -> Scenario:
     except OSError as error:
         raise ValueError(f"cannot read {text}: {error.strerror}") from None
     except Exception as error:
-        raise ValueError(f"{text} does not load: {type(error).__name__}: {error}") from None
+        raise ValueError(f"{text} cannot be loaded: {type(error).__name__}: {error}") from None
 
     scenarios = [value for value in namespace.values() if isinstance(value, Scenario)]
     if len(scenarios) != 1:

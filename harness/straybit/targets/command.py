@@ -83,7 +83,7 @@ class _CommandSystem(System):
             last_line = (result.stderr or result.stdout).strip().rpartition("\n")[2]
             if result.returncode == TIMEOUT_EXIT_CODE:
                 return [f"{client} was killed: {last_line}"]
-            return [f"{client} ended with {result.returncode}: {last_line}"]
+            return [f"{client} exited with status {result.returncode}: {last_line}"]
 
         if not self._is_wire_known:
             self._detect_wire()
@@ -91,7 +91,7 @@ class _CommandSystem(System):
             self._expected_output = result.stdout
         if result.stdout != self._expected_output:
             output = result.stdout.strip()
-            return [f"{client} printed {output!r}, and {self._expected_output.strip()!r} before"]
+            return [f"{client} printed {output!r}, but earlier {self._expected_output.strip()!r}"]
         return []
 
     def drive(self, link: str) -> Iterable[Answer]:
@@ -151,7 +151,7 @@ class _CommandSystem(System):
             except subprocess.TimeoutExpired:
                 _kill(self._client)
                 return subprocess.CompletedProcess(
-                    words, TIMEOUT_EXIT_CODE, "", f"it did not end within {within_s:g} s"
+                    words, TIMEOUT_EXIT_CODE, "", f"it did not exit within {within_s:g} s"
                 )
         return subprocess.CompletedProcess(words, self._client.returncode, stdout, stderr)
 

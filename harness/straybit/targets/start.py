@@ -17,11 +17,11 @@ from straybit.outcome import Outcome
 from straybit.target import System, Target
 from straybit.targets.compose.system import ComposeSystem
 from straybit.targets.compose.target import Compose, start_compose
+from straybit.trial.answers import describe_damage
 from straybit.trial.errors import TargetError
-from straybit.trial.evidence import damage_in
 from straybit.trial.guard import Guard, call_guarded
 from straybit.trial.spread import Spread
-from straybit.trial.steady import await_nothing_wrong
+from straybit.trial.steady import await_no_problems
 from straybit.trial.trials import Trials
 from straybit_faults.client import ProxyError
 from straybit_faults.names import suggest_alternatives
@@ -51,7 +51,7 @@ def find_target(name: str) -> Target | Compose:
         hint = ""
         if installed:
             hint = f"; {suggest_alternatives(name, installed, 'installed targets:')}"
-        raise TargetError(f"there is no target {name!r}{hint}; give MODULE:ATTR, such as shop:Shop")
+        raise TargetError(f"there is no target {name!r}{hint}; pass MODULE:ATTR, such as shop:Shop")
     if str(Path.cwd()) not in sys.path:
         sys.path.insert(0, str(Path.cwd()))  # as `python -m` does
     try:
@@ -126,13 +126,13 @@ def _await_steady(target_name: str, guard: Guard, host: ProcessHost, within_s: f
     def crashed_services() -> list[str]:
         return [exit.service for exit in host.exits() if exit.status]
 
-    problems = await_nothing_wrong(
+    problems = await_no_problems(
         guard.steady, host.clock, within_s, give_up=crashed_services, every_s=0.05
     )
     if problems:
         message = f"{target_name} is not steady: {problems[0]}"
         for name in crashed_services():
-            message += f"; {name} ended: {host.last_words(name)}"
+            message += f"; {name} exited: {host.last_output(name)}"
         raise TargetError(message)
 
 
@@ -163,7 +163,7 @@ class ReusableSystem:
             problems += guard.steady()
             problems += spread.look(guard.state())
             problems += spread.silent
-            problems += [answer for answer in answers if damage_in(answer)]
+            problems += [answer for answer in answers if describe_damage(answer)]
             return not problems
         except (TargetError, ProxyError):
             return False

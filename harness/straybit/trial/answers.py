@@ -16,7 +16,7 @@ _KNOWN_DAMAGE: WeakKeyDictionary[Backend, _KnownDamage] = WeakKeyDictionary()
 """The damage that clients have found so far in each running system."""
 
 
-def damage_in(answer: Answer) -> str:
+def describe_damage(answer: Answer) -> str:
     """Describe the stored damage that a repeated read shows, or return an empty string."""
     if answer.wrong:
         return answer.wrong
@@ -31,7 +31,7 @@ def is_misled(answer: Answer) -> bool:
 
 
 def _damage_key(answer: Answer) -> tuple[str, str]:
-    return answer.request, damage_in(answer)
+    return answer.request, describe_damage(answer)
 
 
 class ClientAnswers:
@@ -78,7 +78,7 @@ class ClientAnswers:
         self.inherited = tuple(inherited)
         self.reread += tuple(new)
 
-        damaged = tuple(answer for answer in new if damage_in(answer))
+        damaged = tuple(answer for answer in new if describe_damage(answer))
         known_damage = _KNOWN_DAMAGE.setdefault(self._system.backend, {})
         for answer in damaged:
             known_damage[_damage_key(answer)] = answer.about in used

@@ -10,8 +10,7 @@ import msgspec
 
 from straybit.journal.records import Detection
 from straybit.target import Answer, Backend, Exit, Notice, Step, System
-from straybit.trial.answers import ClientAnswers
-from straybit.trial.answers import damage_in as damage_in  # noqa: PLC0414 - re-exported
+from straybit.trial.answers import ClientAnswers, describe_damage
 from straybit.trial.attribution import attribute, names_of, receiver_of
 from straybit.trial.delivery import Delivery
 from straybit.trial.flips import ToxicRequest
@@ -186,7 +185,9 @@ class Collector:
                 line += f" with {notice.about}"
             lines.append(line)
         for answer in self.answers.inherited:
-            lines.append(f"{answer.request} {damage_in(answer)}, as it did after an earlier trial")
+            lines.append(
+                f"{answer.request} {describe_damage(answer)}, as it did after an earlier trial"
+            )
         return tuple(lines)
 
     def _attributed_notices(self) -> set[Notice]:
@@ -258,7 +259,7 @@ class Collector:
         """Quote the last log line of the first service that exited, or return an empty string."""
         for exit in self._exits():
             if exit.words:
-                return f'the last line of {exit.service}: "{exit.words}"'
+                return f'the last log line of {exit.service}: "{exit.words}"'
         return ""
 
     def host_problems(self) -> tuple[str, ...]:

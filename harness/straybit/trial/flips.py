@@ -203,10 +203,10 @@ def check_flip(flip: Flip, links: Links) -> None:
 
 def toxic_of(flip: Flip, links: Links) -> ToxicRequest:
     """Return the toxic that makes the proxy perform this flip."""
-    return toxic_in(check_link(flip.link, links), flip)
+    return toxic_for_wire(check_link(flip.link, links), flip)
 
 
-def toxic_in(wire: str, flip: Flip) -> ToxicRequest:
+def toxic_for_wire(wire: str, flip: Flip) -> ToxicRequest:
     """Return the toxic that performs this flip on a link that carries the protocol `wire`."""
     attributes: dict[str, Any]
     kind = "bitflip"

@@ -10,7 +10,7 @@ import msgspec
 from straybit.compat.clusters import accepts_cluster
 from straybit.journal import records
 from straybit.target import Answer, Links, System, Time
-from straybit.trial.answers import damage_in, is_misled
+from straybit.trial.answers import describe_damage, is_misled
 from straybit.trial.budgets import budgets_with, wait_for
 from straybit.trial.errors import InvalidTrial
 from straybit.trial.evidence import Collector
@@ -18,7 +18,7 @@ from straybit.trial.flips import check_flip, require_flips
 from straybit.trial.guard import Guard
 from straybit.trial.record import TrialState, make_record
 from straybit.trial.spread import Damage
-from straybit.trial.steady import EVERY_S, NotSteadyError, await_nothing_wrong, await_steady
+from straybit.trial.steady import EVERY_S, NotSteadyError, await_no_problems, await_steady
 from straybit.trial.toxics import TrialToxics
 from straybit.trial.validity import Validity
 from straybit_faults.client import ProxyError
@@ -161,7 +161,7 @@ class Phases:
         """Wait until the system is ready for the flips, and return what is still wrong."""
         timeout_s = 0.0 if self._system.is_stepped else self._timeout_s("recovered")
         return list(
-            await_nothing_wrong(lambda: self._system.prepare(self.flips), self._clock, timeout_s)
+            await_no_problems(lambda: self._system.prepare(self.flips), self._clock, timeout_s)
         )
 
     def _timeout_s(self, budget: str) -> float:
@@ -285,7 +285,7 @@ class Phases:
 
         self._check_stored_data()
         if may_hide_damage and not self._is_harm_proven():
-            self.doubt(f"nobody knows whether there is damage: {'; '.join(away)}")
+            self.doubt(f"cannot tell whether there is damage: {'; '.join(away)}")
 
     def _await_recovery(self, began: float | None) -> bool:
         """Record how long the recovery took, or what prevented it.
@@ -348,7 +348,7 @@ class Phases:
         self._state.stored = True
         self._state.sticky = True
         self._state.mark_not_recovered(
-            f"{answer.request} {damage_in(answer)}" for answer in damaged
+            f"{answer.request} {describe_damage(answer)}" for answer in damaged
         )
 
     def _is_harm_proven(self) -> bool:
@@ -404,7 +404,7 @@ class Phases:
     def _read_after_aftershock(self) -> tuple[Answer, ...]:
         """Wait until the system works again, and return the damage that clients then find."""
         state = self._state
-        problems = await_nothing_wrong(
+        problems = await_no_problems(
             self._system.steady,
             self._clock,
             self._system.restart_within_s,

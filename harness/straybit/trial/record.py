@@ -161,7 +161,7 @@ def _evidence(state: TrialState, collector: Collector, detections: Sequence[Dete
     exceeded_budgets = []
     if state.recovered_late:
         exceeded_budgets.append(
-            f"steady again after {state.recovered_s:.2f} s, "
+            f"recovered after {state.recovered_s:.2f} s, "
             f"over the budget of {state.recovery_limit_s:g} s"
         )
     return Evidence(
@@ -214,7 +214,7 @@ def _reasons(state: TrialState, collector: Collector, evidence: Evidence) -> Ite
     # Lesser effects
     yield from evidence.degraded
     if not evidence.recovered:
-        yield f"never steady again: {state.describe_problems()}"
+        yield f"did not recover: {state.describe_problems()}"
     if evidence.detected_by:
         yield f"noticed by {', '.join(evidence.detected_by)}, and no wrong value was accepted"
     for answer in collector.lost_requests:
@@ -228,7 +228,11 @@ def _describe_failed_services(
     lagging = [service for service in hung if service in collector.spread.lagging]
     if lagging and not crashed:
         return f"{', '.join(lagging)} fell behind and did not catch up"
-    parts = [f"ended: {', '.join(crashed) or 'none'}", f"silent: {', '.join(hung) or 'none'}"]
+    parts = []
+    if crashed:
+        parts.append(f"{', '.join(crashed)} exited")
+    if hung:
+        parts.append(f"{', '.join(hung)} stopped responding")
     if log_line := collector.describe_last_log_line():
         parts.append(log_line)
     return "; ".join(parts)
@@ -236,7 +240,7 @@ def _describe_failed_services(
 
 def _describe_no_effect(collector: Collector) -> str:
     comparison = "nothing differs" if collector.spread.baseline else NO_STATE
-    description = f"nobody noticed, {comparison}"
+    description = f"no check noticed the flip, and {comparison}"
     if receivers := collector.delivery.unconfirmed_receivers():
         description += f"; acknowledged by {', '.join(receivers)}, but possibly not read"
     return description

@@ -84,7 +84,7 @@ def await_steady(
         clock.pause(max(0.0, began + every_s - now))
 
 
-def await_nothing_wrong(
+def await_no_problems(
     probe: Callable[[], Iterable[str]],
     clock: Time,
     within_s: float,

@@ -122,7 +122,7 @@ class Trial(Phases):
 
     def _fail_undetected(self, by: str | None, within_s: float) -> NoReturn:
         if by is None:
-            message = f"nobody noticed a flipped message within {within_s:g} s"
+            message = f"a flipped message was not noticed within {within_s:g} s"
             self._fail_time_limit(message, merely_late=False)
         receipts = self._collector.delivery.receipts
         delays = self._collector.noticed_after(by)
@@ -135,7 +135,7 @@ class Trial(Phases):
             )
         else:
             other_checks = sorted({detection.name for detection in self._collector.detections()})
-            others = ", ".join(other_checks) or "nobody"
+            others = ", ".join(other_checks) or "no other check"
             message = f"{by} did not notice within {within_s:g} s; {others} did"
         if reason := self._system.why_blind(by):
             # The check could not have noticed the flip, however idle the machine was.
@@ -177,7 +177,7 @@ class Trial(Phases):
             self._fail(f"the damage spread to {', '.join(record.reached)}: {record.why}")
         if not self._collector.spread.baseline:
             raise InvalidTrial(
-                self._with_context(f"INVALID: {NO_STATE}, so nobody knows whether damage spread")
+                self._with_context(f"INVALID: {NO_STATE}, so cannot tell whether damage spread")
             )
         unchecked: list[str] = []
         receiver_was_harmed = record.local not in {records.Local.REFUSED, records.Local.IGNORED}
@@ -187,7 +187,7 @@ class Trial(Phases):
             if not self._collector.spread.is_receiver(service):
                 unchecked.append(f"{service} does not answer")
         if unchecked:
-            self._fail(f"nobody knows whether the damage spread: {'; '.join(unchecked)}")
+            self._fail(f"cannot tell whether the damage spread: {'; '.join(unchecked)}")
 
     def expect_recovered(self, *, within_s: float | str | None = None) -> None:
         """Check that the system was steady within `within_s` seconds of removing the fault.
@@ -200,12 +200,12 @@ class Trial(Phases):
         within_s = self.budgets["recovered"] if within_s is None else to_seconds(within_s)
         took_s = self._state.recovered_s
         if took_s is None:
-            result = "never steady again"
+            result = "did not recover"
             if self._system.steady_s:
-                result += f" for {self._system.steady_s:g} s"
+                result += f" and stay steady for {self._system.steady_s:g} s"
             result += f" ({self._state.describe_problems()})"
         elif took_s > within_s:
-            result = f"steady again after {took_s:.2f} s"
+            result = f"recovered after {took_s:.2f} s"
         else:
             return
         self._fail_time_limit(
@@ -272,7 +272,7 @@ class Trial(Phases):
             lines.append(f"Expected: {' or '.join(sorted(self._expected))}.")
         else:
             call = f'trial.expect_outcome("{record.outcome}")'
-            lines.append(f"If the test is about this, call {call}.")
+            lines.append(f"If this outcome is expected, call {call}.")
         earlier_flips = self._collector.earlier_unnoticed_flips
         if record.outcome in DANGEROUS and earlier_flips:
             lines.append(

@@ -56,7 +56,7 @@ class Validity:
         for name in sorted(collector.delivery.unsent):
             yield self._explain_unsent(name)
         if not collector.delivery.is_complete:
-            yield "a flip was sent, and its receiver never acknowledged it"
+            yield "a flip was sent, but its receiver never acknowledged it"
         if undone(collector.delivery.receipts):
             yield "the flips cancel each other: every byte arrived as it was sent"
         if self.state.delivered_late:
@@ -68,16 +68,16 @@ class Validity:
         receivers = collector.not_read_by - {*collector.crashed(), *self.state.hung}
         if receivers:
             names = ", ".join(sorted(receivers))
-            yield f"{names} acknowledged the flipped message and never read it"
+            yield f"{names} acknowledged the flipped message but never read it"
 
     def _explain_unsent(self, name: str) -> str:
         toxic = self.toxics.by_name[name]
         messages_seen = self.system.came(toxic.link)
         if reason := self.toxics.why_missed(name):
             return reason
-        reason = f"no message came that matches {toxic.flip}"
+        reason = f"no message matched {toxic.flip}"
         if messages_seen:
-            reason += f"; what came: {messages_seen}"
+            reason += f"; messages seen on that link: {messages_seen}"
         return reason
 
     def blame_host(self) -> str:

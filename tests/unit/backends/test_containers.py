@@ -9,7 +9,7 @@ import pytest
 
 from straybit.backends import BackendError, clean_up_on_error
 from straybit.backends.containers import leftovers, subnets
-from straybit.backends.containers.containers import GONE_S, ONE_OFF, SERVICE, Containers
+from straybit.backends.containers.containers import KILL_TIMEOUT_S, ONE_OFF, SERVICE, Containers
 from straybit.backends.containers.engine import EngineError
 from straybit.backends.containers.followers import LogFollower
 from straybit.backends.containers.leftovers import IN_USE
@@ -123,7 +123,7 @@ def exits():
 
 @pytest.fixture
 def gone_s():
-    return GONE_S
+    return KILL_TIMEOUT_S
 
 
 @pytest.fixture
@@ -166,7 +166,7 @@ def test_a_log_that_ends_before_its_container_makes_no_verdict(engine, container
 def test_a_log_ends_with_its_container(engine, containers, exits):
     """A log that ends when its container exits is not an error, whichever event arrives first."""
     engine.api.streams[-1].write(over=True)
-    containers._event("die", NAME, {"exitCode": "0"}, float("inf"))
+    containers._handle_event("die", NAME, {"exitCode": "0"}, float("inf"))
     assert soon(lambda: not containers._followers[NAME]._thread.is_alive())
     assert [exit.status for exit in exits] == [0]
 
@@ -195,14 +195,14 @@ def test_a_log_continues_after_a_restart_without_repeating_lines(engine, tmp_pat
 
 @pytest.mark.parametrize(
     ("looked", "host"),
-    [(True, "killed for memory"), (False, "somebody else ended it with SIGKILL")],
+    [(True, "killed for memory"), (False, "another process killed it with SIGKILL")],
 )
 def test_a_killed_container_is_checked_for_out_of_memory(engine, containers, exits, looked, host):
     """A killed container is checked for an OOM kill,
     which some engines report late or not at all.
     """
     engine.api.state = {"Running": False, "ExitCode": 137, "OOMKilled": looked}
-    containers._event("die", NAME, {"exitCode": "137"}, float("inf"))
+    containers._handle_event("die", NAME, {"exitCode": "137"}, float("inf"))
     assert [exit.host for exit in exits] == [host]
 
 
@@ -252,7 +252,7 @@ def test_a_refused_start_changes_nothing(engine, containers):
     and no new exit is reported.
     """
     containers.expect_exit(NAME)
-    containers._event("die", NAME, {"exitCode": "0"}, float("inf"))
+    containers._handle_event("die", NAME, {"exitCode": "0"}, float("inf"))
     engine.api.state, engine.api.refuses = {"Running": False, "ExitCode": 0}, "start"
     with pytest.raises(EngineError):
         containers.start(NAME)
@@ -358,10 +358,10 @@ def test_the_hosts_own_routes_are_left_alone(tmp_path):
     engine = SimpleNamespace(ask=lambda *_: [{"IPAM": {"Config": [{"Subnet": "10.220.0.9/16"}]}}])
     for _ in range(20):
         nets = [
-            ipaddress.ip_network(f"{net}.0/24") for net in subnets.free_nets(engine, table=table)
+            ipaddress.ip_network(f"{net}.0/24") for net in subnets.free_subnets(engine, table=table)
         ]
         assert len(nets) == subnets.ATTEMPTS
         assert not any(net.subnet_of(vpn) or net.subnet_of(engines) for net in nets)
     table.write_text(ROUTES + "tun1\t0000000A\t00000000\t0001\t0\t0\t0\t000000FF\t0\t0\t0\n")
     assert ipaddress.ip_network("10.0.0.0/8") in subnets._routes(table.read_text())
-    assert len(subnets.free_nets(engine, table=table)) == subnets.ATTEMPTS
+    assert len(subnets.free_subnets(engine, table=table)) == subnets.ATTEMPTS

@@ -26,7 +26,7 @@ def engine(tmp_path, monkeypatch):
     monkeypatch.setenv("PATH", str(tmp_path))
     monkeypatch.setenv("DOCKER_HOST", "unix:///somewhere.sock")
     monkeypatch.setattr(engine_module, "_check_socket", lambda _: None)
-    monkeypatch.setattr("straybit.backends.doctor.image_doubts", lambda _: {})
+    monkeypatch.setattr("straybit.backends.doctor.image_problems", lambda _: {})
 
     def make(*, compose="2.40.3", api="1.41", **info):
         script.write_text(f"#!/bin/sh\necho {compose}\n")
@@ -203,7 +203,7 @@ def test_an_engine_that_stops_answering_is_reported(engine, monkeypatch):
         raise EngineError("the image straybit cannot be looked at: timed out")
 
     engine()
-    monkeypatch.setattr("straybit.backends.doctor.image_doubts", silent)
+    monkeypatch.setattr("straybit.backends.doctor.image_problems", silent)
     assert missing() == {
         "engine": "the image straybit cannot be looked at: timed out; restart the engine"
     }

@@ -37,7 +37,7 @@ def test_an_end_that_nobody_asked_for_is_told_once(ends, told):
     ends.died("gossip-1", KILLED, now())
     ends.died("gossip-1", KILLED, now())
     assert [(exit.service, exit.status, exit.host) for exit in told] == [
-        ("gossip-1", -9, "somebody else ended it with SIGKILL")
+        ("gossip-1", -9, "another process killed it with SIGKILL")
     ]
     assert ends.exits() == tuple(told)
     assert not ends.running("gossip-1")
@@ -73,9 +73,9 @@ def test_the_end_of_a_start_that_is_over_is_not_heard(ends, told):
     [
         (KILLED, True, False, "killed for memory"),
         (KILLED, False, True, "killed for memory"),
-        (KILLED, False, False, "somebody else ended it with SIGKILL"),
-        (-15, False, False, "somebody else ended it with SIGTERM"),
-        (0, False, False, "somebody else ended it"),
+        (KILLED, False, False, "another process killed it with SIGKILL"),
+        (-15, False, False, "another process killed it with SIGTERM"),
+        (0, False, False, "another process stopped it"),
         (-11, False, False, ""),
         (1, True, False, ""),
     ],

@@ -48,7 +48,7 @@ def test_a_service_gets_its_environment_user_and_signal(host):
 
 def test_a_service_that_ends_before_it_is_ready_is_quoted(host):
     with pytest.raises(
-        BackendError, match=r"shop ended with 3 before it was ready.*\n +port in use"
+        BackendError, match=r"shop exited with status 3 before it was ready.*\n +port in use"
     ):
         host.run("shop", ["sh", "-c", "echo port in use; exit 3"], ready=lambda: False)
 

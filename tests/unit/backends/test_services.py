@@ -2,16 +2,16 @@
 
 import pytest
 
-from straybit.backends.exit_tracker import ended_from_outside
+from straybit.backends.exit_tracker import describe_external_cause
 
 
 @pytest.mark.parametrize(
     ("status", "cause"),
     [
-        (0, "somebody else ended it"),
-        (-9, "somebody else ended it with SIGKILL"),
-        (137, "somebody else ended it with SIGKILL"),
-        (143, "somebody else ended it with SIGTERM"),
+        (0, "another process stopped it"),
+        (-9, "another process killed it with SIGKILL"),
+        (137, "another process killed it with SIGKILL"),
+        (143, "another process killed it with SIGTERM"),
         (-11, ""),
         (139, ""),
         (1, ""),
@@ -20,4 +20,4 @@ from straybit.backends.exit_tracker import ended_from_outside
 )
 def test_a_signal_from_outside_is_no_crash(status, cause):
     """Java and shells turn a signal into an exit code above 128."""
-    assert ended_from_outside(status) == cause
+    assert describe_external_cause(status) == cause

@@ -7,7 +7,7 @@ from contextlib import closing
 
 import pytest
 
-from straybit.backends.threads import HeldBack, Workers
+from straybit.backends.threads import DeferredSignals, Workers
 
 
 def test_answers_come_in_order_and_several_are_under_way_at_a_time():
@@ -77,10 +77,10 @@ def test_the_usual_handler_is_back_and_other_threads_change_none():
     seen = []
 
     def look():
-        with HeldBack():
+        with DeferredSignals():
             seen.append(signal.getsignal(signal.SIGINT))
 
-    with HeldBack():
+    with DeferredSignals():
         assert signal.getsignal(signal.SIGINT) is not usual
     aside = threading.Thread(target=look)
     aside.start()
@@ -97,7 +97,7 @@ def test_termination_signals_are_deferred_until_the_block_ends(number):
     heard, held = [], []
     usual = signal.signal(number, lambda number, _: heard.append(number))
     try:
-        with HeldBack():
+        with DeferredSignals():
             signal.raise_signal(number)
             signal.raise_signal(number)
             held = [*heard]
@@ -124,7 +124,7 @@ def test_a_deferred_signal_that_raises_does_not_suppress_others():
 
 
 def hold(*numbers, error=None):
-    with HeldBack():
+    with DeferredSignals():
         for number in numbers:
             signal.raise_signal(number)
         if error:
@@ -141,5 +141,5 @@ def test_a_cleanup_error_is_the_context_of_a_deferred_interrupt():
 
 def test_default_signal_actions_are_not_deferred():
     """SIGTERM keeps its default action if it has no handler."""
-    with HeldBack():
+    with DeferredSignals():
         assert signal.getsignal(signal.SIGTERM) is signal.SIG_DFL

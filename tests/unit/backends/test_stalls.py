@@ -6,9 +6,9 @@ from unittest.mock import patch
 import pytest
 
 from straybit.backends.processor_time import ProcessorTime, measure_time
-from straybit.backends.stalls import STALL, TICK_S, HostWatch
+from straybit.backends.stalls import MAX_STALL_FRACTION, TICK_S, HostWatch
 
-STALL_S = STALL * 0.5
+STALL_S = MAX_STALL_FRACTION * 0.5
 
 
 class Time:
@@ -47,7 +47,7 @@ def test_a_stall_is_as_long_as_the_longest_oversleeping():
     """One tick that takes a second is late by a second minus the normal tick."""
     host = watch(TICK_S, 1.0, TICK_S)
     assert abs(host.late_s - (1.0 - TICK_S)) < 1e-9
-    assert host.excuse == "the machine stalled for 0.98 s, as long as a timeout"
+    assert host.excuse == "the machine stalled for 0.98 s, long enough to cause a timeout"
 
 
 def test_what_no_time_out_can_mind_is_no_stall():

@@ -17,10 +17,11 @@ import msgspec
 import pytest
 import servers
 
-from straybit.capture.candidates import Candidate, draw
+from straybit.capture.candidates import Candidate
 from straybit.capture.proxy_links import ProxyLinks, ProxyProcess
 from straybit.check.flip_judge import FlipJudge
 from straybit.check.judge import FlipResult
+from straybit.check.planner import draw
 from straybit.check.report.notes import notes
 from straybit.check.session import CheckSession
 from straybit.experiment.command import GRACE_S, PATIENCE_S, CommandRunner

@@ -5,9 +5,10 @@ from itertools import islice
 
 from check_samples import reply
 
-from straybit.capture.candidates import Candidate, draw
+from straybit.capture.candidates import Candidate
 from straybit.capture.messages import Capture
 from straybit.capture.recording import record
+from straybit.check.planner import draw
 
 DATA = b'{"price": 19.99, "item": "apples", "n": 1}'
 

@@ -83,7 +83,7 @@ def test_every_command_has_a_help_text(straybit, command):
         (["campaign", "--census", STATE, "--backend", "moon"], "'moon' is not one of"),
         (["campaign", "--resume", "nowhere"], "nowhere has no journal of a campaign"),
         (["campaign", "--census", STATE, "--out", "/proc/nope/c"], "/proc/nope"),
-        (["campaign", "moon", "--census", STATE], "there is no target 'moon'; give MODULE:ATTR"),
+        (["campaign", "moon", "--census", STATE], "there is no target 'moon'; pass MODULE:ATTR"),
         (["diff", "a", "b"], "a cannot be read (No such file or directory)"),
         (["agree", "--backends", "sim"], "expected at least two backends"),
         (["agree", "--backends", "sim,moon"], "there are"),
@@ -91,7 +91,7 @@ def test_every_command_has_a_help_text(straybit, command):
         (["shrink", "1/gossip-1:gossip-2"], "is too short"),
         (
             ["shrink", FLIP.replace("up/state/0", "up/state/7")],
-            "shrinking it proves nothing: no message came",
+            "shrinking it proves nothing: no message matched",
         ),
         (["shrink", "abcdef-12"], "no campaign in straybit-out has a trial 'abcdef-12'"),
         (["replay", "abcdef-12"], "no campaign in straybit-out has a trial 'abcdef-12'"),

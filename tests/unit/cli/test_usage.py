@@ -364,8 +364,8 @@ def test_a_list_of_links_uses_the_words_of_flip_ids(straybit):
     ("source", "says"),
     [
         ("x = 1\n", "defines 0 scenarios; decorate exactly one function with @scenario"),
-        ("import nothing_of_that_name\n", "does not load: ModuleNotFoundError"),
-        ("def f(:\n", "does not load: SyntaxError"),
+        ("import nothing_of_that_name\n", "cannot be loaded: ModuleNotFoundError"),
+        ("def f(:\n", "cannot be loaded: SyntaxError"),
     ],
 )
 def test_a_file_that_is_no_scenario_says_why(straybit, source, says, tmp_path):

@@ -89,8 +89,8 @@ def raises(error):
         ),
         (TrialFailed("nobody noticed\nflip: x"), "mine raised TrialFailed: nobody noticed flip: x"),
         (
-            InvalidTrial("INVALID: no message came"),
-            "mine raised InvalidTrial: INVALID: no message came",
+            InvalidTrial("INVALID: no message matched"),
+            "mine raised InvalidTrial: INVALID: no message matched",
         ),
         (SystemExit(0), "mine raised SystemExit: 0"),
         (FileNotFoundError("gone"), "FileNotFoundError: gone"),

@@ -21,7 +21,7 @@ SOUND = Trial(id="t1", outcome=Outcome.MASKED)
 STALL = Trial(
     id="t1",
     outcome=Outcome.INVALID,
-    why="the machine stalled for 0.41 s, as long as a timeout",
+    why="the machine stalled for 0.41 s, long enough to cause a timeout",
     host=True,
 )
 

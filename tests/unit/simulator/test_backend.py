@@ -241,7 +241,7 @@ def test_the_same_flip_spreads_undefended(cluster):
 def test_a_flip_that_finds_no_message_is_invalid(cluster):
     """A kind of message that never comes leaves an invalid trial, as on processes."""
     here = cluster(SIX)
-    with pytest.raises(InvalidTrial, match="no message came"):
+    with pytest.raises(InvalidTrial, match="no message matched"):
         with here.trial(BitFlip("gossip-1:gossip-2", message="failed", field="version", bit=1)):
             pass
 

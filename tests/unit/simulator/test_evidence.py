@@ -78,9 +78,7 @@ def test_a_service_that_is_away_is_not_recovered_and_named(cluster, what):
     with here.trial(VERSION) as trial:
         trial.settle()
         LIFE[what](here)
-    with pytest.raises(
-        TrialFailed, match="never steady again .*gossip-3 is (not in service|stopped)"
-    ):
+    with pytest.raises(TrialFailed, match="did not recover .*gossip-3 is (not in service|stopped)"):
         trial.expect_recovered(within_s=5)
     assert any("gossip-3" in line for line in probe_steady(here))
 
@@ -93,7 +91,7 @@ def test_a_cluster_that_believes_a_poisoned_version_has_not_recovered(cluster):
     with here.trial(VERSION) as trial:
         trial.expect_outcome("SPREAD")
     assert {view.entries["gossip-1"].version > 1 << 62 for view in here.views().values()} == {True}
-    with pytest.raises(TrialFailed, match=r"never steady again .*gossip-1\.version"):
+    with pytest.raises(TrialFailed, match=r"did not recover .*gossip-1\.version"):
         trial.expect_recovered(within_s=5)
 
 
@@ -129,10 +127,10 @@ def test_what_a_frozen_server_holds_still_counts(cluster):
         here.pause("gossip-2")
         trial.expect_outcome("SILENT")
     with pytest.raises(
-        TrialFailed, match="nobody knows whether the damage spread: gossip-2 is not in service"
+        TrialFailed, match="cannot tell whether the damage spread: gossip-2 is not in service"
     ):
         trial.expect_contained()
-    with pytest.raises(TrialFailed, match="never steady again"):
+    with pytest.raises(TrialFailed, match="did not recover"):
         trial.expect_recovered(within_s=5)
 
 
@@ -204,9 +202,7 @@ def test_a_damaged_object_reaches_whoever_reads_it(cluster):
     assert (record.reached, record.blast_radius) == (("client:lb-1",), 1)
     with pytest.raises(TrialFailed, match="the damage spread to client:lb-1"):
         trial.expect_contained()
-    with pytest.raises(
-        TrialFailed, match=r"never steady again \(GET /straybit-trial/.* other bytes"
-    ):
+    with pytest.raises(TrialFailed, match=r"did not recover \(GET /straybit-trial/.* other bytes"):
         trial.expect_recovered(within_s=5)
 
 

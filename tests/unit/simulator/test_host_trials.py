@@ -22,7 +22,7 @@ def test_a_client_that_reads_rotten_data_is_an_effect(cluster):
             with running.fault(BitRot(node, "box", "price", 1, 1)):
                 pass
         trial.expect_outcome("SILENT")
-    assert trial.record.why == "GET /box/price was answered with a byte that rotted on a disk"
+    assert trial.record.why == "GET /box/price returned a byte that was corrupted on disk"
     with running.trial(CONTROL) as later:
         later.expect_outcome("MASKED")
 

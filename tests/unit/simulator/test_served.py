@@ -52,7 +52,7 @@ def test_what_proved_nothing_is_played_again(player, monkeypatch):
     monkeypatch.setattr(ClusterSystem, "sent_within_s", 0.2)
     found = player.attempts("sim", spec("1/lb-1:storage-1/up/request/0/header.x-none/1"))
     assert [trial.outcome for trial in found] == ["INVALID"] * ATTEMPTS
-    assert all(trial.why.startswith("no message came") for trial in found)
+    assert all(trial.why.startswith("no message matched") for trial in found)
 
 
 @pytest.fixture

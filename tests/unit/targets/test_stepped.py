@@ -201,11 +201,11 @@ def test_a_message_that_never_came_is_invalid_and_says_what_did():
     attempts = play_until_valid(spec, lambda _: play_steps(CoreMembers(), spec))
     assert [trial.outcome for trial in attempts] == [Outcome.INVALID] * ATTEMPTS
     assert not any(trial.sticky or trial.survives_restart for trial in attempts)
-    assert "no message came that matches 1/gossip-1:gossip-2/up/state/3" in attempts[0].why
-    assert attempts[0].why.endswith("what came: 1 digest, 1 state")
+    assert "no message matched 1/gossip-1:gossip-2/up/state/3" in attempts[0].why
+    assert attempts[0].why.endswith("messages seen on that link: 1 digest, 1 state")
 
 
-NEVER = "never steady again: "
+NEVER = "did not recover: "
 
 
 class Failing(CoreMembers):
@@ -324,15 +324,15 @@ def test_a_trial_that_the_host_failed_is_played_again_at_most_twice():
 @pytest.mark.parametrize(
     ("method", "answer", "outcome", "local", "why"),
     [
-        ("silent", ("gossip-2",), "HANG", "hung", "ended: none; silent: gossip-2"),
-        ("silent", ("gossip-3",), "HANG", "ignored", "ended: none; silent: gossip-3"),
-        ("exits", (Exit(0.0, "gossip-2", 1),), "CRASH", "crashed", "ended: gossip-2; silent: none"),
+        ("silent", ("gossip-2",), "HANG", "hung", "gossip-2 stopped responding"),
+        ("silent", ("gossip-3",), "HANG", "ignored", "gossip-3 stopped responding"),
+        ("exits", (Exit(0.0, "gossip-2", 1),), "CRASH", "crashed", "gossip-2 exited"),
         (
             "marked",
             {"gossip-3": {"gossip-1"}},
             "DEGRADED",
             "ignored",
-            "never steady again: gossip-3 has marked gossip-1 as failed",
+            "did not recover: gossip-3 has marked gossip-1 as failed",
         ),
     ],
 )
@@ -373,7 +373,7 @@ def test_an_exchange_that_carried_nothing_is_the_hosts_failure():
         spec, lambda number: play_steps(CoreMembers() if number else Deaf(), spec)
     )
     assert [str(trial.outcome) for trial in attempts] == ["INVALID", "SPREAD"]
-    assert attempts[0].why.endswith("what came: nothing")
+    assert attempts[0].why.endswith("messages seen on that link: nothing")
 
 
 class Told(CoreMembers):

@@ -256,7 +256,7 @@ ROT = HostReceipt(
 @pytest.mark.parametrize(
     ("reply", "wrong", "noticed_by"),
     [
-        (Reply(ok=True, body=b"1;.99"), "was answered with a byte that rotted on a disk", ""),
+        (Reply(ok=True, body=b"1;.99"), "returned a byte that was corrupted on disk", ""),
         (Reply(ok=True, body=b"19.99"), "", ""),
         (Reply(ok=False, body=b"1;.99", noticed_by="client:checksum"), "", "client:checksum"),
     ],

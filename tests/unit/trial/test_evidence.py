@@ -446,4 +446,4 @@ def test_the_describe_last_log_line_are_those_of_the_first_service_that_has_any(
     shop.ended = [Exit(12.1, "a", 1)]
     assert collector.describe_last_log_line() == ""
     shop.ended += [Exit(12.2, "b", 1, words="bad frame"), Exit(12.3, "c", 1, words="b is gone")]
-    assert collector.describe_last_log_line() == 'the last line of b: "bad frame"'
+    assert collector.describe_last_log_line() == 'the last log line of b: "bad frame"'

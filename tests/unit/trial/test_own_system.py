@@ -146,7 +146,7 @@ def test_a_service_that_falls_silent_hangs(shop, after):
     shop.state = after_the_flip(shop, {"till": {"price": 5}}, after)
     with trial(shop) as one:
         one.expect_outcome("HANG")
-    assert one.record.why == "ended: none; silent: till"
+    assert one.record.why == "till stopped responding"
 
 
 @pytest.mark.parametrize(
@@ -169,10 +169,10 @@ def test_a_service_has_a_limited_time_to_answer_again(shop, steady, silent_s, ou
 @pytest.mark.parametrize(
     ("after", "outcome", "why"),
     [
-        ({"till": None}, "INVALID", "nobody knows whether there is damage: till is not in service"),
-        ({"till": None, "stock": None}, "HANG", "ended: none; silent: stock"),
+        ({"till": None}, "INVALID", "cannot tell whether there is damage: till is not in service"),
+        ({"till": None, "stock": None}, "HANG", "stock stopped responding"),
         ({"till": None, "stock": {"apples": 4}}, "SPREAD", "stock holds apples = 4 instead of 3"),
-        ({}, "MASKED", "nobody noticed, nothing differs"),
+        ({}, "MASKED", "no check noticed the flip, and nothing differs"),
     ],
 )
 def test_a_service_that_a_test_paused_does_not_hang(shop, after, outcome, why, amiss):
@@ -188,7 +188,7 @@ def test_a_service_that_a_test_paused_does_not_hang(shop, after, outcome, why, a
     assert one.record.why.startswith(why)
     if outcome == "HANG":
         with pytest.raises(
-            TrialFailed, match="nobody knows whether the damage spread: stock does not answer"
+            TrialFailed, match="cannot tell whether the damage spread: stock does not answer"
         ):
             one.expect_contained()
 
@@ -234,7 +234,7 @@ def test_a_system_without_a_state_proves_nothing_while_a_service_is_paused(shop)
     shop.steady = after_the_flip(shop, [], ["no price can be read"])
     with (
         pytest.raises(
-            InvalidTrial, match="nobody knows whether there is damage: till is not in service"
+            InvalidTrial, match="cannot tell whether there is damage: till is not in service"
         ),
         trial(shop),
     ):
@@ -273,7 +273,9 @@ def test_a_system_that_fails_again_and_again_has_not_recovered(shop):
     )
     with trial(shop) as one:
         one.expect_outcome("DEGRADED")
-    with pytest.raises(TrialFailed, match=r"never steady again for 2 s \(no price can be read\)"):
+    with pytest.raises(
+        TrialFailed, match=r"did not recover and stay steady for 2 s \(no price can be read\)"
+    ):
         one.expect_recovered(within_s=5)
 
 
@@ -480,7 +482,7 @@ def test_damage_may_have_spread_to_a_paused_service(shop):
     with trial(shop) as one:
         one.expect_outcome("SILENT")
     with pytest.raises(
-        TrialFailed, match="nobody knows whether the damage spread: till is not in service"
+        TrialFailed, match="cannot tell whether the damage spread: till is not in service"
     ):
         one.expect_contained()
 
@@ -683,7 +685,7 @@ def test_without_a_state_nobody_knows_whether_damage_spread(shop):
     with trial(shop) as one:
         one.expect_outcome("MASKED")
     assert "the system has no state() to compare" in one.record.why
-    with pytest.raises(InvalidTrial, match="nobody knows whether damage spread"):
+    with pytest.raises(InvalidTrial, match="cannot tell whether damage spread"):
         one.expect_contained()
 
 

@@ -56,13 +56,13 @@ def record(*flips, believes=(), detections=(), state=None, **seen):
 @pytest.mark.parametrize(
     ("changed", "ends"),
     [
-        ({}, ("MASKED", "ignored", "nobody noticed, nothing differs")),
+        ({}, ("MASKED", "ignored", "no check noticed the flip, and nothing differs")),
         (
             {"unread": ("b",)},
             (
                 "MASKED",
                 "ignored",
-                "nobody noticed, nothing differs; acknowledged by b, but possibly not read",
+                "no check noticed the flip, and nothing differs; acknowledged by b, but possibly not read",
             ),
         ),
         ({"delivered": False}, ("INVALID", "ignored", "the flip was not delivered")),
@@ -86,7 +86,7 @@ def record(*flips, believes=(), detections=(), state=None, **seen):
         ),
         (
             {"answers": [Answer(request="GET /k", wrong="was another", noticed_by="client:etag")]},
-            ("MASKED", "ignored", "nobody noticed, nothing differs"),
+            ("MASKED", "ignored", "no check noticed the flip, and nothing differs"),
         ),
         (
             {
@@ -104,29 +104,29 @@ def record(*flips, believes=(), detections=(), state=None, **seen):
             {"lost": (WRONG,), "detections": (NOTICED,)},
             ("DETECTED", "refused", "noticed by gossip-crc, and no wrong value was accepted"),
         ),
-        ({"crashed": ("b", "c")}, ("CRASH", "crashed", "ended: b, c; silent: none")),
-        ({"crashed": ("c",)}, ("CRASH", "ignored", "ended: c; silent: none")),
-        ({"state": {"hung": ("b", "c")}}, ("HANG", "hung", "ended: none; silent: b, c")),
-        ({"state": {"hung": ("c",)}}, ("HANG", "ignored", "ended: none; silent: c")),
+        ({"crashed": ("b", "c")}, ("CRASH", "crashed", "b, c exited")),
+        ({"crashed": ("c",)}, ("CRASH", "ignored", "c exited")),
+        ({"state": {"hung": ("b", "c")}}, ("HANG", "hung", "b, c stopped responding")),
+        ({"state": {"hung": ("c",)}}, ("HANG", "ignored", "c stopped responding")),
         (
             {"state": {"recovered_s": 5.1}},
-            ("DEGRADED", "ignored", "steady again after 5.10 s, over the budget of 5 s"),
+            ("DEGRADED", "ignored", "recovered after 5.10 s, over the budget of 5 s"),
         ),
         (
             {"state": {"recovered_s": 5.0}},
-            ("MASKED", "ignored", "nobody noticed, nothing differs"),
+            ("MASKED", "ignored", "no check noticed the flip, and nothing differs"),
         ),
         (
             {"state": {"recovered_s": 9.0, "recovery_budget": "staged"}},
-            ("MASKED", "ignored", "nobody noticed, nothing differs"),
+            ("MASKED", "ignored", "no check noticed the flip, and nothing differs"),
         ),
         (
             {"state": {"recovered_s": None, "problems": ("w", "x", "y", "z")}},
-            ("DEGRADED", "ignored", "never steady again: w; x; y"),
+            ("DEGRADED", "ignored", "did not recover: w; x; y"),
         ),
         (
             {"state": {"recovered_s": None, "away": ("c is paused",)}},
-            ("MASKED", "ignored", "nobody noticed, nothing differs"),
+            ("MASKED", "ignored", "no check noticed the flip, and nothing differs"),
         ),
         (
             {"detections": (NOTICED,)},

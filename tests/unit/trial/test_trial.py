@@ -97,7 +97,7 @@ def test_the_receipt_of_an_earlier_trial_is_not_taken_for_this_one(cluster):
     with trial(cluster):
         pass
     cluster.flows = False
-    with pytest.raises(InvalidTrial, match=f"no message came that matches {FLIP}\n"):
+    with pytest.raises(InvalidTrial, match=f"no message matched {FLIP}\n"):
         with trial(cluster):
             pass
 
@@ -177,7 +177,7 @@ def test_a_flip_that_nobody_read_is_invalid(cluster):
     one = trial(cluster)
     with (
         pytest.raises(
-            InvalidTrial, match="gossip-2 acknowledged the flipped message and never read it"
+            InvalidTrial, match="gossip-2 acknowledged the flipped message but never read it"
         ),
         one,
     ):
@@ -308,7 +308,7 @@ def test_a_flip_that_nobody_notices_fails_even_on_full_processors(cluster, full_
     """Busy processors explain a late detection, but not a missing one."""
     cluster.full_s = full_s
     with (
-        pytest.raises(TrialFailed, match="^nobody noticed a flipped message within 0.05 s\n"),
+        pytest.raises(TrialFailed, match="^a flipped message was not noticed within 0.05 s\n"),
         trial(cluster) as one,
     ):
         one.expect_detected(within_s=0.05)
@@ -329,7 +329,8 @@ def test_what_is_late_while_the_host_stood_still_is_no_verdict(cluster, ask):
         "recovered": lambda: one.expect_recovered(within_s=1),
     }
     with pytest.raises(
-        InvalidTrial, match=r"INVALID: the machine stalled for 1\.\d\d s, as long as a timeout; "
+        InvalidTrial,
+        match=r"INVALID: the machine stalled for 1\.\d\d s, long enough to cause a timeout; ",
     ):
         expect[ask]()
     with pytest.raises(TrialFailed, match="the damage spread to gossip-3"):
@@ -478,7 +479,7 @@ def test_a_trial_that_proved_nothing_is_no_failure(cluster, accepts):
         one.expect_outcome("INVALID")
     for ask in (one.expect_contained, lambda: one.expect_recovered(within_s=1)):
         with pytest.raises(
-            InvalidTrial, match="INVALID: a flip was sent, and its receiver never acknowledged it"
+            InvalidTrial, match="INVALID: a flip was sent, but its receiver never acknowledged it"
         ):
             ask()
 
@@ -535,7 +536,7 @@ def test_damage_that_ones_own_probe_does_not_see_is_no_recovery(cluster, heals):
         one.expect_recovered(within_s=0.3)
     else:
         with pytest.raises(
-            TrialFailed, match=r"never steady again \(gossip-3 holds gossip-3.address = .*\)"
+            TrialFailed, match=r"did not recover \(gossip-3 holds gossip-3.address = .*\)"
         ):
             one.expect_recovered(within_s=9)
 
@@ -554,7 +555,7 @@ def test_a_receiver_that_dies_is_a_crash(cluster):
     with trial(cluster) as one:
         one.expect_outcome("CRASH")
     assert one.record.local == "crashed"
-    assert one.record.why.startswith("ended: gossip-2; silent: ")
+    assert one.record.why.startswith("gossip-2 exited")
 
 
 def test_what_the_host_did_to_a_receiver_is_invalid(cluster):
@@ -621,10 +622,10 @@ def test_a_receiver_that_freezes_is_a_hang(cluster):
 @pytest.mark.parametrize(
     ("believes", "takes_s", "outcome", "why"),
     [
-        (False, 0.9, "MASKED", "nobody noticed, nothing differs"),
-        (False, 1.9, "DEGRADED", r"steady again after 1\.9\d s, over the budget of 1 s"),
-        (False, 2.3, "DEGRADED", r"steady again after 2\.3\d s, over the budget of 1 s"),
-        (False, 10.3, "DEGRADED", "never steady again: not yet"),
+        (False, 0.9, "MASKED", "no check noticed the flip, and nothing differs"),
+        (False, 1.9, "DEGRADED", r"recovered after 1\.9\d s, over the budget of 1 s"),
+        (False, 2.3, "DEGRADED", r"recovered after 2\.3\d s, over the budget of 1 s"),
+        (False, 10.3, "DEGRADED", "did not recover: not yet"),
         (True, 0.9, "SILENT", "gossip-2 holds .*"),
         (True, 1.3, "SILENT", "gossip-2 holds .*"),
     ],
@@ -659,13 +660,11 @@ def test_a_recovery_is_timed(cluster, believes, takes_s, outcome, why):
     if takes_s < (1 if believes else 10):
         assert one.record.phases.recovered_s == pytest.approx(takes_s, abs=0.1)
         one.expect_recovered(within_s=one.record.phases.recovered_s)
-        with pytest.raises(
-            TrialFailed, match=r"steady again after \d\.\d\d s, expected within 0.1 s"
-        ):
+        with pytest.raises(TrialFailed, match=r"recovered after \d\.\d\d s, expected within 0.1 s"):
             one.expect_recovered(within_s=0.1)
     else:
         with pytest.raises(
-            TrialFailed, match=r"never steady again \(not yet.*\), expected within 9 s"
+            TrialFailed, match=r"did not recover \(not yet.*\), expected within 9 s"
         ):
             one.expect_recovered(within_s=9)
 
@@ -686,7 +685,7 @@ def test_a_restore_has_a_budget_of_its_own(cluster):
     record = one.finish(sticky=True)
     assert (record.outcome, record.why, record.sticky) == (
         "DEGRADED",
-        "steady again after 4.00 s, over the budget of 3 s",
+        "recovered after 4.00 s, over the budget of 3 s",
         True,
     )
     assert record.at_s == pytest.approx(5)
@@ -816,7 +815,7 @@ def test_the_caller_that_sends_the_traffic_can_ask_what_is_unsent(cluster):
     one.begin()
     assert not one.wait_delivered(1)
     assert one.unsent() == (FLIP, OTHER)
-    with pytest.raises(InvalidTrial, match=f"no message came that matches {FLIP}"):
+    with pytest.raises(InvalidTrial, match=f"no message matched {FLIP}"):
         one.expect_detected(by="gossip-crc", within_s=1)
     held = cluster.proxy.armed.popitem()
     cluster.proxy.flow()
@@ -967,5 +966,5 @@ def test_only_what_comes_in_the_end_can_be_late_because_of_full_processors(clust
             one.expect_recovered(within_s=1)
     else:
         assert one.record.outcome == "DEGRADED"
-        with pytest.raises(TrialFailed, match="steady again after 2.3"):
+        with pytest.raises(TrialFailed, match="recovered after 2.3"):
             one.expect_recovered(within_s=1)

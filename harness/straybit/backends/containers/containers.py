@@ -19,7 +19,7 @@ from straybit.backends.exit_tracker import ExitTracker
 
 GRACE_S = 3
 """Time from SIGTERM to SIGKILL."""
-GONE_S = 10.0
+KILL_TIMEOUT_S = 10.0
 """Time from SIGKILL until the engine must report that the container is gone."""
 EXIT_POLL_INTERVAL_S = 1.0
 EVENTS_CLOSE_TIMEOUT_S = 2.0
@@ -83,7 +83,7 @@ class Containers(ExitTracker):
         if inner not in self._ports.get(name, {}):
             raise BackendError(
                 f"{name} does not publish its port {inner}; its last output:\n"
-                f"{self.last_words(name)}"
+                f"{self.last_output(name)}"
             )
         return self._ports[name][inner]
 
@@ -137,12 +137,14 @@ class Containers(ExitTracker):
                 actor = event["Actor"]
                 name = names.get(actor["ID"], "")
                 age_s = max(0.0, time.time() - event["timeNano"] / 1e9)
-                self._event(event["Action"], name, actor["Attributes"], time.monotonic() - age_s)
+                self._handle_event(
+                    event["Action"], name, actor["Attributes"], time.monotonic() - age_s
+                )
         except Exception as error:
             reason = str(error)
         self.lose_engine(reason)
 
-    def _event(self, kind: str, name: str, attributes: Mapping[str, str], t: float) -> None:
+    def _handle_event(self, kind: str, name: str, attributes: Mapping[str, str], t: float) -> None:
         if kind == "oom":
             self.short_of_memory(name, t)
         elif kind == "start":
@@ -216,7 +218,7 @@ class Containers(ExitTracker):
 
     # -- Services ----------------------------------------------------------------------------------
 
-    def last_words(self, name: str) -> str:
+    def last_output(self, name: str) -> str:
         """Return the last lines of a container's output, for an error message."""
         id = self._containers.get(name)
         try:
@@ -299,13 +301,13 @@ class Containers(ExitTracker):
 
     def _await_exit(self, name: str) -> None:
         """Wait for a container to exit. Poll it, too, in case the engine's event is lost."""
-        deadline = time.monotonic() + GONE_S
+        deadline = time.monotonic() + KILL_TIMEOUT_S
         while time.monotonic() < deadline:
             if self.wait([name], EXIT_POLL_INTERVAL_S):
                 return
             self._check_exit(name)
         if self.ended(name) is None:
-            raise BackendError(f"{name} did not exit within {GONE_S:g} s")
+            raise BackendError(f"{name} did not exit within {KILL_TIMEOUT_S:g} s")
 
     def inspect(self, name: str) -> dict[str, Any]:
         """Return all that the engine knows about a container."""

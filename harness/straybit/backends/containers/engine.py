@@ -20,7 +20,7 @@ import msgspec
 import requests
 
 from straybit.backends import BackendError, clean_up_on_error
-from straybit.backends.threads import HeldBack
+from straybit.backends.threads import DeferredSignals
 
 OLDEST_COMPOSE = "2.24"
 """The first version that has inline `configs`, and leaves `networks` unchanged in a merge."""
@@ -312,7 +312,7 @@ def _run_client(argv: Sequence[str], env: dict[str, str], budget_s: float, what:
         )
     try:
         with ExitStack() as on_error:
-            with HeldBack():  # the client may be running before Popen returns
+            with DeferredSignals():  # the client may be running before Popen returns
                 client = subprocess.Popen(
                     argv,
                     env=env,

@@ -20,7 +20,7 @@ def images() -> dict[str, str]:
     }
 
 
-def image_doubts(engine: Engine) -> dict[str, str]:
+def image_problems(engine: Engine) -> dict[str, str]:
     """Return what is wrong with each image: it is missing, or has another version.
 
     Raises EngineError.
@@ -50,7 +50,7 @@ def image_doubts(engine: Engine) -> dict[str, str]:
 
 def require_images(engine: Engine) -> None:
     """Raise BackendError with one line when an image is missing or of another version."""
-    if problems := image_doubts(engine):
+    if problems := image_problems(engine):
         raise BackendError("; ".join(problems.values()))
 
 

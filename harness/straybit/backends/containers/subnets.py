@@ -19,7 +19,7 @@ Networks that the host already reaches, such as a VPN, must stay reachable.
 """
 
 
-def free_nets(engine: Engine, *, table: Path = ROUTES) -> list[str]:
+def free_subnets(engine: Engine, *, table: Path = ROUTES) -> list[str]:
     """Return the prefixes of free /24 networks, such as `10.209.7`.
 
     Those that do not overlap the host's routes in `table` come first.

@@ -197,7 +197,9 @@ class ProcessHost(Processes):
 
     def away(self) -> tuple[str, ...]:
         """See Backend."""
-        return tuple(f"{name} is not in service" for name in self._servers if self.taken_away(name))
+        return tuple(
+            f"{name} is not in service" for name in self._servers if self.is_down_on_purpose(name)
+        )
 
     def doubts(self) -> tuple[str, ...]:
         """See Backend. A service that exited with status 0 has simply finished its work."""
@@ -205,7 +207,7 @@ class ProcessHost(Processes):
         for name in self._servers:
             exit = self.ended(name)
             if exit and exit.status:
-                crashed.append(f"{name} ended with status {exit.status}")
+                crashed.append(f"{name} exited with status {exit.status}")
         return (*self.proxy.doubts(), *self.away(), *crashed)
 
     def watch_host(self) -> HostWatch:

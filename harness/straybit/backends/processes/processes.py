@@ -77,7 +77,7 @@ class Processes(ExitTracker):
         self._programs[name] = _Program(target, args, ready)
         self._fork(name)
 
-    def last_words(self, name: str) -> str:
+    def last_output(self, name: str) -> str:
         """Return the last lines of a service's streams and log, for an error message."""
         lines = [*_tail(self.logs / f"{name}.err", 3), *_tail(self.logs / f"{name}.ndjson", 3)]
         return "\n".join(f"  {line}" for line in lines) or "  (it wrote nothing)"

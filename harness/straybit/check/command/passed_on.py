@@ -9,9 +9,10 @@ from collections.abc import Iterable, Iterator, Sequence
 
 import msgspec
 
-from straybit.capture.candidates import ENCRYPTED, MAX_PLACES, Candidate
+from straybit.capture.candidates import ENCRYPTED, Candidate
 from straybit.capture.logins import UNKNOWN, Conversations
 from straybit.capture.recording import Recording
+from straybit.check.planner import MAX_PLACES
 from straybit.state.facts import UsualFacts
 from straybit_faults.about import Value, whole
 from straybit_faults.wire import Direction

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import pytest
 
-from straybit.capture.candidates import draw
 from straybit.capture.link_names import display_name
 from straybit.capture.logins import UNKNOWN
 from straybit.capture.messages import CapturedMessage
+from straybit.check.planner import draw
 from straybit.check.pytest.network import RedirectedNetwork
 from straybit.check.result import MORE_TIME, Result
 from straybit.check.session import CheckSession

@@ -75,7 +75,7 @@ class ComposeHost:
         return tuple(
             f"{name} is not in service"
             for name in self.services.names
-            if self.services.taken_away(name)
+            if self.services.is_down_on_purpose(name)
         )
 
     def doubts(self) -> tuple[str, ...]:

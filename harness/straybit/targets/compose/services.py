@@ -51,12 +51,12 @@ class ComposeServices(Containers):
 
     # -- exits -------------------------------------------------------------------------------------
 
-    def _event(self, kind: str, name: str, attributes: Mapping[str, str], t: float) -> None:
+    def _handle_event(self, kind: str, name: str, attributes: Mapping[str, str], t: float) -> None:
         if kind == "kill":
             self._signalled.add(name)
         elif kind == "start":
             self._signalled.discard(name)
-        super()._event(kind, name, attributes, t)
+        super()._handle_event(kind, name, attributes, t)
 
     def cause(self, name: str, status: int) -> str:
         """See ExitTracker.

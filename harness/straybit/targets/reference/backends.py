@@ -11,7 +11,7 @@ from typing import Any, Self
 
 from straybit.backends import BackendError
 from straybit.backends.clock import LIVE, Clock
-from straybit.backends.threads import HeldBack
+from straybit.backends.threads import DeferredSignals
 from straybit.targets.reference.cluster import Cluster, Spec
 from straybit.targets.reference.control import ControlError
 from straybit.targets.reference.system import ClusterSystem
@@ -83,7 +83,7 @@ class ClusterBackend(ABC):
 
         KeyboardInterrupt is deferred until this has finished.
         """
-        with HeldBack(), ExitStack() as stack:  # all are closed, even if one of them raises
+        with DeferredSignals(), ExitStack() as stack:  # all are closed, even if one of them raises
             stack.callback(self._release)
             for cluster in self._clusters:
                 stack.callback(cluster.close)

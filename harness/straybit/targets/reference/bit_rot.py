@@ -24,7 +24,7 @@ def read_rotten_objects(cluster: Cluster, *, since: int) -> Iterator[Answer]:
             is_rotten = reply.ok and reply.body.startswith(bytes([corrupted_byte]), rot.offset)
             yield Answer(
                 request=f"GET /{rot.bucket}/{rot.key}",
-                wrong="was answered with a byte that rotted on a disk" if is_rotten else "",
+                wrong="returned a byte that was corrupted on disk" if is_rotten else "",
                 noticed_by=reply.noticed_by,
                 link=str(Link(CLIENT, balancer)),
             )

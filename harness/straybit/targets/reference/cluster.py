@@ -16,8 +16,8 @@ from straybit.backends import BackendError
 from straybit.backends.clock import LIVE, Clock
 from straybit.backends.observers import Follower, Observers
 from straybit.backends.services import PROXY, Services
-from straybit.backends.stalls import STALL, HostWatch
-from straybit.backends.threads import HeldBack
+from straybit.backends.stalls import MAX_STALL_FRACTION, HostWatch
+from straybit.backends.threads import DeferredSignals
 from straybit.compat.clusters import ClusterMethods, compares_versions
 from straybit.target import Exit, System
 from straybit.targets.reference.beliefs import (
@@ -358,7 +358,7 @@ class Cluster(ClusterMethods):
 
     def watch_host(self) -> HostWatch:
         """Return a context manager that detects machine stalls long enough to cause timeouts."""
-        return self.clock.watch_host(STALL * self.spec.rules.connect_timeout_s)
+        return self.clock.watch_host(MAX_STALL_FRACTION * self.spec.rules.connect_timeout_s)
 
     def endpoints(self) -> dict[str, str]:
         """Return the endpoint of every balancer that is in service and was not taken out."""
@@ -550,7 +550,7 @@ class Cluster(ClusterMethods):
         KeyboardInterrupt is deferred until this has finished.
         If it fails, BackendError.left says what may remain.
         """
-        with HeldBack():
+        with DeferredSignals():
             with self._lock:
                 if self._closed:
                     return

@@ -10,12 +10,12 @@ from pathlib import Path
 from shutil import rmtree
 
 from straybit.backends import BackendError
-from straybit.backends.containers.containers import GONE_S, GRACE_S, Containers
+from straybit.backends.containers.containers import GRACE_S, KILL_TIMEOUT_S, Containers
 from straybit.backends.containers.engine import Engine, EngineError
 from straybit.backends.containers.followers import LogFollower
 from straybit.backends.containers.guardian import ComposeCall, Guardian, Removal
 from straybit.backends.containers.owner import RUN, this_owner
-from straybit.backends.containers.subnets import free_nets
+from straybit.backends.containers.subnets import free_subnets
 from straybit.backends.threads import Workers
 from straybit.target import Exit
 from straybit.targets.reference.control import Control, ControlError
@@ -50,7 +50,7 @@ class ClusterContainers(Containers):
         guardian: Guardian,
         *,
         is_temporary: bool = False,
-        gone_s: float = GONE_S,
+        gone_s: float = KILL_TIMEOUT_S,
     ) -> None:
         self.run = f"straybit-{secrets.token_hex(4)}"
         super().__init__(engine, f"{RUN}={self.run}", harness=_PROXIES)
@@ -72,7 +72,7 @@ class ClusterContainers(Containers):
         """
         file = self.home / "compose.yaml"
         file.write_text(text)
-        for net in free_nets(self._engine):
+        for net in free_subnets(self._engine):
             env = {
                 **variables,
                 "STRAYBIT_RUN": self.run,

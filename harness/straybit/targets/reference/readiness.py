@@ -10,7 +10,7 @@ from straybit.targets.reference.cluster import Cluster
 from straybit.targets.reference.control import Control, ControlError, NodeSilentError
 from straybit.targets.reference.service_names import member_names, service_names
 from straybit.targets.reference.stepped.script import introductions
-from straybit.trial.steady import await_nothing_wrong
+from straybit.trial.steady import await_no_problems
 
 MAX_PROBLEMS_SHOWN = 3
 
@@ -58,7 +58,7 @@ def await_agreement(cluster: Cluster, *, budget_s: float) -> None:
             del incomplete[0]
         return incomplete or cluster.disagreements()
 
-    is_late = await_nothing_wrong(
+    is_late = await_no_problems(
         probe, cluster.clock, budget_s, give_up=cluster.exits, every_s=POLL_S
     )
     if is_late and (disagreements := cluster.disagreements()):
@@ -68,7 +68,7 @@ def await_agreement(cluster: Cluster, *, budget_s: float) -> None:
 def _agreement_error(
     cluster: Cluster, disagreements: Sequence[str], budget_s: float
 ) -> BackendError:
-    crashes = [f"{exit.service} ended with {exit.status}" for exit in cluster.exits()]
+    crashes = [f"{exit.service} exited with status {exit.status}" for exit in cluster.exits()]
     problems = [*crashes, *disagreements]
     details = "; ".join(problems[:MAX_PROBLEMS_SHOWN])
     if len(problems) > MAX_PROBLEMS_SHOWN:
