@@ -14,8 +14,8 @@ from pathlib import Path
 
 import msgspec
 
-from straybit.campaign.conduct import conduct, play_golden_runs
-from straybit.campaign.executors import Here, Lanes, ProcessLanes
+from straybit.campaign.conduct import conduct, play_baseline_runs
+from straybit.campaign.executors import InlineLane, Lanes, ProcessLanes
 from straybit.campaign.map import draw_map
 from straybit.campaign.map_page import write_map
 from straybit.campaign.reference.player import Player
@@ -75,7 +75,7 @@ def _asked() -> argparse.Namespace:
 
 
 def _lanes(count: int) -> Lanes:
-    return Here(Player) if count == 1 else ProcessLanes(Player, count)
+    return InlineLane(Player) if count == 1 else ProcessLanes(Player, count)
 
 
 def _one(
@@ -91,7 +91,7 @@ def _one(
     lanes = _lanes(count)
     with closing(lanes):
         store = Store(plan, backend)
-        play_golden_runs(plan, lanes, backend)
+        play_baseline_runs(plan, lanes, backend)
         tally = conduct(store, folder, lanes)
         found = draw_map(plan, store.trials(), backend=backend)
     write_map(found, folder)

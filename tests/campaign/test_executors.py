@@ -12,7 +12,7 @@ from lanes_samples import Deadly, Idle
 
 from straybit.backends.clock import LIVE
 from straybit.campaign import executors
-from straybit.campaign.executors import Dask, ExecutorError, Here, ProcessLanes
+from straybit.campaign.executors import Dask, ExecutorError, InlineLane, ProcessLanes
 from straybit.campaign.reference.player import Player
 from straybit.campaign.spec import Setup, TrialSpec
 
@@ -31,7 +31,7 @@ def outcomes(played):
 @pytest.fixture(scope="module")
 def alone():
     """Every spec, played in this process."""
-    lanes = Here(Player)
+    lanes = InlineLane(Player)
     found = outcomes(lanes.run("sim", SPECS))
     lanes.close()
     return found
@@ -99,7 +99,7 @@ def test_a_trial_that_kills_its_workers_is_invalid_and_the_others_are_not():
 def test_what_a_trial_raises_reaches_the_caller():
     """The error for an impossible flip reaches the caller."""
     wrong = TrialSpec(id="abcdef-0", flips=("1/gossip-1:gossip-2/up/state/0",))
-    lanes = Here(Player)
+    lanes = InlineLane(Player)
     with pytest.raises(ValueError, match="needs KIND"):
         lanes.run("sim", [wrong])
 

@@ -17,7 +17,7 @@ from straybit import BitFlip
 from straybit.backends.containers.engine import find_engine
 from straybit.backends.containers.leftovers import find_leftovers, remove
 from straybit.targets.reference.restore_plan import staged_plan
-from straybit.targets.reference.standing import NoClusterError, attach, end, read_card
+from straybit.targets.reference.standing import NoClusterError, attach, end, read_cluster_file
 from straybit_nodes.topology import GENERATION, Topology
 
 pytestmark = pytest.mark.proof
@@ -188,7 +188,7 @@ def test_a_node_that_was_started_again_is_reached(small):
 
 def test_a_small_one_ends_when_it_is_told_to(small):
     """Keeper, proxies and nodes are gone when `down` returns."""
-    card = read_card(small.folder)
+    card = read_cluster_file(small.folder)
     family = [psutil.Process(card.pid), *psutil.Process(card.pid).children(recursive=True)]
     with left_of(card.run) as left:
         assert len(left()) == (5 + 2 + 1 if card.run else 0)
@@ -205,7 +205,7 @@ def test_containers_outlive_a_keeper_that_was_killed(docker_engine, tmp_path):
         words = [sys.executable, "-c", START + STAY, "docker", straybit.folder]
         with subprocess.Popen(words, stdout=subprocess.PIPE) as parent:
             assert parent.stdout.readline() == b"up\n"
-            card = read_card(straybit.folder)
+            card = read_cluster_file(straybit.folder)
             os.kill(card.pid, signal.SIGKILL)
         with left_of(card.run) as left:
             for command in ("status", "down"):
@@ -331,7 +331,7 @@ def test_down_ends_everything(alone):
     Later commands exit with 2.
     """
     straybit, folder = alone, alone.folder
-    keeper = psutil.Process(read_card(folder).pid)
+    keeper = psutil.Process(read_cluster_file(folder).pid)
     family = [keeper, *keeper.children(recursive=True)]
     assert len(family) > 20
     straybit("cluster", "down")
@@ -347,7 +347,7 @@ def test_a_keeper_that_was_killed_leaves_nothing(alone):
     status and down say that the cluster is gone, and down forgets it.
     """
     straybit = alone
-    keeper = psutil.Process(read_card(alone.folder).pid)
+    keeper = psutil.Process(read_cluster_file(alone.folder).pid)
     family = keeper.children(recursive=True)
     os.kill(keeper.pid, signal.SIGKILL)
     assert psutil.wait_procs(family, timeout=10)[1] == []

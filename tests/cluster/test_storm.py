@@ -16,7 +16,7 @@ import time
 import pytest
 
 from straybit.targets.reference.control import ControlError
-from straybit.targets.reference.host_faults import BitRot, Kill, Pause, heal, strike
+from straybit.targets.reference.host_faults import BitRot, Kill, Pause, apply_fault, heal
 from straybit.targets.reference.probe import wait_steady
 from straybit.workload.ledger import digest
 from straybit.workload.s3_clients import S3
@@ -133,7 +133,7 @@ class Storm(threading.Thread):
             self.rot(rotten)
         kind, duration_s = ((Kill, DOWN_S), (Pause, PAUSED_S))[sum(self.faults.values()) % 2]
         self.faults[kind] += 1
-        strike(self.cluster, kind(victim))
+        apply_fault(self.cluster, kind(victim))
         self.ended.wait(duration_s)
         heal(self.cluster, kind(victim))
 
@@ -144,7 +144,7 @@ class Storm(threading.Thread):
             bit = self.random.randrange(8 * aim.size)
             try:
                 self.receipts.append(
-                    strike(self.cluster, BitRot(name, BUCKET, aim.key, bit // 8, bit % 8))
+                    apply_fault(self.cluster, BitRot(name, BUCKET, aim.key, bit // 8, bit % 8))
                 )
             except ControlError:
                 return  # overwritten or in quarantine in between

@@ -16,7 +16,7 @@ from xml.etree import ElementTree as ET
 import pytest
 import redis
 
-from straybit.capture.addresses import address_in
+from straybit.capture.addresses import parse_server_address
 from straybit.capture.link_names import link_names
 from straybit.check.report.files import rewrite
 
@@ -423,7 +423,7 @@ def test_a_repetition_that_hangs_or_dies_does_not_end_the_check(
     """After a repetition hangs or dies, the next runs in a new process,
     unless closing connections ended it.
     """
-    link = next(link_names(*address_in(server.connection_url)))
+    link = next(link_names(*parse_server_address(server.connection_url)))
     result = check(
         f"""
         import os, signal, time

@@ -16,7 +16,7 @@ import psutil
 import pytest
 
 from straybit.backends.clock import LIVE
-from straybit.capture.addresses import address_in
+from straybit.capture.addresses import parse_server_address
 from straybit.cli import main
 
 pytestmark = [pytest.mark.fetched, pytest.mark.timeout(400)]
@@ -220,7 +220,7 @@ def test_s3_has_a_row_for_each_client():
 def serve(address, *words):
     def answers():
         with socket.socket() as client:
-            return client.connect_ex(address_in(address)) == 0
+            return client.connect_ex(parse_server_address(address)) == 0
 
     with subprocess.Popen(["rclone", "serve", *words, "-q", f"--addr={address}", "data"]) as server:
         try:

@@ -138,7 +138,7 @@ def _open_journal(store: Store, folder: Path, command: str) -> Iterator[Journal]
             store.save(folder)
 
 
-def play_golden_runs(plan: Plan, lanes: Lanes, backend: str) -> None:
+def play_baseline_runs(plan: Plan, lanes: Lanes, backend: str) -> None:
     """Play two baseline runs: the plan's first trial, which is a control.
 
     Raises BackendError if a run is not MASKED, loses a request, or sends another message than

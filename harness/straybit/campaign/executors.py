@@ -64,7 +64,7 @@ class Lanes:
         raise NotImplementedError
 
 
-class Here(Lanes):
+class InlineLane(Lanes):
     """Plays trials one after the other, in this process."""
 
     def close(self) -> None:

@@ -8,7 +8,7 @@ from random import Random
 
 import msgspec
 
-from straybit.campaign.spec import MessageSelector, Setup, TrialSpec, setup_word
+from straybit.campaign.spec import MessageSelector, Setup, TrialSpec, trial_id_prefix
 from straybit.stats import sample_size
 from straybit_faults import wire
 from straybit_faults.flip import FieldAim, Flip, Link
@@ -56,7 +56,7 @@ class RecordedField(MessageField, frozen=True, kw_only=True):
         return self.cls in GUARD_CLASSES
 
 
-class Recorded(msgspec.Struct, frozen=True, kw_only=True):
+class RecordedMessage(msgspec.Struct, frozen=True, kw_only=True):
     """A message as recorded: link, length and fields, in order.
 
     `crc` is the CRC32C of the whole message.
@@ -83,7 +83,7 @@ class Plan(msgspec.Struct, frozen=True, kw_only=True):
     `sizes` has the number of bits by field, `drawn` how many of them are tried.
     """
 
-    message: Recorded
+    message: RecordedMessage
     setup: Setup
     whole: bool
     flips: tuple[str, ...]
@@ -93,7 +93,7 @@ class Plan(msgspec.Struct, frozen=True, kw_only=True):
 
     def trials(self) -> tuple[TrialSpec, ...]:
         """Return every trial. The number at the end of its id is its position in the plan."""
-        prefix = setup_word(self.setup, self.flips)
+        prefix = trial_id_prefix(self.setup, self.flips)
         return tuple(
             TrialSpec(id=f"{prefix}-{number}", flips=(flip,), setup=self.setup)
             for number, flip in enumerate(self.flips)
@@ -102,7 +102,7 @@ class Plan(msgspec.Struct, frozen=True, kw_only=True):
 
 def describe_message(
     aimed: MessageSelector, message: wire.Message, frame: bytes, crc: str = ""
-) -> Recorded:
+) -> RecordedMessage:
     """Return what a wire parsed from `frame`, without the fields whose length is unknown."""
     fields = tuple(
         RecordedField(
@@ -116,11 +116,11 @@ def describe_message(
         for field in message.fields
         if field.length
     )
-    return Recorded(aimed=aimed, length=len(frame), fields=fields, crc=crc)
+    return RecordedMessage(aimed=aimed, length=len(frame), fields=fields, crc=crc)
 
 
 def census(
-    message: Recorded,
+    message: RecordedMessage,
     setup: Setup,
     *,
     repair: bool = False,
@@ -138,7 +138,7 @@ def census(
 
 
 def sample(
-    message: Recorded,
+    message: RecordedMessage,
     setup: Setup,
     margin: Margin,
     *,
@@ -203,7 +203,7 @@ def allocate(sizes: dict[str, int], wanted: int) -> dict[str, int]:
     return shares
 
 
-def _select_fields(message: Recorded, names: Sequence[str]) -> tuple[RecordedField, ...]:
+def _select_fields(message: RecordedMessage, names: Sequence[str]) -> tuple[RecordedField, ...]:
     if not names:
         return message.fields
     for name in sorted(names):
@@ -214,7 +214,7 @@ def _select_fields(message: Recorded, names: Sequence[str]) -> tuple[RecordedFie
 
 
 def _plan(
-    message: Recorded,
+    message: RecordedMessage,
     setup: Setup,
     fields: Sequence[RecordedField],
     wanted: int,

@@ -80,7 +80,7 @@ def describe_unseen(selector: MessageSelector, seen: Iterable[str]) -> str:
     )
 
 
-def setup_word(setup: Setup, flips: Iterable[str]) -> str:
+def trial_id_prefix(setup: Setup, flips: Iterable[str]) -> str:
     """Return six hex digits that identify a setup and a plan. They begin each trial's id."""
     members = msgspec.to_builtins(setup)
     if not setup.target:

@@ -10,7 +10,7 @@ import msgspec
 
 from straybit.backends import BackendError
 from straybit.backends.processes.fork_server import LazyForkServer
-from straybit.campaign.space import Recorded, describe_message
+from straybit.campaign.space import RecordedMessage, describe_message
 from straybit.campaign.spec import MessageSelector, NeverCameError, TrialSpec, describe_unseen
 from straybit.capture.messages import CapturedMessage, TrafficReader
 from straybit.experiment.model import Probe
@@ -165,7 +165,7 @@ def _add_doubt(record: Record, doubt: str) -> Record:
     return msgspec.structs.replace(record, unattributed=(*record.unattributed, doubt))
 
 
-def record_message(system: System, selector: MessageSelector) -> Recorded:
+def record_message(system: System, selector: MessageSelector) -> RecordedMessage:
     """Return the message that `selector` names. Connections on its link are opened again.
 
     Raises NeverCameError, and FlipIdError for an unknown link.

@@ -60,7 +60,7 @@ class _Server(NamedTuple):
     places: list[_Place]
 
 
-def address_in(text: str) -> tuple[str, int]:
+def parse_server_address(text: str) -> tuple[str, int]:
     """Return host and port of a URL, of HOST:PORT, or of a driver's connection string.
 
     Raises ValueError.
@@ -88,10 +88,10 @@ def addresses_of(
     ports = [name for name, text in settings.items() if text.isdecimal()]
     paired = {}
     for host, port in _pair_variables(hosts, ports):
-        address = address_in(f"{settings[host]}:{settings[port]}")
+        address = parse_server_address(f"{settings[host]}:{settings[port]}")
         paired[host] = address
         paired[port] = address
-    return {name: paired.get(name) or address_in(text) for name, text in settings.items()}
+    return {name: paired.get(name) or parse_server_address(text) for name, text in settings.items()}
 
 
 def _is_bare_host(text: str) -> bool:

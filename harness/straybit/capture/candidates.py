@@ -94,7 +94,7 @@ class Candidate(msgspec.Struct, frozen=True, kw_only=True):
             str(self.ordinal),
         )
 
-    def shot_at(self, field: str, bit: int, value: str, *, control: bool) -> PlannedFlip:
+    def flip_at(self, field: str, bit: int, value: str, *, control: bool) -> PlannedFlip:
         """Return the flip of a bit in this message."""
         return PlannedFlip(
             test=self.test,
@@ -111,14 +111,14 @@ class Candidate(msgspec.Struct, frozen=True, kw_only=True):
         )
 
 
-def shots_of(flip: Flip, targets: Sequence[Candidate]) -> Iterator[PlannedFlip]:
+def planned_flips_of(flip: Flip, targets: Sequence[Candidate]) -> Iterator[PlannedFlip]:
     """Yield `flip` once for every test that sends the message at which it is aimed."""
     if not isinstance(flip.aim, FieldAim):
         return
     field_name = flip.aim.field
     bit = flip.aim.bits[0]
     for candidate in targets:
-        planned = candidate.shot_at(field_name, bit, "", control=flip.control)
+        planned = candidate.flip_at(field_name, bit, "", control=flip.control)
         field = candidate.sent.field(field_name)
         if planned.flip != flip or field is None:
             continue

@@ -115,7 +115,7 @@ def write_baseline(path: Path, values: Iterable[JudgedValue]) -> int:
     noticed_by: _NoticedBy = {}
     for value in values:
         if value.verdict is Protection.PROTECTED:
-            noticed_by[value.shot.kind, value.shot.direction, value.name] = value.noticed_by
+            noticed_by[value.planned.kind, value.planned.direction, value.name] = value.noticed_by
     if noticed_by:
         content = msgspec.json.encode(mask_data(Baseline(_sorted_values(noticed_by))))
         path.parent.mkdir(parents=True, exist_ok=True)
@@ -137,18 +137,18 @@ def compare(
     lost: dict[ValueKey, JudgedValue] = {}
     missing = []
     for expected in baseline:
-        similar = [value for value in values if expected.matches(value.shot.value_key)]
-        exact = [value for value in similar if value.shot.kind == expected.message]
+        similar = [value for value in values if expected.matches(value.planned.value_key)]
+        exact = [value for value in similar if value.planned.kind == expected.message]
         renamed = [
             value
             for value in similar
-            if (value.shot.kind, value.shot.direction) not in known_messages
+            if (value.planned.kind, value.planned.direction) not in known_messages
         ]
         matches = exact or renamed
         if any(value.verdict is Protection.PROTECTED for value in matches):
             continue
         if exact or (renamed and expected not in pending):
-            lost |= {value.shot.value_key: value for value in matches}
+            lost |= {value.planned.value_key: value for value in matches}
         else:
             missing.append(expected)
     return Comparison(tuple(lost.values()), tuple(missing))

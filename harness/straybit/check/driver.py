@@ -17,8 +17,8 @@ from straybit.check.tracing.explain import ChecksumOverride, TracedFlip, flipped
 from straybit.experiment.model import Probe
 from straybit.experiment.rerun import BASELINE_LIMIT_S, ProxiedNetwork, Rerun, RerunDriver
 from straybit.experiment.runner import BASELINE_RUNS, OutOfTimeError, Runner
-from straybit.experiment.wire_evidence import Located, locate, wire_evidence
-from straybit.state.facts import UsualFacts, differences, expect
+from straybit.experiment.wire_evidence import LocatedMessage, locate, wire_evidence
+from straybit.state.facts import BaselineFacts, differences, expect
 
 HANG_FACTOR = 10
 """A run with a flip hangs if it takes this many times as long as the slowest baseline run."""
@@ -36,7 +36,7 @@ class CheckDriver:
     ) -> None:
         self.inside = inside
         self.recordings: dict[str, Recording] = {}
-        self.states: dict[str, UsualFacts | None] = {}
+        self.states: dict[str, BaselineFacts | None] = {}
         self.skipped: list[Skipped] = []
         self.listed: dict[str, int] = {}
         """The number of exceptions of `straybit_integrity_errors` in baseline runs."""
@@ -104,7 +104,7 @@ class CheckDriver:
             self._exceptions[subject] = frozenset(self._observe(run).seen.raised)
         return self._exceptions.get(subject, ())
 
-    def locate_in_baselines(self, flip: PlannedFlip) -> list[Located]:
+    def locate_in_baselines(self, flip: PlannedFlip) -> list[LocatedMessage]:
         """Return the message that a flip is aimed at, in each baseline run."""
         return [locate(flip, capture) for capture in self.recordings[flip.test].exchanges]
 
@@ -151,7 +151,7 @@ class CheckDriver:
         if self.inside is not None:
             self.inside.watch(None, believes=False, follows=follows)
 
-    def _watch_flip(self, traced: TracedFlip, baseline: Located) -> None:
+    def _watch_flip(self, traced: TracedFlip, baseline: LocatedMessage) -> None:
         if self.inside is None:
             return
         damage = flipped_bytes(baseline.message, traced.flip.field, traced.flip.bit)

@@ -8,7 +8,7 @@ from straybit.capture.candidates import PlannedFlip, value_at
 from straybit.capture.change import changed_value
 from straybit.capture.messages import CapturedMessage
 from straybit.check.driver import CheckDriver
-from straybit.check.judge import FlipResult, ending_of
+from straybit.check.judge import FlipResult, result_of
 from straybit.check.observation import SubjectRun
 from straybit.check.result import Repetition
 from straybit.check.tracing.explain import (
@@ -49,9 +49,9 @@ class FlipJudge:
         is_certain = True
         if not flip.control and run.evidence.delivered:
             run, is_certain = yield from self._explain(probe, run)
-        result = ending_of(run.evidence)
+        result = result_of(run.evidence)
         return Repetition(
-            shot=_with_value_hit(flip, run.sent, baseline),
+            planned=_with_value_hit(flip, run.sent, baseline),
             ending=result,
             evidence=run.evidence,
             receipt=run.receipt,
@@ -77,13 +77,13 @@ class FlipJudge:
         """Explain a run of a command, or of a test whose process died."""
         flip = probe.fault.flip
         completed = self._complete_from_outside(flip, run)
-        if ending_of(completed.evidence) not in FINDINGS or not self._confirms:
+        if result_of(completed.evidence) not in FINDINGS or not self._confirms:
             return completed, True
 
-        def result_of(attempt: SubjectRun) -> FlipResult:
-            return ending_of(self._complete_from_outside(flip, attempt).evidence)
+        def effect_of(attempt: SubjectRun) -> FlipResult:
+            return result_of(self._complete_from_outside(flip, attempt).evidence)
 
-        is_certain, _ = yield from happens_again(probe, run, result_of)
+        is_certain, _ = yield from happens_again(probe, run, effect_of)
         return completed, is_certain
 
     def _complete_from_outside(self, flip: PlannedFlip, run: SubjectRun) -> SubjectRun:

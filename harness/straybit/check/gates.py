@@ -10,7 +10,7 @@ import msgspec
 from straybit.capture.candidates import ValueKey
 from straybit.check.baseline import BaselineReader, BaselineValue, compare, write_baseline
 from straybit.check.report.coverage import MessageCoverage, coverage_of, row_name
-from straybit.check.result import MORE_TIME, Repetition, Result
+from straybit.check.result import MORE_TIME, CheckResult, Repetition
 from straybit.check.session import CheckSession
 from straybit.check.values import (
     ENOUGH,
@@ -67,14 +67,14 @@ def _is_certain(flips: Sequence[Repetition]) -> bool:
 
 
 def judge_gates(
-    result: Result,
+    result: CheckResult,
     *,
     fail_under: float | None = None,
     baseline: BaselineReader | None = None,
     baseline_file: Path | None = None,
 ) -> Gates:
     """Compare a result with the limits. Without a `baseline`, write one to `baseline_file`."""
-    if any(repetition.shot.control for repetition in result.repetitions):
+    if any(repetition.planned.control for repetition in result.repetitions):
         return Gates()  # no bit was changed
     total = coverage_of(result.repetitions).total
     expectations: list[Expectation] = []
@@ -115,7 +115,7 @@ def _compare_with_limit(total: MessageCoverage, limit: float) -> Expectation:
 
 
 def _compare_with_baseline(
-    result: Result, values: Sequence[JudgedValue], expected: Sequence[BaselineValue]
+    result: CheckResult, values: Sequence[JudgedValue], expected: Sequence[BaselineValue]
 ) -> Expectation:
     """Return whether the baseline's values are still protected. Raises _InconclusiveError."""
     # One message that still protects a value is enough, so messages are also judged one by one.
@@ -139,13 +139,13 @@ def _compare_with_baseline(
     if missing:
         text += f" ({missing} were not found)"
     losses = [
-        f"{row_name(value.shot)}: {value.name} {_LOST_VERDICTS[value.verdict]}"
+        f"{row_name(value.planned)}: {value.name} {_LOST_VERDICTS[value.verdict]}"
         for value in comparison.lost
     ]
     return Expectation(text=text, met=not losses, detail="; ".join(losses))
 
 
-def _pending_values(expected: Sequence[BaselineValue], result: Result) -> set[BaselineValue]:
+def _pending_values(expected: Sequence[BaselineValue], result: CheckResult) -> set[BaselineValue]:
     """Return the baseline's values that the check may not have got to."""
     if any(skipped.why.endswith(MORE_TIME) for skipped in result.skipped):
         return set(expected)  # a test that was skipped for time may send any of them
@@ -153,15 +153,15 @@ def _pending_values(expected: Sequence[BaselineValue], result: Result) -> set[Ba
     return {value for value in expected if any(map(value.matches, untried))}
 
 
-def _require_enough_values(result: Result, values: Sequence[JudgedValue]) -> None:
+def _require_enough_values(result: CheckResult, values: Sequence[JudgedValue]) -> None:
     """Raise _InconclusiveError if too few values were tried to compare the result with a limit.
 
     A value was tried if a flip passed, or if enough were noticed.
     """
     needed_flips = result.values(ENOUGH)  # some values have fewer plausible bits than that
-    tried = {flip.shot.value_key for flip in result.repetitions if flip.evidence.is_harmless}
+    tried = {flip.planned.value_key for flip in result.repetitions if flip.evidence.is_harmless}
     for value in values:
-        key = value.shot.value_key
+        key = value.planned.value_key
         if value.verdict is Protection.THROUGH or value.flips >= needed_flips[key]:
             tried.add(key)
     tried &= needed_flips.keys()
@@ -172,7 +172,7 @@ def _require_enough_values(result: Result, values: Sequence[JudgedValue]) -> Non
         )
 
 
-def _advice_for_untried(result: Result, *options: str) -> str:
+def _advice_for_untried(result: CheckResult, *options: str) -> str:
     """Return why values were not tried, or else advise raising these limits."""
     flipped_subjects = {target.test for target in result.targets}
     for skipped in result.skipped:

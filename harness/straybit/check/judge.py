@@ -102,7 +102,7 @@ def outcome_of(evidence: FlipEvidence) -> Outcome:
     )
 
 
-def ending_of(evidence: FlipEvidence) -> FlipResult:
+def result_of(evidence: FlipEvidence) -> FlipResult:
     """Return the outcome in the words of a check."""
     return {
         Outcome.INVALID: FlipResult.INVALID,

@@ -9,7 +9,7 @@ import msgspec
 from straybit.capture.messages import Capture, CapturedMessage
 from straybit.check.judge import FlipEvidence
 from straybit.check.tracing.digests import Digests, FlippedBytes
-from straybit.experiment.wire_evidence import ANSWERED
+from straybit.experiment.wire_evidence import ERROR_REPLY_WORDS
 from straybit.state.facts import StoredFacts
 from straybit_faults.receipt import Receipt
 
@@ -93,4 +93,4 @@ class SubjectRun(msgspec.Struct, frozen=True, kw_only=True):
     @property
     def refusals(self) -> tuple[str, ...]:
         """The error replies that no baseline run got."""
-        return tuple(text for text in self.evidence.wire if ANSWERED in text)
+        return tuple(text for text in self.evidence.wire if ERROR_REPLY_WORDS in text)

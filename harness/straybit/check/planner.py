@@ -47,7 +47,7 @@ def draw(
                 del remaining[key]
                 continue
             candidate, value, bit = choice
-            yield candidate.shot_at(value.field, bit, value.name, control=control)
+            yield candidate.flip_at(value.field, bit, value.name, control=control)
 
 
 def _choose_bits(

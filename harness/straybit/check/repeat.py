@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from straybit.capture.candidates import Candidate, PlannedFlip, shots_of
+from straybit.capture.candidates import Candidate, PlannedFlip, planned_flips_of
 from straybit_faults.flip import Flip, Link
 
 
@@ -14,11 +14,11 @@ def flips_to_repeat(flip: Flip, targets: Sequence[Candidate]) -> list[PlannedFli
     A link is named after its server's address, which may have changed since the report.
     So if the named link does not carry the message, look for it on all other links.
     """
-    on_named_link = list(shots_of(flip, targets))
+    on_named_link = list(planned_flips_of(flip, targets))
     if on_named_link:
         return on_named_link
     on_other_links: list[PlannedFlip] = []
     for link in sorted({target.sent.link for target in targets}):
         moved = Flip(Link.parse(link), flip.direction, flip.aim, flip.control)
-        on_other_links += shots_of(moved, targets)
+        on_other_links += planned_flips_of(moved, targets)
     return on_other_links

@@ -27,7 +27,7 @@ class Repetition(msgspec.Struct, frozen=True, kw_only=True):
     `confirmed` is False for a finding that could not be reproduced.
     """
 
-    shot: PlannedFlip
+    planned: PlannedFlip
     ending: FlipResult
     evidence: FlipEvidence
     receipt: Receipt | None = None
@@ -43,7 +43,7 @@ class Skipped(msgspec.Struct, frozen=True):
     why: str
 
 
-class Result(msgspec.Struct, frozen=True, kw_only=True):
+class CheckResult(msgspec.Struct, frozen=True, kw_only=True):
     """The result of a check.
 
     `targets` are the messages that could be flipped, also of subjects that were skipped later.
@@ -83,7 +83,7 @@ class Result(msgspec.Struct, frozen=True, kw_only=True):
 
     def untried(self) -> list[ValueKey]:
         """Return the values in which no flip was delivered."""
-        tried = {flip.shot.value_key for flip in self.repetitions if flip.evidence.delivered}
+        tried = {flip.planned.value_key for flip in self.repetitions if flip.evidence.delivered}
         return [key for key in self.values(1) if key not in tried]
 
     def repeat_command(self, planned: PlannedFlip) -> str:
@@ -94,11 +94,11 @@ class Result(msgspec.Struct, frozen=True, kw_only=True):
         return quote_command(["pytest", planned.test, *options])
 
 
-def merge(results: Sequence[Result]) -> Result:
+def merge(results: Sequence[CheckResult]) -> CheckResult:
     """Add up the results of several processes, at least one."""
     not_reached = chain.from_iterable(result.not_reached for result in results)
     ignored = chain.from_iterable(result.ignored for result in results)
-    return Result(
+    return CheckResult(
         seed=results[0].seed,
         began=min(result.began for result in results),
         targets=tuple(chain.from_iterable(result.targets for result in results)),

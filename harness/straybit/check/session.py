@@ -30,13 +30,13 @@ from straybit.check.driver import CheckDriver
 from straybit.check.flip_judge import FlipJudge
 from straybit.check.observation import Inside
 from straybit.check.planner import draw
-from straybit.check.result import Repetition, Result, Skipped
+from straybit.check.result import CheckResult, Repetition, Skipped
 from straybit.check.tracing.explain import TracedFlip
 from straybit.check.values import is_settled
 from straybit.experiment.loop import ExperimentLimits, run_experiment, settle
 from straybit.experiment.model import Probe
 from straybit.experiment.runner import Runner
-from straybit.state.facts import UsualFacts
+from straybit.state.facts import BaselineFacts
 
 
 class CheckSession:
@@ -79,7 +79,7 @@ class CheckSession:
         return self.driver.recordings
 
     @property
-    def states(self) -> dict[str, UsualFacts | None]:
+    def states(self) -> dict[str, BaselineFacts | None]:
         """What each subject leaves behind in baseline runs; None if that is not known."""
         return self.driver.states
 
@@ -141,14 +141,14 @@ class CheckSession:
     def add(self, repetition: Repetition) -> None:
         """Add the result of a flip to `repetitions`."""
         self.repetitions.append(repetition)
-        self._by_value[repetition.shot.value_key].append(repetition)
+        self._by_value[repetition.planned.value_key].append(repetition)
         self.on_repetition(repetition)
 
     def _draw_untried(
         self, targets: Sequence[Candidate], is_done: Callable[[ValueKey], bool]
     ) -> Iterator[PlannedFlip]:
         """Yield flips, without those of an earlier call of `run`."""
-        tried = {(earlier.shot.test, earlier.shot.flip) for earlier in self.repetitions}
+        tried = {(earlier.planned.test, earlier.planned.flip) for earlier in self.repetitions}
         for flip in draw(targets, self.seed, is_settled=is_done):
             if (flip.test, flip.flip) not in tried:
                 yield flip
@@ -163,7 +163,7 @@ class CheckSession:
             yield first
             yield from flips
 
-    def result(self) -> Result:
+    def result(self) -> CheckResult:
         """Return the result so far."""
         not_reached: set[str] = set()
         for recording in self.recordings.values():
@@ -173,7 +173,7 @@ class CheckSession:
         for state in states.values():
             ignored += state.ignored
         recordings = self._flipped_recordings | self.recordings
-        return Result(
+        return CheckResult(
             seed=self.seed,
             began=self._began,
             targets=self._targets_in(recordings.values()),

@@ -38,7 +38,7 @@ class Protection(StrEnum):
 class JudgedValue(msgspec.Struct, frozen=True, kw_only=True):
     """One value in one kind of message, with its flips; `example` is the one that decides."""
 
-    shot: PlannedFlip
+    planned: PlannedFlip
     verdict: Protection
     flips: int
     example: Repetition
@@ -46,7 +46,7 @@ class JudgedValue(msgspec.Struct, frozen=True, kw_only=True):
     @property
     def name(self) -> str:
         """The value's name."""
-        return self.shot.value
+        return self.planned.value
 
     @property
     def noticed_by(self) -> str:
@@ -61,7 +61,7 @@ class JudgedValue(msgspec.Struct, frozen=True, kw_only=True):
 def lets_through(repetition: Repetition) -> bool:
     """Return whether damage passed: nothing noticed it, or only the test did."""
     evidence = repetition.evidence
-    if not repetition.confirmed or repetition.shot.control:
+    if not repetition.confirmed or repetition.planned.control:
         return False
     if evidence.is_harmless or evidence.is_unread:
         return False
@@ -79,13 +79,13 @@ def judge_values(
     flips_by_value: dict[object, list[Repetition]] = defaultdict(list)
     for repetition in repetitions:
         if _counts(repetition):
-            flips_by_value[key(repetition.shot)].append(repetition)
+            flips_by_value[key(repetition.planned)].append(repetition)
     return tuple(_judge_value(flips) for flips in flips_by_value.values())
 
 
 def _counts(repetition: Repetition) -> bool:
     """Return whether a flip really changed a value that the subject uses."""
-    if not repetition.shot.value or repetition.shot.control:
+    if not repetition.planned.value or repetition.planned.control:
         return False
     return repetition.ending is not FlipResult.INVALID and not repetition.evidence.is_harmless
 
@@ -126,7 +126,9 @@ def _judge_value(flips: Sequence[Repetition]) -> JudgedValue:
     flips = [flip for flip in flips if is_telling(flip)] or flips
 
     def judged(verdict: Protection, example: Repetition) -> JudgedValue:
-        return JudgedValue(shot=example.shot, verdict=verdict, flips=len(flips), example=example)
+        return JudgedValue(
+            planned=example.planned, verdict=verdict, flips=len(flips), example=example
+        )
 
     for flip in flips:
         if lets_through(flip):

@@ -34,8 +34,8 @@ def confirm(session: CheckSession) -> None:
         finding = _next_unconfirmed(session, repeated)
         if finding is None:
             return
-        repeated.add(finding.shot)
-        probe = Probe(finding.shot.test, finding.shot)
+        repeated.add(finding.planned)
+        probe = Probe(finding.planned.test, finding.planned)
         attempts = happens_again(probe, finding, lambda repetition: repetition.ending)
         is_certain, _second = run_attempts(_JudgedRuns(session), attempts)
         if not is_certain:
@@ -45,7 +45,7 @@ def confirm(session: CheckSession) -> None:
 
 def _next_unconfirmed(session: CheckSession, repeated: set[PlannedFlip]) -> Repetition | None:
     for finding in worst(session.repetitions):
-        is_new = finding.ending is FlipResult.PASSED and finding.shot not in repeated
-        if is_new and finding.shot.test in session.recordings:
+        is_new = finding.ending is FlipResult.PASSED and finding.planned not in repeated
+        if is_new and finding.planned.test in session.recordings:
             return finding
     return None

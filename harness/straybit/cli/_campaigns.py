@@ -10,7 +10,7 @@ from pathlib import Path
 
 import click
 
-from straybit.campaign.executors import Dask, Here, Lanes, ProcessLanes
+from straybit.campaign.executors import Dask, InlineLane, Lanes, ProcessLanes
 from straybit.campaign.reference.player import Player
 from straybit.campaign.spec import Setup, TrialSpec
 from straybit.campaign.store import DATABASE, StoreError, read_campaign
@@ -86,7 +86,7 @@ def open_executor(lanes: int, scheduler: str | None = None) -> Lanes:
     """Return the executor that these options ask for. Raises ExecutorError."""
     if scheduler:
         return Dask(Player, scheduler)
-    return Here(Player) if lanes == 1 else ProcessLanes(Player, lanes)
+    return InlineLane(Player) if lanes == 1 else ProcessLanes(Player, lanes)
 
 
 def record_stepped_run(

@@ -11,13 +11,13 @@ from pathlib import Path
 import click
 from rich.console import Console
 
-from straybit.campaign.conduct import Tally, conduct, play_golden_runs
+from straybit.campaign.conduct import Tally, conduct, play_baseline_runs
 from straybit.campaign.diff import check_comparable, read_map
 from straybit.campaign.files import write_files
 from straybit.campaign.map import Map
 from straybit.campaign.map_words import map_text
 from straybit.campaign.reference.record import record_message
-from straybit.campaign.space import Margin, Plan, Recorded, census, sample
+from straybit.campaign.space import Margin, Plan, RecordedMessage, census, sample
 from straybit.campaign.spec import MessageSelector, Setup
 from straybit.campaign.stop import Stop, read_stop
 from straybit.campaign.store import Store, StoreError, journal_paths, read_campaign
@@ -45,7 +45,7 @@ from straybit.journal.head import command_line, run_id
 from straybit.journal.result import exit_code
 from straybit.quoting import gate
 from straybit.targets.compose.target import Compose
-from straybit.targets.reference.settings import defences_word
+from straybit.targets.reference.settings import format_defences
 from straybit.targets.start import find_target
 
 
@@ -172,7 +172,7 @@ def command(
             _show_progress(as_json=as_json) as progress,
         ):
             if store.done < len(store.plan.flips) and not rebuild:
-                play_golden_runs(store.plan, executor, store.backend)
+                play_baseline_runs(store.plan, executor, store.backend)
             tally = conduct(
                 store,
                 folder,
@@ -201,7 +201,9 @@ def _choose_message(
     return selector
 
 
-def _record_on_target(selector: MessageSelector, setup: Setup, *, is_parallel: bool) -> Recorded:
+def _record_on_target(
+    selector: MessageSelector, setup: Setup, *, is_parallel: bool
+) -> RecordedMessage:
     if is_parallel and isinstance(find_target(setup.target), Compose):
         raise ValueError("a compose application runs only once; leave out --lanes and --scheduler")
     with closing(TargetPlayer()) as player:
@@ -215,7 +217,7 @@ def _make_folder(out: Path | None, plan: Plan) -> Path:
     """
     selector = plan.message.aimed
     name = f"campaign-{selector.link.replace(':', '+')}-{selector.kind}"
-    defences = defences_word(plan.setup.defences)
+    defences = format_defences(plan.setup.defences)
     folder = out or Path("straybit-out") / run_id(name, plan.setup.seed, defences)
     if journal_paths(folder):
         raise StoreError(

@@ -23,7 +23,7 @@ from straybit.check.report.files import remove_files, write_reports
 from straybit.check.report.reader import RecordedCheck
 from straybit.check.report.terminal import result_lines
 from straybit.check.report.writer import CheckJournal
-from straybit.check.result import Repetition, Result
+from straybit.check.result import CheckResult, Repetition
 from straybit.cli._errors import one_line
 from straybit.cli._options import (
     DURATION,
@@ -178,7 +178,7 @@ def command(
             baseline=None if baseline_file is None else read_baseline(baseline_file),
         )
 
-    def judge(result: Result) -> Gates:
+    def judge(result: CheckResult) -> Gates:
         if settings.repeat is not None or not result.has_delivered_flips:
             return Gates()
         return judge_gates(
@@ -223,14 +223,14 @@ def _open_journal(folder: Path, settings: CommandSettings) -> CheckJournal:
 
 
 def _run(
-    settings: CommandSettings, journal: CheckJournal, judge: Callable[[Result], Gates]
+    settings: CommandSettings, journal: CheckJournal, judge: Callable[[CheckResult], Gates]
 ) -> None:
     """Check the command, and close the journal however the check ends."""
     check: CommandCheck | None = None
 
-    def result_so_far() -> Result:
+    def result_so_far() -> CheckResult:
         if check is None:
-            return Result(seed=settings.seed, targets=(), repetitions=())
+            return CheckResult(seed=settings.seed, targets=(), repetitions=())
         return check.result()
 
     try:

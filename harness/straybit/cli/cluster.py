@@ -22,7 +22,7 @@ from straybit.targets.reference.backends import BACKENDS
 from straybit.targets.reference.cluster import Cluster
 from straybit.targets.reference.settings import Settings
 from straybit.targets.reference.standing import end, start
-from straybit.targets.reference.standing.cluster_file import FOLDER, Card
+from straybit.targets.reference.standing.cluster_file import FOLDER, ClusterFile
 from straybit.targets.reference.standing.lookup import find_cluster
 from straybit.targets.reference.standing.status import Status, read_status
 
@@ -117,7 +117,7 @@ def _url(address: tuple[str, int]) -> str:
     return f"http://{host}:{port}"
 
 
-def _as_json(card: Card, folder: Path) -> dict[str, object]:
+def _as_json(card: ClusterFile, folder: Path) -> dict[str, object]:
     nodes = [
         {"name": service.name, "kind": str(service.kind), "region": service.region}
         for service in card.wanted.topology.services()
@@ -136,7 +136,7 @@ def _as_json(card: Card, folder: Path) -> dict[str, object]:
     }
 
 
-def _describe_cluster(card: Card, folder: Path) -> Iterator[str]:
+def _describe_cluster(card: ClusterFile, folder: Path) -> Iterator[str]:
     """Yield the lines that give the endpoint, the credentials, and commands to try."""
     counts = Counter(str(service.kind) for service in card.wanted.topology.services())
     services = ", ".join(f"{count} {kind}" for kind, count in counts.items())

@@ -33,7 +33,7 @@ from straybit.scenarios.perform import perform, perform_attempts
 from straybit.scenarios.scenario import as_published
 from straybit.targets.reference.backends import ClusterBackend, open_backend
 from straybit.targets.reference.settings import Settings, sizes_of
-from straybit.trial.budgets import options_of
+from straybit.trial.budgets import replay_options
 from straybit_nodes.defences import parse_defences
 
 WORKER_STOPS_WITHIN_S = 10.0
@@ -110,13 +110,13 @@ def command(settings: Settings, time_s: float | None, out: Path | None, as_json:
 def _record_demo(folder: Path, settings: Settings, time_limit: TimeLimit, screen: Screen) -> None:
     """Perform the four runs in order, and record their expected verdicts in the demo's journal."""
     unopened_backend = open_backend(settings.backend)
-    replay_options = options_of(settings.backend, settings.seed, settings.budgets)
+    options = replay_options(settings.backend, settings.seed, settings.budgets)
     with record_run(
         folder,
         "demo",
         scenario="demo",
         servers=sizes_of(settings.topology),
-        replay=shlex.join(["straybit", "demo", *replay_options]),
+        replay=shlex.join(["straybit", "demo", *options]),
         backend=settings.backend,
         seed=settings.seed,
         budgets=settings.budgets,

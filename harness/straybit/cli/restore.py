@@ -13,7 +13,7 @@ from straybit.cli.cluster import cluster_option, open_cluster
 from straybit.quoting.gate import quote
 from straybit.targets.reference.restore import RestoreError, StageResult, restore
 from straybit.targets.reference.restore_plan import RestoreStep, staged_plan
-from straybit.targets.reference.standing import NoClusterError, read_card
+from straybit.targets.reference.standing import NoClusterError, read_cluster_file
 from straybit_nodes.topology import Topology
 
 MAX_NAMED_SERVICES = 6
@@ -79,7 +79,7 @@ def command(folder: Path, only_plan: bool, batch: int, budget_s: float, as_json:
 
 def _read_topology(folder: Path) -> Topology:
     try:
-        return read_card(folder).wanted.topology
+        return read_cluster_file(folder).wanted.topology
     except NoClusterError:
         with open_cluster(folder) as cluster:
             return cluster.topology

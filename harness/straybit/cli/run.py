@@ -20,7 +20,7 @@ from straybit.report.write import write_reports
 from straybit.scenarios import Scenario, load_scenario
 from straybit.scenarios.perform import perform_attempts
 from straybit.targets.reference.backends import open_backend
-from straybit.targets.reference.settings import Settings, defences_word
+from straybit.targets.reference.settings import Settings, format_defences
 from straybit_nodes.topology import Topology
 
 
@@ -49,7 +49,7 @@ def command(
         emit_or_print(plan, plan, as_json=as_json)
         return
 
-    name = run_id(scenario.name, settings.seed, defences_word(settings.defences))
+    name = run_id(scenario.name, settings.seed, format_defences(settings.defences))
     folder = fresh_folder(out, name)
     screen = Screen(as_json=as_json)
     try:

@@ -10,7 +10,7 @@ import click
 import msgspec
 
 from straybit.campaign.reference.player import Player
-from straybit.campaign.reference.shrink import NothingToShrinkError, Shrunk, paste, shrink
+from straybit.campaign.reference.shrink import NothingToShrinkError, ShrinkResult, paste, shrink
 from straybit.campaign.spec import Setup, TrialSpec
 from straybit.cli._campaigns import (
     backend_option,
@@ -59,7 +59,7 @@ def command(
 
     If the search ends early, the smallest trial so far is printed, and the exit code is 2.
     """
-    steps: list[Shrunk] = []
+    steps: list[ShrinkResult] = []
     with one_line():
         spec, _, _ = find_spec(ids, run_, setup)
         folder = fresh_folder(out, run_id("shrink", spec.setup.seed))
@@ -75,11 +75,11 @@ def command(
 
 
 def _search(
-    spec: TrialSpec, backend: str, time_s: float | None, journal: Journal, steps: list[Shrunk]
+    spec: TrialSpec, backend: str, time_s: float | None, journal: Journal, steps: list[ShrinkResult]
 ) -> None:
     """Shrink a trial. Add each smaller one to the journal and to `steps`, and then the result."""
 
-    def record(step: Shrunk) -> None:
+    def record(step: ShrinkResult) -> None:
         # Shrinking preserves the outcome on purpose, so a dangerous one is no failure here.
         trial = step.trial
         journal.write(msgspec.structs.replace(trial, id=f"s{step.played}", expected=trial.outcome))
@@ -108,7 +108,7 @@ def _search(
         journal.write(Error(what=what))
 
 
-def _print_result(smallest: Shrunk, folder: Path, *, as_json: bool) -> None:
+def _print_result(smallest: ShrinkResult, folder: Path, *, as_json: bool) -> None:
     if as_json:
         emit(smallest)
     else:

@@ -19,7 +19,7 @@ from straybit.experiment.command_output import BaselineOutput, Output, compare
 from straybit.experiment.process_guard import guarded_process
 from straybit.experiment.runner import BASELINE_RUNS, Failure
 from straybit.quoting import gate
-from straybit.state.facts import StoredFacts, UsualFacts
+from straybit.state.facts import BaselineFacts, StoredFacts
 from straybit.state.sources import source_of
 
 GRACE_S = 5.0
@@ -81,7 +81,7 @@ class CommandRunner:
         return not self.is_test
 
     @property
-    def printed(self) -> UsualFacts | None:
+    def printed(self) -> BaselineFacts | None:
         """What baseline runs printed; None for tests, whose output is not compared."""
         if self.is_test or self._baseline is None:
             return None

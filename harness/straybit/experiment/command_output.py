@@ -15,7 +15,7 @@ from straybit.quoting import gate
 from straybit.quoting.complaints import COMMAND_ERRORS, Complaint, KnownComplaints, names_a_check
 from straybit.quoting.tracebacks import exception_in
 from straybit.state import facts
-from straybit.state.facts import Difference, UsualFacts
+from straybit.state.facts import BaselineFacts, Difference
 
 OUTPUT_FACT = "output"
 """The name of a command's standard output among the facts that are compared."""
@@ -44,7 +44,7 @@ class BaselineOutput(msgspec.Struct, frozen=True):
     """
 
     code: int
-    printed: UsualFacts
+    printed: BaselineFacts
     complaints: KnownComplaints
     error_words: Counter[str]
 

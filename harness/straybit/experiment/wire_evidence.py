@@ -20,10 +20,10 @@ A client need not wait for a goodbye,
 and timing decides into how many frames rsync cuts the same data.
 """
 
-ANSWERED = "answered with the error"
+ERROR_REPLY_WORDS = "answered with the error"
 
 
-class Located(NamedTuple):
+class LocatedMessage(NamedTuple):
     """What the links carried in one run, and the message there that a flip is aimed at."""
 
     exchange: Capture
@@ -35,7 +35,9 @@ class Located(NamedTuple):
         return None if self.message is None else (self.message.link, self.message.connection)
 
 
-def wire_evidence(flip: PlannedFlip, run: Located, baselines: Sequence[Located]) -> tuple[str, ...]:
+def wire_evidence(
+    flip: PlannedFlip, run: LocatedMessage, baselines: Sequence[LocatedMessage]
+) -> tuple[str, ...]:
     """Describe the error replies, lost connections and retries that no baseline run had."""
     return (
         *_new_errors(run, baselines),
@@ -44,7 +46,7 @@ def wire_evidence(flip: PlannedFlip, run: Located, baselines: Sequence[Located])
     )
 
 
-def locate(flip: PlannedFlip, capture: Capture) -> Located:
+def locate(flip: PlannedFlip, capture: Capture) -> LocatedMessage:
     """Find the message that a flip is aimed at, as its sender sent it."""
     wanted = (flip.link, flip.direction, flip.message)
     candidates = [
@@ -54,8 +56,8 @@ def locate(flip: PlannedFlip, capture: Capture) -> Located:
         and matches(flip.kind, message.identity)
     ]
     if flip.ordinal >= len(candidates):
-        return Located(capture, None)
-    return Located(capture, candidates[flip.ordinal])
+        return LocatedMessage(capture, None)
+    return LocatedMessage(capture, candidates[flip.ordinal])
 
 
 # -- error replies ---------------------------------------------------------------------------------
@@ -70,7 +72,7 @@ def error_in(message: CapturedMessage) -> str:
     return message.error or about_wire(message.wire).error(message)
 
 
-def _new_errors(run: Located, baselines: Sequence[Located]) -> Iterator[str]:
+def _new_errors(run: LocatedMessage, baselines: Sequence[LocatedMessage]) -> Iterator[str]:
     baseline_errors: Counter[tuple[str, str]] = Counter()
     for baseline in baselines:
         baseline_errors |= _count_errors(baseline.exchange)
@@ -78,7 +80,7 @@ def _new_errors(run: Located, baselines: Sequence[Located]) -> Iterator[str]:
         if code == "alert":
             yield f"a TLS alert on {display_name(link)}"
         else:
-            yield f"{display_name(link)} {ANSWERED} {code}"
+            yield f"{display_name(link)} {ERROR_REPLY_WORDS} {code}"
 
 
 def _count_errors(capture: Capture) -> Counter[tuple[str, str]]:
@@ -96,7 +98,7 @@ def _count_errors(capture: Capture) -> Counter[tuple[str, str]]:
 
 
 def _lost_connection(
-    flip: PlannedFlip, run: Located, baselines: Sequence[Located]
+    flip: PlannedFlip, run: LocatedMessage, baselines: Sequence[LocatedMessage]
 ) -> Iterator[str]:
     """Report the loss of the flipped message's connection. Others may close at any time."""
     closer = _closer(run)
@@ -118,7 +120,9 @@ def _lost_connection(
         yield f"{display_name(flip.link)} closed {connection}"
 
 
-def _is_complete(flip: PlannedFlip, run: Located, baselines: Sequence[Located]) -> bool:
+def _is_complete(
+    flip: PlannedFlip, run: LocatedMessage, baselines: Sequence[LocatedMessage]
+) -> bool:
     """Return whether the connection carried as much as in a baseline run."""
     shortest = min(_conversation_length(flip, baseline) for baseline in baselines)
     ends_as_baseline = _last_message(run) in map(_last_message, baselines)
@@ -127,7 +131,7 @@ def _is_complete(flip: PlannedFlip, run: Located, baselines: Sequence[Located]) 
     return _conversation_length(flip, run) >= shortest
 
 
-def _conversation_length(flip: PlannedFlip, run: Located) -> int:
+def _conversation_length(flip: PlannedFlip, run: LocatedMessage) -> int:
     """Count the conversation's messages, or its bytes if messages cannot be told apart."""
     return sum(
         len(message.data) if flip.is_encrypted or message.wire == "turns" else 1
@@ -135,20 +139,20 @@ def _conversation_length(flip: PlannedFlip, run: Located) -> int:
     )
 
 
-def _last_message(run: Located) -> tuple[Direction, bytes] | None:
+def _last_message(run: LocatedMessage) -> tuple[Direction, bytes] | None:
     messages = _conversation(run)
     if not messages:
         return None
     return messages[-1].direction, messages[-1].data
 
 
-def _conversation(run: Located) -> list[CapturedMessage]:
+def _conversation(run: LocatedMessage) -> list[CapturedMessage]:
     """Return the messages on the flipped message's connection."""
     messages = run.exchange.messages
     return [message for message in messages if (message.link, message.connection) == run.connection]
 
 
-def _closer(run: Located) -> str | None:
+def _closer(run: LocatedMessage) -> str | None:
     """Return who closed the flipped message's connection; see `Closed`."""
     for closed in run.exchange.closed:
         if (closed.link, closed.connection) == run.connection:
@@ -159,7 +163,7 @@ def _closer(run: Located) -> str | None:
 # -- requests sent again ---------------------------------------------------------------------------
 
 
-def _retries(run: Located, baselines: Sequence[Located]) -> Iterator[str]:
+def _retries(run: LocatedMessage, baselines: Sequence[LocatedMessage]) -> Iterator[str]:
     message = run.message
     if message is None:
         return

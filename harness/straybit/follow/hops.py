@@ -31,7 +31,7 @@ MIN_FLIPS_FOR_VERDICT = 2
 """A single flip may be a coincidence."""
 
 
-class Hit(msgspec.Struct, frozen=True):
+class FlipVerdict(msgspec.Struct, frozen=True):
     """One flip: what the value is `now`, which service noticed, and what that service reported.
 
     `began_clean` is False if damage from an earlier flip may have caused the verdict.
@@ -125,7 +125,12 @@ def _successors(hop: Hop, before: Route, now: Route) -> list[Hop]:
 
 
 def hop_of(
-    kind: Kind, value: str, spelling: str = "", *, hits: Sequence[Hit] = (), unseen: str = ""
+    kind: Kind,
+    value: str,
+    spelling: str = "",
+    *,
+    hits: Sequence[FlipVerdict] = (),
+    unseen: str = "",
 ) -> Hop:
     """Return the hop that a kind of message makes, judged by its flips.
 
@@ -159,7 +164,7 @@ def hop_of(
     )
 
 
-def _explain_no_verdict(hits: Sequence[Hit]) -> str:
+def _explain_no_verdict(hits: Sequence[FlipVerdict]) -> str:
     counts = Counter(hit.verdict for hit in hits)
     if counts.keys() == {HopVerdict.UNSEEN}:
         return hits[0].words

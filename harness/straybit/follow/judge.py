@@ -20,7 +20,7 @@ from straybit.experiment.model import Attempts, Probe
 from straybit.experiment.rerun import ServiceStates
 from straybit.follow.baseline import Baseline
 from straybit.follow.bits import choose_flips
-from straybit.follow.hops import MIN_FLIPS_FOR_VERDICT, OPEN, Hit, Hop, HopVerdict, hop_of
+from straybit.follow.hops import MIN_FLIPS_FOR_VERDICT, OPEN, FlipVerdict, Hop, HopVerdict, hop_of
 from straybit.follow.model import Action, HopResult, Observation, Signature, Step
 from straybit.follow.route import UNKNOWN, Kind, Place, find_changes, kind_of, kinds_with
 from straybit.follow.spelling import find_value
@@ -84,14 +84,14 @@ class HopJudge:
 
     # -- one place ---------------------------------------------------------------------------------
 
-    def _flip_place(self, probe: Probe[Step]) -> Steps[list[Hit]]:
+    def _flip_place(self, probe: Probe[Step]) -> Steps[list[FlipVerdict]]:
         """Flip bits of the value in one message until it is clear what becomes of the damage."""
         place = probe.fault.place
         flips = [
             _with(probe, bit=bit, became=became)
             for bit, became in choose_flips(place.flips, self._seed)
         ]
-        hits: list[Hit] = []
+        hits: list[FlipVerdict] = []
         for flip in flips:
             hits.append((yield from self._flip(flip)))
             self._on_flip(_hop_at(place, hits))
@@ -108,7 +108,7 @@ class HopJudge:
             hits.append(second)
         return hits
 
-    def _is_settled(self, hits: Sequence[Hit]) -> bool:
+    def _is_settled(self, hits: Sequence[FlipVerdict]) -> bool:
         counts = Counter(hit.verdict for hit in hits)
         if counts[HopVerdict.UNNOTICED] >= MIN_FLIPS_FOR_VERDICT:
             return True
@@ -121,11 +121,13 @@ class HopJudge:
 
     # -- one flip ----------------------------------------------------------------------------------
 
-    def _flip(self, probe: Probe[Step]) -> Steps[Hit]:
+    def _flip(self, probe: Probe[Step]) -> Steps[FlipVerdict]:
         """Flip one bit, and restore the application after an effect."""
         began_clean = self._is_clean
         # A flip misses if the messages come in another order, so it gets a second chance.
-        delivery = until_valid(probe, lambda hit: hit.verdict is not HopVerdict.UNSEEN, attempts=2)
+        delivery: Attempts[Step, FlipVerdict, FlipVerdict] = until_valid(
+            probe, lambda hit: hit.verdict is not HopVerdict.UNSEEN, attempts=2
+        )
         hit = yield from _each_attempt(delivery, self._try)
         if _has_effect(hit):
             yield from self._restore(probe)
@@ -141,18 +143,18 @@ class HopJudge:
             return hit
         yield from self._restore(probe)
         words = f"the next run failed: {next_run.failure}"
-        return Hit(hit.now, HopVerdict.TEST, TEST, words, hit.receipt)
+        return FlipVerdict(hit.now, HopVerdict.TEST, TEST, words, hit.receipt)
 
     def _restore(self, probe: Probe[Step]) -> Steps[None]:
         yield _with(probe, action=Action.RESTORE)
         self._is_clean = True
 
-    def _try_and_restore(self, probe: Probe[Step]) -> Steps[Hit]:
+    def _try_and_restore(self, probe: Probe[Step]) -> Steps[FlipVerdict]:
         hit = yield from self._try(probe)
         yield from self._restore(probe)
         return hit
 
-    def _try(self, probe: Probe[Step]) -> Steps[Hit]:
+    def _try(self, probe: Probe[Step]) -> Steps[FlipVerdict]:
         """Run the test with a flip, and say what became of it."""
         step = probe.fault
         run = yield probe
@@ -166,30 +168,34 @@ class HopJudge:
 
         receipt = run.receipt
         if receipt is None or not _is_hit(run.messages, step.place, receipt):
-            return Hit(step.became, HopVerdict.UNSEEN, words="the message was not sent again")
+            return FlipVerdict(
+                step.became, HopVerdict.UNSEEN, words="the message was not sent again"
+            )
         hit = self._judge_complaints(step, run)
         if hit is None:
             is_changed = receipt.before != receipt.after
             hit = yield from self._judge_effects(probe, run, is_changed=is_changed)
         return msgspec.structs.replace(hit, receipt=receipt)
 
-    def _judge_complaints(self, step: Step, run: Observation) -> Hit | None:
+    def _judge_complaints(self, step: Step, run: Observation) -> FlipVerdict | None:
         """Return what the complaints say about a flip, or None if they say nothing."""
         for complaint in run.complaints:
             if complaint.kind in self._confirmed - run.doubtful:
-                return Hit(step.became, HopVerdict.NOTICED, complaint.service, complaint.brief)
+                return FlipVerdict(
+                    step.became, HopVerdict.NOTICED, complaint.service, complaint.brief
+                )
         for complaint in run.complaints:
             if complaint.kind in run.doubtful:
                 words = (
                     f'{complaint.service} also reported "{complaint.brief}" without a flip; '
                     "add a `reset`, or configure its `notices`"
                 )
-                return Hit(step.became, HopVerdict.UNSEEN, words=words)
+                return FlipVerdict(step.became, HopVerdict.UNSEEN, words=words)
         return None
 
     def _judge_effects(
         self, probe: Probe[Step], run: Observation, *, is_changed: bool
-    ) -> Steps[Hit]:
+    ) -> Steps[FlipVerdict]:
         """Return what became of a flip that no service complained about."""
         place, route, now = probe.fault.place, probe.fault.route, probe.fault.became
         is_stored = False
@@ -203,16 +209,16 @@ class HopJudge:
         is_passed_on = (yield from self._trace(probe, run)) or bool(replaced)
 
         if run.failure is not None:
-            return Hit(now, HopVerdict.TEST, TEST, run.failure)
+            return FlipVerdict(now, HopVerdict.TEST, TEST, run.failure)
         if is_stored or is_passed_on or (is_changed and self._ends_at(place, route)):
-            return Hit(now, HopVerdict.UNNOTICED)
+            return FlipVerdict(now, HopVerdict.UNNOTICED)
         if lost or {other.kind for other in route} - set(map(kind_of, messages)):
             words = "the value was missing from the messages that usually follow"
-            return Hit(now, HopVerdict.UNSEEN, words=words)
+            return FlipVerdict(now, HopVerdict.UNSEEN, words=words)
         if self._old_damage:
             words = f"{min(self._old_damage)} still holds earlier damage; add a `reset`"
-            return Hit(now, HopVerdict.UNSEEN, words=words)
-        return Hit(now, HopVerdict.HARMLESS)
+            return FlipVerdict(now, HopVerdict.UNSEEN, words=words)
+        return FlipVerdict(now, HopVerdict.HARMLESS)
 
     def _trace(self, probe: Probe[Step], run: Observation) -> Steps[bool]:
         """Remember the other messages that a flip has changed, and return whether there are any."""
@@ -256,7 +262,7 @@ class HopJudge:
 
 
 def _each_attempt(
-    rule: Attempts[Step, Hit, T], attempt: Callable[[Probe[Step]], Steps[Hit]]
+    rule: Attempts[Step, FlipVerdict, T], attempt: Callable[[Probe[Step]], Steps[FlipVerdict]]
 ) -> Steps[T]:
     """Follow a rule of `confirm` for which each attempt takes several steps."""
     try:
@@ -273,11 +279,11 @@ def _with(probe: Probe[Step], **changes: object) -> Probe[Step]:
     return Probe(probe.subject, replace(probe.fault, **changes))  # type: ignore[arg-type]
 
 
-def _hop_at(place: Place, hits: Sequence[Hit]) -> Hop:
+def _hop_at(place: Place, hits: Sequence[FlipVerdict]) -> Hop:
     return hop_of(place.kind, place.value, place.spelling.name, hits=hits)
 
 
-def _has_effect(hit: Hit) -> bool:
+def _has_effect(hit: FlipVerdict) -> bool:
     return hit.verdict in (HopVerdict.TEST, HopVerdict.NOTICED)
 
 

@@ -436,12 +436,12 @@ def _get_cluster(
     If it cannot start, fail the test with a plain message and without an internal traceback.
     """
     from straybit.backends import BackendError  # noqa: PLC0415 - as above
-    from straybit.targets.reference.clusters import wanted_cluster  # noqa: PLC0415 - as above
+    from straybit.targets.reference.clusters import cluster_config  # noqa: PLC0415 - as above
 
     if not isinstance(seed, int) or seed < 0:
         pytest.fail(f"straybit_seed is {seed!r}; it must be 0 or a positive integer", pytrace=False)
     try:
-        return clusters.cluster(wanted_cluster(backend, target, defences, seed))
+        return clusters.cluster(cluster_config(backend, target, defences, seed))
     except ValueError as error:
         why = f"straybit_defences: {error}"
     except BackendError as error:

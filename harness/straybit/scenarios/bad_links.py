@@ -13,7 +13,7 @@ from straybit.journal import records
 from straybit.outcome import DANGEROUS, Outcome
 from straybit.scenarios.run import Run
 from straybit.scenarios.scenario import Scenario
-from straybit.targets.reference.network_toxics import Shown
+from straybit.targets.reference.network_toxics import ListedToxic
 from straybit.targets.reference.probe import wait_steady
 from straybit.trial.flips import BitFlip
 from straybit.trial.steady import NotSteadyError
@@ -37,7 +37,7 @@ _DIGEST_FLIP = BitFlip(LINK, message="digest", field="gossip-1.version", bit=62)
 _GENERATION_FLIP = BitFlip(LINK, message="state", field="generation", bit=40)
 
 
-def _record_toxics(run: Run, toxics: Sequence[Shown], links: Iterable[str]) -> None:
+def _record_toxics(run: Run, toxics: Sequence[ListedToxic], links: Iterable[str]) -> None:
     """Record which toxics were active, as reported by the server that applied them.
 
     It must list every link.

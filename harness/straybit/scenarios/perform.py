@@ -129,7 +129,7 @@ def perform_attempts(
     """
     notes: list[records.LogLine] = []
     paces = list(PACES)
-    if scenario.is_heavy and backend.is_cramped:
+    if scenario.is_heavy and backend.has_few_cpus:
         del paces[0]
         note = (
             f"running {PACES[paces[0]]}, "

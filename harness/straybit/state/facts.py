@@ -298,7 +298,7 @@ def _numeric_ids(name: str) -> tuple[int, ...]:
 # -- comparison ------------------------------------------------------------------------------------
 
 
-class UsualFacts(msgspec.Struct, frozen=True):
+class BaselineFacts(msgspec.Struct, frozen=True):
     """Facts on which all baseline runs agree.
 
     `varying` names the facts that are ignored because they differ between baseline runs.
@@ -365,7 +365,7 @@ def _first_different_line(found: str, right: str) -> tuple[int, str, str]:
     return index + 1, found_line, right_line
 
 
-def expect(states: Sequence[StoredFacts | None]) -> UsualFacts | None:
+def expect(states: Sequence[StoredFacts | None]) -> BaselineFacts | None:
     """Return what the states of baseline runs have in common; None if any is unknown."""
     known = [state for state in states if state is not None]
     if not known or len(known) < len(states):
@@ -389,10 +389,10 @@ def expect(states: Sequence[StoredFacts | None]) -> UsualFacts | None:
     gaps += [template.gap for template in partly.values()]
     has_gaps = any(gap > MAX_HARMLESS_GAP for gap in gaps)
     closed = all(run.keys() == runs[0].keys() for run in runs)
-    return UsualFacts(facts, varying, closed, partly, common, has_gaps=has_gaps)
+    return BaselineFacts(facts, varying, closed, partly, common, has_gaps=has_gaps)
 
 
-def compare(expected: UsualFacts, found: StoredFacts) -> Iterator[Difference]:
+def compare(expected: BaselineFacts, found: StoredFacts) -> Iterator[Difference]:
     """Yield the ways in which a run's state differs from that of all baseline runs."""
     facts = _with_stable_names(found, expected.common or expected.facts.keys())
     for stable_name, baseline in {**expected.facts, **expected.partly}.items():
@@ -408,7 +408,7 @@ def compare(expected: UsualFacts, found: StoredFacts) -> Iterator[Difference]:
             yield Difference(fact.name, None, fact.value)
 
 
-def differences(expected: UsualFacts | None, found: StoredFacts | None) -> tuple[str, ...]:
+def differences(expected: BaselineFacts | None, found: StoredFacts | None) -> tuple[str, ...]:
     """Describe how a run's state differs from baseline runs, up to `MAX_DIFFERENCES`."""
     if expected is None or found is None:
         return ()

@@ -25,7 +25,7 @@ def number_lines(text: str) -> dict[str, str]:
     }
 
 
-class UsualLines:
+class BaselineLines:
     """The lines that two baseline runs printed, in any order.
 
     Raises TargetError if the runs differ in more than ids and times.

@@ -69,7 +69,7 @@ def format_budgets(budgets: Mapping[str, float]) -> list[str]:
     ]
 
 
-def options_of(backend: str, seed: int, budgets: Mapping[str, float]) -> list[str]:
+def replay_options(backend: str, seed: int, budgets: Mapping[str, float]) -> list[str]:
     """Return the options that all replay commands share."""
     options = ["--backend", backend, "--seed", str(seed)]
     for budget in format_budgets(budgets):

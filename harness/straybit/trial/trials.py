@@ -8,7 +8,7 @@ from dataclasses import KW_ONLY, dataclass
 
 from straybit.journal.records import Recovery
 from straybit.target import System
-from straybit.trial.budgets import options_of
+from straybit.trial.budgets import replay_options
 from straybit.trial.errors import TrialFailed
 from straybit.trial.flips import require_flips
 from straybit.trial.trial import Trial
@@ -82,4 +82,4 @@ def target_command(
     words = ["straybit", "replay", *map(str, flips), "--target", name]
     if aftershock:
         words.append("--aftershock")
-    return shlex.join([*words, *options_of("process", seed, budgets)])
+    return shlex.join([*words, *replay_options("process", seed, budgets)])

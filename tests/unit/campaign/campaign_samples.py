@@ -2,7 +2,7 @@
 
 import msgspec
 
-from straybit.campaign.space import Recorded, RecordedField, census
+from straybit.campaign.space import RecordedField, RecordedMessage, census
 from straybit.campaign.spec import MessageSelector, Setup
 from straybit.journal.records import Trial, TrialKind
 from straybit.outcome import Outcome
@@ -18,7 +18,7 @@ def field(name, at, length, cls="payload", number=True):
     )
 
 
-MESSAGE = Recorded(
+MESSAGE = RecordedMessage(
     aimed=AIMED,
     length=16,
     fields=(

@@ -9,7 +9,7 @@ from hypothesis import strategies as st
 
 from straybit.campaign.reference.record import record_message
 from straybit.campaign.space import Margin, allocate, census, describe_message, sample
-from straybit.campaign.spec import MessageSelector, Setup, setup_word
+from straybit.campaign.spec import MessageSelector, Setup, trial_id_prefix
 from straybit.stats import sample_size
 from straybit.trial.flips import check_flip
 from straybit_faults.flip import Flip
@@ -189,7 +189,7 @@ def test_trial_ids_tell_campaigns_apart():
         for change in ({}, {"seed": 9}, {"defences": ("gossip-crc",)})
     ]
     words = {plan.trials()[0].id.partition("-")[0] for plan in plans}
-    word = setup_word(SETUP, PLAN.flips)
+    word = trial_id_prefix(SETUP, PLAN.flips)
     assert len(words) == 3
     assert [spec.id for spec in PLAN.trials()][:2] == [f"{word}-0", f"{word}-1"]
     assert {spec.setup for spec in PLAN.trials()} == {SETUP}
@@ -197,8 +197,8 @@ def test_trial_ids_tell_campaigns_apart():
 
 def test_a_trials_id_is_the_same_in_every_version():
     """`straybit replay ID` finds a trial in an old folder."""
-    assert setup_word(Setup(nodes=4, seed=3), ["1/a"]) == "ad7547"
-    assert setup_word(Setup(target="t:s"), ["1/a"]) == "decaa8"
+    assert trial_id_prefix(Setup(nodes=4, seed=3), ["1/a"]) == "ad7547"
+    assert trial_id_prefix(Setup(target="t:s"), ["1/a"]) == "decaa8"
 
 
 def test_a_message_is_said_by_link_direction_kind_and_ordinal():

@@ -66,7 +66,7 @@ def shot(
 def repetition(ending=FlipResult.PASSED, *, of=None, change=None, **evidence):
     """A flip and its end."""
     return Repetition(
-        shot=of or shot(),
+        planned=of or shot(),
         ending=ending,
         evidence=FlipEvidence(delivered=ending is not FlipResult.INVALID, **evidence),
         change=change or ChangedValue(about="GET order:7", before="19.99", after="39.99"),

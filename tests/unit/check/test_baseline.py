@@ -12,7 +12,7 @@ from straybit.check.baseline import compare, read_baseline, write_baseline
 from straybit.check.gates import judge_gates
 from straybit.check.judge import FlipResult
 from straybit.check.report.files import write_files
-from straybit.check.result import Result, Skipped
+from straybit.check.result import CheckResult, Skipped
 from straybit.check.values import judge_values
 from straybit.journal.head import describe_run
 
@@ -92,7 +92,7 @@ def test_a_value_that_was_not_flipped_in_time_is_named_and_gives_no_verdict(kept
     """
     sent = reply("GET order:1", b'{"price": 19.99, "item": "apples"}')
     targets = record("t", [(Capture((sent,)), 0.1)] * 3).targets
-    result = Result(seed=0, targets=targets, repetitions=(judged("item")[0].example,))
+    result = CheckResult(seed=0, targets=targets, repetitions=(judged("item")[0].example,))
     trouble = judge_gates(result, baseline=lambda _: kept).trouble
     assert "were not flipped" in trouble
     write_files(
@@ -120,7 +120,7 @@ def test_a_value_for_which_there_was_no_time_neither_passes_nor_fails(kept, othe
     late = Skipped(
         "1 slow tests", "there was no time to repeat them; allow more with --straybit-time"
     )
-    result = Result(
+    result = CheckResult(
         seed=0,
         targets=targets if is_recorded else (),
         skipped=() if is_recorded else (late,),
@@ -136,7 +136,7 @@ def test_a_limit_is_met_if_no_flip_changed_the_result():
     targets = record(
         "t", [(Capture((reply("GET order:1", b'{"price": 19.99}'),)), 0.1)] * 3
     ).targets
-    result = Result(seed=0, targets=targets, repetitions=(repetition(is_harmless=True),))
+    result = CheckResult(seed=0, targets=targets, repetitions=(repetition(is_harmless=True),))
     assert [gate.met for gate in judge_gates(result, fail_under=1).expectations] == [True]
 
 
@@ -153,7 +153,7 @@ def test_more_time_is_not_advised_if_a_flip_broke_the_test():
     sent = reply("GET order:1", b'{"price": 19.99, "item": "apples", "note": "ripe"}')
     targets = record("t", [(Capture((sent,)), 0.1)] * 3).targets
     dropped = Skipped("t", "no longer passes")
-    result = Result(seed=0, targets=targets, repetitions=(repetition(),), skipped=(dropped,))
+    result = CheckResult(seed=0, targets=targets, repetitions=(repetition(),), skipped=(dropped,))
     trouble = judge_gates(result, fail_under=0.5).trouble
     assert trouble.startswith("only 1 of 3 values")
     assert trouble.endswith("t no longer passes without a flip, so its flips ended early")

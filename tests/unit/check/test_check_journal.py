@@ -10,7 +10,7 @@ from straybit.check.repeat import flips_to_repeat
 from straybit.check.report.files import rewrite, write_files, write_reports
 from straybit.check.report.terminal import result_lines
 from straybit.check.report.writer import CheckJournal
-from straybit.check.result import Result
+from straybit.check.result import CheckResult
 from straybit.experiment.runner import Failure
 from straybit.journal.head import describe_run
 from straybit.journal.records import Expectation
@@ -30,7 +30,7 @@ def target(data=b"19.99", link=LINK):
 
 def result_with(*repetitions, data=b"19.99"):
     """A result with these flips in one message."""
-    return Result(seed=0, targets=(target(data),), repetitions=repetitions)
+    return CheckResult(seed=0, targets=(target(data),), repetitions=repetitions)
 
 
 def test_the_files_are_made_again_from_the_journal_alone(tmp_path):

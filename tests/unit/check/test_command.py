@@ -9,7 +9,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from straybit.capture.addresses import address_in, addresses_of, with_address
+from straybit.capture.addresses import addresses_of, parse_server_address, with_address
 from straybit.check.command.ignore import suggest_patterns
 from straybit.experiment.command import CommandRunner
 from straybit.experiment.command_output import BaselineOutput, Output, compare
@@ -292,7 +292,7 @@ def test_the_folder_is_empty_before_each_run(tmp_path):
 )
 def test_an_address_in_a_setting_is_replaced(text, address, led):
     """Replacing the address in a setting keeps the text around it."""
-    assert address_in(text) == address
+    assert parse_server_address(text) == address
     assert with_address(text, ("127.0.0.1", 9)) == led
 
 
@@ -314,7 +314,7 @@ def test_an_address_in_a_setting_is_replaced(text, address, led):
 def test_a_setting_without_one_address_is_refused(text):
     """A setting without exactly one address is refused, and the error omits the password."""
     with pytest.raises(ValueError, match="neither HOST:PORT nor a URL") as caught:
-        address_in(text)
+        parse_server_address(text)
     assert "secret" not in str(caught.value)
 
 

@@ -175,7 +175,7 @@ def test_tls_notices_flips_also_when_psql_then_goes_on_without_it(start, wrong):
     unread = {
         target.key for target in session.targets() if len(target.sent.data) == CLOSE_NOTIFY_BYTES
     }
-    endings = {one.ending for one in session.repetitions if one.shot.message_key not in unread}
+    endings = {one.ending for one in session.repetitions if one.planned.message_key not in unread}
     assert endings <= {FlipResult.NOTICED, FlipResult.HUNG, FlipResult.INVALID}
     assert any(
         one.evidence.by_check and one.evidence.failure is None for one in session.repetitions

@@ -2,7 +2,7 @@
 
 import pytest
 
-from straybit.check.judge import FlipEvidence, FlipResult, ending_of, outcome_of
+from straybit.check.judge import FlipEvidence, FlipResult, outcome_of, result_of
 from straybit.experiment.runner import Failure
 from straybit.outcome import Outcome
 
@@ -35,7 +35,7 @@ WRONG = Failure(what="AssertionError: assert 39.99 == 19.99")
 )
 def test_the_first_line_that_applies_decides(evidence, ending):
     """The first rule that applies decides the ending, and evidence for later rules is ignored."""
-    assert ending_of(FlipEvidence(**{"delivered": True, **evidence})) is ending
+    assert result_of(FlipEvidence(**{"delivered": True, **evidence})) is ending
 
 
 def test_only_a_check_counts_as_noticed_by_a_check():

@@ -6,7 +6,7 @@ import msgspec
 import pytest
 from check_samples import repetition
 
-from straybit.check.judge import FlipEvidence, FlipResult, ending_of
+from straybit.check.judge import FlipEvidence, FlipResult, result_of
 from straybit.check.report.findings import worst
 from straybit.check.tracing.explain import explain_from_outside
 from straybit.check.values import is_settled, judge_values
@@ -19,7 +19,7 @@ ERROR_PAGE = ("127.0.0.1:80 answered with the error 501",)
 
 def ending(*, is_test=False, **evidence):
     """How a command ended."""
-    return ending_of(
+    return result_of(
         explain_from_outside(
             FlipEvidence(delivered=True, **evidence), WRONG, is_impartial=not is_test
         )

@@ -10,7 +10,7 @@ from typing import ClassVar
 
 import pytest
 
-from straybit.capture.addresses import address_in
+from straybit.capture.addresses import parse_server_address
 from straybit.capture.candidates import data_in
 from straybit.capture.messages import Capture, CapturedMessage, TrafficReader, is_setup
 from straybit.check.pytest.fixture import OwnLink
@@ -102,7 +102,7 @@ def test_messages_errors_and_logins(till):
 
 def test_urls_state_and_advice(till):
     """Its scheme has a port, a wire, and a reader of what the server stores."""
-    assert address_in("till://127.0.0.1/") == ("127.0.0.1", 4711)
+    assert parse_server_address("till://127.0.0.1/") == ("127.0.0.1", 4711)
     assert source_of("till://127.0.0.1/")() == {"drawer": "till://127.0.0.1/"}
     assert about_wire("till").remedy == "count twice"
 

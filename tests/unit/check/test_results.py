@@ -14,7 +14,7 @@ from straybit.check.report.coverage import coverage_of, headline, names_of
 from straybit.check.report.files import write_files
 from straybit.check.report.findings import sentence, worst
 from straybit.check.report.notes import notes
-from straybit.check.result import Result, merge
+from straybit.check.result import CheckResult, merge
 from straybit.check.values import Protection, is_settled
 from straybit.check.worst_findings import confirm
 from straybit.experiment.runner import Failure
@@ -184,7 +184,7 @@ def test_traffic_behind_an_http_server_is_not_forgotten(wires, is_hinted):
         Candidate(test="t", kind="GET /", ordinal=0, sent=reply("GET /", wire=wire))
         for wire in wires
     )
-    text = " ".join(notes(Result(seed=0, targets=targets, repetitions=())))
+    text = " ".join(notes(CheckResult(seed=0, targets=targets, repetitions=())))
     assert ("--straybit-through=VARIABLE" in text) == is_hinted
 
 
@@ -194,10 +194,10 @@ def test_a_finding_without_effect_is_tried_again():
 
     class Session:
         repetitions: ClassVar = [first, second]
-        recordings: ClassVar = {first.shot.test: None}
+        recordings: ClassVar = {first.planned.test: None}
 
         def repeat(self, again):
-            return first if again == first.shot else repetition(FlipResult.NOTICED)
+            return first if again == first.planned else repetition(FlipResult.NOTICED)
 
     confirm(Session())
     assert worst(Session.repetitions) == (first,)
@@ -216,7 +216,7 @@ def test_the_times_of_a_result_count_from_the_start_of_the_check(tmp_path):
     receipt = Receipt(link="p", direction=Direction.DOWN, sent=102.5, delivered=103.0)
     one = msgspec.structs.replace(repetition(), receipt=receipt)
     results = [
-        Result(seed=0, began=began, targets=(), repetitions=(one,)) for began in (101.0, 100.0)
+        CheckResult(seed=0, began=began, targets=(), repetitions=(one,)) for began in (101.0, 100.0)
     ]
     trials = write_files(merge(results), tmp_path, STARTED).run.trials
     assert [(t.at_s, t.receipts[0].sent, t.receipts[0].delivered) for t in trials] == [
@@ -228,7 +228,7 @@ def test_a_finding_is_no_failure_in_the_files(tmp_path):
     """A check fails only because of a limit or a baseline,
     and the files agree with its exit code.
     """
-    result = Result(
+    result = CheckResult(
         seed=0,
         targets=(),
         repetitions=(repetition(FlipResult.RETURNED, failure=Failure(what="wrong")),),
@@ -266,7 +266,7 @@ def test_the_page_shows_no_credentials_of_a_message(tmp_path):
         shot("PUT /a", direction=Direction.UP, field="body"), message=sent.kind
     )
     target = Candidate(test=flip.test, kind=flip.kind, ordinal=0, sent=sent)
-    result = Result(seed=0, targets=(target,), repetitions=(repetition(of=flip),))
+    result = CheckResult(seed=0, targets=(target,), repetitions=(repetition(of=flip),))
     write_files(result, tmp_path, STARTED)
     page = (tmp_path / "report.html").read_text()
     assert '<mark class="bad" title="body: bit 1: pass">1</mark>9.99' in page

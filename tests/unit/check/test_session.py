@@ -243,7 +243,7 @@ def test_a_flip_that_misses_its_value_does_not_settle_it():
     moved = iter([exchange(reply("GET a", b'{         "price": 19.99}'))])
     session.links.exchange = lambda _: next(moved, session.recordings[TEST].exchanges[-1])
     session.run(10)
-    assert [one.shot.value for one in session.repetitions] == ["", "price"]
+    assert [one.planned.value for one in session.repetitions] == ["", "price"]
 
 
 def test_an_encrypted_record_that_nobody_reads_lets_no_damage_through():

@@ -64,7 +64,7 @@ def play(tmp_path, monkeypatch, capsys):
 
         monkeypatch.setattr("straybit.scenarios.perform.perform", perform)
         monkeypatch.setattr(
-            demo, "open_backend", lambda _: nullcontext(SimpleNamespace(is_cramped=False))
+            demo, "open_backend", lambda _: nullcontext(SimpleNamespace(has_few_cpus=False))
         )
         monkeypatch.setattr(sys, "argv", ["straybit", "demo", "--out", str(tmp_path / "out")])
         with pytest.raises(SystemExit) as ended:

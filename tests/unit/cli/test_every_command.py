@@ -21,7 +21,7 @@ FLIP_BITS = sorted(COMMANDS.keys() - FLIP_NO_BITS)
 REPORTS = ("result.json", "summary.md", "junit.xml", "report.html")
 
 
-def options_of(name):
+def replay_options(name):
     """Return a command's options by their long names."""
     command = cli.get_command(click.Context(cli), name)
     return {flag: option for option in command.params for flag in option.opts}
@@ -30,14 +30,14 @@ def options_of(name):
 @pytest.mark.parametrize("name", FLIP_BITS)
 def test_a_command_that_flips_bits_has_the_common_options(name):
     """They are `--seed`, `--time`, `--json` and `--out`."""
-    assert {"--seed", "--time", "--json", "--out"} <= options_of(name).keys()
+    assert {"--seed", "--time", "--json", "--out"} <= replay_options(name).keys()
 
 
 @pytest.mark.parametrize("name", FLIP_BITS)
 @pytest.mark.parametrize(("text", "seconds"), [("500ms", 0.5), ("30s", 30), ("5m", 300), ("9", 9)])
 def test_time_takes_the_same_durations_everywhere(name, text, seconds):
     """A bare number is in seconds."""
-    option = options_of(name)["--time"]
+    option = replay_options(name)["--time"]
     assert option.type.convert(text, option, None) == seconds
 
 

@@ -2,7 +2,7 @@
 
 import pytest
 
-from straybit.state.lines import UsualLines
+from straybit.state.lines import BaselineLines
 from straybit.trial.errors import TargetError
 
 ROW = "{}|{}|3|2026-12-{} 09:00:{}+00\n"
@@ -20,7 +20,7 @@ ROW = "{}|{}|3|2026-12-{} 09:00:{}+00\n"
 )
 def test_everything_but_ids_and_times_is_compared(text, is_usual):
     """A time is left out even if both runs were in the same second."""
-    usual = UsualLines(
+    usual = BaselineLines(
         ROW.format(8, "19.99", 25, "01"), ROW.format(9, "19.99", 25, "01"), is_reset=True
     )
     assert (usual.count(text) == usual.lines) is is_usual
@@ -30,7 +30,7 @@ def test_lines_in_another_order_are_not_taken_for_ids():
     """Lines that only change their order are not mistaken for ids,
     so both amounts are still compared.
     """
-    usual = UsualLines("1999\n2450", "2450\n1999", is_reset=True)
+    usual = BaselineLines("1999\n2450", "2450\n1999", is_reset=True)
     assert usual.count("2450\n9999") != usual.lines
 
 
@@ -38,7 +38,7 @@ def test_a_line_end_that_became_another_character_is_seen():
     """One flipped bit turns a line feed into a vertical tab,
     at which Python splits lines as well.
     """
-    usual = UsualLines("a\nb\r\n", "a\nb\r\n", is_reset=True)
+    usual = BaselineLines("a\nb\r\n", "a\nb\r\n", is_reset=True)
     assert usual.count("a\x0bb\r\n") != usual.lines == {"a": 1, "b": 1}
 
 
@@ -55,4 +55,4 @@ def test_a_line_end_that_became_another_character_is_seen():
 def test_other_differences_are_refused(before, after, is_reset):
     """Other differences are refused, and so is a line of which nothing would be compared."""
     with pytest.raises(TargetError, match="prints different output"):
-        UsualLines(before, after, is_reset=is_reset)
+        BaselineLines(before, after, is_reset=is_reset)

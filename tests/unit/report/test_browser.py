@@ -16,7 +16,7 @@ from straybit.campaign.map_page import write_map
 from straybit.capture.candidates import Candidate
 from straybit.check.judge import FlipResult
 from straybit.check.report.files import write_files
-from straybit.check.result import Result, Skipped
+from straybit.check.result import CheckResult, Skipped
 from straybit.experiment.runner import Failure
 from straybit.journal.records import (
     Alarm,
@@ -108,7 +108,7 @@ def checked():
     noticed = repetition(
         FlipResult.NOTICED, of=msgspec.structs.replace(of, bit=80), wire=(HOSTILE,)
     )
-    return Result(
+    return CheckResult(
         seed=1,
         targets=(Candidate(test=of.test, kind=HOSTILE, ordinal=0, sent=sent),),
         repetitions=(wrong, noticed),

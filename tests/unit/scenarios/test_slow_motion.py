@@ -33,7 +33,7 @@ def play(tmp_path, monkeypatch):
     Return the result and the printed lines.
     """
 
-    def run(*ends, is_heavy=False, is_cramped=False):
+    def run(*ends, is_heavy=False, has_few_cpus=False):
         run.paces = []
         left = iter(ends)
 
@@ -51,7 +51,7 @@ def play(tmp_path, monkeypatch):
         said = []
         scenario, backend = (
             replace(SCENARIO, is_heavy=is_heavy),
-            SimpleNamespace(is_cramped=is_cramped),
+            SimpleNamespace(has_few_cpus=has_few_cpus),
         )
         return perform_attempts(
             scenario, Settings(), backend, tmp_path / "run", say=said.append
@@ -115,10 +115,10 @@ def test_there_is_an_end_to_it(play, tmp_path):
     [(True, True, [2.0, 4.0]), (True, False, [1.0, 2.0]), (False, True, [1.0, 2.0])],
 )
 def test_a_heavy_scenario_begins_at_half_speed_on_a_small_machine(
-    play, is_heavy, is_cramped, paces
+    play, is_heavy, has_few_cpus, paces
 ):
     """The terminal and the run's log say so."""
-    result, said = play(STALL, SOUND, is_heavy=is_heavy, is_cramped=is_cramped)
+    result, said = play(STALL, SOUND, is_heavy=is_heavy, has_few_cpus=has_few_cpus)
     assert play.paces == paces
     notes = [
         line

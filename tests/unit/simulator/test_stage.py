@@ -5,7 +5,7 @@ flips go through the proxy's own editor, and two runs are the same.
 import msgspec
 import pytest
 
-from straybit.targets.reference.beliefs import Originated, wrong_values
+from straybit.targets.reference.beliefs import Announcement, wrong_values
 from straybit.targets.reference.stepped import cores
 from straybit.targets.reference.stepped.on_cores import CoreMembers
 from straybit.trial.flips import BitFlip, toxic_of
@@ -40,7 +40,7 @@ def introduced(stage):
 def wrong(stage):
     addresses = {member.name: member.address for member in stage.topology.members()}
     truth = {
-        name: Originated(at, 1, GENERATION, number)
+        name: Announcement(at, 1, GENERATION, number)
         for number, (name, at) in enumerate(addresses.items(), 2)
     }
     return wrong_values(stage.views(), truth)

@@ -14,9 +14,9 @@ from straybit.targets.reference.host_faults import (
     Restart,
     SlowDisk,
     WrongClock,
+    apply_fault,
     heal,
     inject_host_fault,
-    strike,
 )
 
 from .conftest import TOKEN
@@ -24,7 +24,7 @@ from .conftest import TOKEN
 DELAY_MS = 300
 
 
-class Here:
+class InlineLane:
     """A cluster of one node, with the interface that faults use."""
 
     def __init__(self, lone):
@@ -48,7 +48,7 @@ def s3(s3):
 
 @pytest.fixture
 def hosts(lone):
-    here = Here(lone)
+    here = InlineLane(lone)
     yield here
     here.control("").close()
 
@@ -97,14 +97,14 @@ def test_rot_has_a_place_and_a_receipt(s3, hosts, lone):
 
     A position outside the object is an error.
     """
-    receipt = strike(hosts, BitRot("storage-1", "photos", "k", 1, 3))
+    receipt = apply_fault(hosts, BitRot("storage-1", "photos", "k", 1, 3))
     assert (receipt.before, receipt.after) == (ord("a"), ord("a") ^ 8)
     assert hosts.control("").scrub().damaged == 1
     assert hosts.control("").health().damaged == 1
     assert lone.detections("scrub") == 1
     for aim in (("k", 0, 0), ("k", 9, 0), ("none", 0, 0)):
         with pytest.raises(ControlError):
-            strike(hosts, BitRot("storage-1", "photos", *aim))
+            apply_fault(hosts, BitRot("storage-1", "photos", *aim))
 
 
 def test_processes_are_killed_paused_and_restarted(hosts):
@@ -112,7 +112,7 @@ def test_processes_are_killed_paused_and_restarted(hosts):
     and are undone in the same way.
     """
     for fault in (Kill("storage-1"), Pause("storage-1"), Restart("storage-1")):
-        assert strike(hosts, fault).fault == fault
+        assert apply_fault(hosts, fault).fault == fault
         heal(hosts, fault)
     names = [name for name, _ in hosts.done]
     assert names == ["kill", "restart", "pause", "unpause", "restart"]

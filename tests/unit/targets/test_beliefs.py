@@ -3,9 +3,9 @@
 import msgspec
 import pytest
 
-from straybit.targets.reference.beliefs import Entry, Oracle, Originated, Wrong, wrong_values
+from straybit.targets.reference.beliefs import Announcement, Entry, Oracle, WrongValue, wrong_values
 
-TRUTH = Originated(address=10, status=1, generation=100, heartbeats=7)
+TRUTH = Announcement(address=10, status=1, generation=100, heartbeats=7)
 ENTRY = Entry(address=10, status=1, load=3, generation=100, version=7)
 
 
@@ -35,13 +35,13 @@ def test_a_value_never_originated_is_wrong(field, value):
 
     A version when it is ahead.
     """
-    assert wrong(**{field: value}) == (Wrong("a", "b", field, value),)
+    assert wrong(**{field: value}) == (WrongValue("a", "b", field, value),)
 
 
 def test_an_owner_that_repeats_a_foreign_value_is_wrong_too():
     """What an owner adopted about itself by merging stays wrong in its own view."""
     views = {"b": {"b": msgspec.structs.replace(ENTRY, address=11)}}
-    assert wrong_values(views, {"b": TRUTH}) == (Wrong("b", "b", "address", 11),)
+    assert wrong_values(views, {"b": TRUTH}) == (WrongValue("b", "b", "address", 11),)
 
 
 def test_a_member_that_nobody_started_is_wrong():
@@ -50,8 +50,8 @@ def test_a_member_that_nobody_started_is_wrong():
     """
     views = {"a": {"ghost": ENTRY, "b": msgspec.structs.replace(ENTRY, version=8)}}
     assert wrong_values(views, {"b": TRUTH}) == (
-        Wrong("a", "b", "version", 8),
-        Wrong("a", "ghost", "owner", 0),
+        WrongValue("a", "b", "version", 8),
+        WrongValue("a", "ghost", "owner", 0),
     )
 
 
@@ -59,11 +59,11 @@ def test_a_member_that_nobody_started_is_wrong():
     ("wrong", "text"),
     [
         (
-            Wrong("a", "b", "address", 0x0A010009),
+            WrongValue("a", "b", "address", 0x0A010009),
             "a holds b.address = 10.1.0.9, which b never announced",
         ),
-        (Wrong("a", "b", "version", 9), "a holds b.version = 9, which b never announced"),
-        (Wrong("a", "ghost", "owner", 0), "a holds member ghost = one that does not exist"),
+        (WrongValue("a", "b", "version", 9), "a holds b.version = 9, which b never announced"),
+        (WrongValue("a", "ghost", "owner", 0), "a holds member ghost = one that does not exist"),
     ],
 )
 def test_a_wrong_value_in_words(wrong, text):
@@ -76,7 +76,11 @@ def test_what_an_owner_said_earlier_is_outdated_and_not_wrong():
     so an earlier one is outdated rather than wrong.
     """
     oracle = Oracle(0.5)
-    for said in (Originated(10, 1, 100, 7), Originated(10, 254, 100, 8), Originated(10, 1, 101, 9)):
+    for said in (
+        Announcement(10, 1, 100, 7),
+        Announcement(10, 254, 100, 8),
+        Announcement(10, 1, 101, 9),
+    ):
         oracle.hear("b", said, at=1.0)
     for generation, status, fields in (
         (100, 1, []),
@@ -95,7 +99,7 @@ def test_an_owner_that_fell_silent_may_have_counted_on():
     and no more.
     """
     oracle = Oracle(0.5)
-    oracle.hear("b", Originated(10, 1, 100, 7), at=1.0)
+    oracle.hear("b", Announcement(10, 1, 100, 7), at=1.0)
     assert oracle.allowing({"b"}, at=2.1)["b"].heartbeats == 7
     assert oracle.allowing((), at=1.0)["b"].heartbeats == 8
     assert oracle.allowing((), at=2.1)["b"].heartbeats == 10

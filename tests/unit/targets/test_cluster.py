@@ -12,9 +12,9 @@ from msgspec.structs import replace
 
 from straybit import BitFlip, BitRot
 from straybit.backends import BackendError
-from straybit.targets.reference.beliefs import Entry, Wrong
+from straybit.targets.reference.beliefs import Entry, WrongValue
 from straybit.targets.reference.cluster import Cluster, Spec
-from straybit.targets.reference.control import ControlError, Originated, StoredObject, View
+from straybit.targets.reference.control import Announcement, ControlError, StoredObject, View
 from straybit.targets.reference.host_faults import HostReceipt
 from straybit.targets.reference.virtual.backend import SimBackend
 from straybit.workload.s3_clients import Reply
@@ -103,7 +103,7 @@ def agreeing(make):
     with make() as cluster:
         entries = {m.name: Entry(m.address, 1, 0, 1, 1) for m in SMALL.members()}
         for service in SMALL.services():
-            said = Originated(service.address, status=1, generation=1, heartbeats=1)
+            said = Announcement(service.address, status=1, generation=1, heartbeats=1)
             view = View(
                 service.name,
                 1.0,
@@ -217,7 +217,7 @@ def test_what_a_service_said_before_it_ended_is_remembered(recorder, make, ends)
     """A service's last announcement is remembered,
     so it does not count as damage when others repeat it.
     """
-    last_words = Originated(
+    last_words = Announcement(
         address=7, status=1, generation=2, heartbeats=3, earlier=frozenset({(2, 1)})
     )
     cluster = make()
@@ -260,7 +260,7 @@ def test_only_the_named_members_are_expected(agreeing):
 def test_a_version_ahead_of_an_owner_that_answers_is_wrong(agreeing):
     """Only an owner that does not answer may have counted more heartbeats than it reported."""
     believe(agreeing, "lb-1", "gossip-2", version=2)
-    assert agreeing.wrong() == (Wrong("lb-1", "gossip-2", "version", 2),)
+    assert agreeing.wrong() == (WrongValue("lb-1", "gossip-2", "version", 2),)
     agreeing.control("gossip-2").view = no_answer
     assert agreeing.wrong() == ()
 
@@ -270,7 +270,7 @@ def test_a_paused_service_is_judged_by_its_last_view(recorder, agreeing):
     believe(agreeing, "lb-1", "gossip-2", address=7)
     agreeing.pause("lb-1")
     recorder.paused, agreeing.control("lb-1").view = {"lb-1"}, no_answer
-    assert agreeing.wrong() == (Wrong("lb-1", "gossip-2", "address", 7),)
+    assert agreeing.wrong() == (WrongValue("lb-1", "gossip-2", "address", 7),)
     agreeing.unpause("lb-1")
     recorder.paused = set()
     assert agreeing.wrong() == ()
@@ -374,7 +374,7 @@ def test_an_owner_is_asked_again_before_a_value_counts_as_wrong(make, answers_ag
         asked[name] += 1
         if name == "gossip-2" and asked[name] > 1 and not answers_again:
             raise ControlError("gossip-2 does not answer")
-        said = Originated(address=owner.address, status=1, generation=1, heartbeats=asked[name])
+        said = Announcement(address=owner.address, status=1, generation=1, heartbeats=asked[name])
         entries = {"gossip-2": Entry(owner.address, 1, 0, 1, 2)}
         return View(name, 1.0, "running", entries, originated=said if name == "gossip-2" else None)
 

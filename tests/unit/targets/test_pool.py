@@ -16,7 +16,7 @@ class System:
         return self.clean
 
 
-class Recorded:
+class RecordedMessage:
     """A pool that records the keys of the systems that it started and stopped."""
 
     def __init__(self, size):
@@ -39,7 +39,7 @@ class Recorded:
 @pytest.fixture
 def two():
     """A pool for two systems."""
-    return Recorded(2)
+    return RecordedMessage(2)
 
 
 def test_a_clean_system_is_used_again(two):

@@ -12,7 +12,7 @@ from straybit.campaign.spec import Setup, TrialSpec
 from straybit.cli import cli
 from straybit.journal.records import Trial
 from straybit.outcome import Outcome
-from straybit.targets.reference.settings import Settings, defences_word, sizes_of
+from straybit.targets.reference.settings import Settings, format_defences, sizes_of
 from straybit.trial.budgets import BUDGETS
 from straybit_nodes.defences import GROUPS
 from straybit_nodes.topology import Region, Topology
@@ -84,8 +84,8 @@ def test_a_cluster_that_no_option_stands_for_has_no_line():
 def test_a_group_of_defences_goes_by_its_name():
     """`2008` is easier to read than five names, and means the same."""
     for word, names in GROUPS.items():
-        assert defences_word(names) == word
-    assert defences_word(["value-bounds", "gossip-crc"]) == "gossip-crc,value-bounds"
+        assert format_defences(names) == word
+    assert format_defences(["value-bounds", "gossip-crc"]) == "gossip-crc,value-bounds"
 
 
 @pytest.mark.parametrize("aftershock", [True, False])

@@ -14,9 +14,9 @@ from straybit.targets.reference.control import Control
 from straybit.targets.reference.settings import Settings
 from straybit.targets.reference.standing import keeper
 from straybit.targets.reference.standing.cluster_file import (
-    Card,
+    ClusterFile,
     NoClusterError,
-    read_card,
+    read_cluster_file,
     write_card,
 )
 from straybit.targets.reference.standing.keeper import KeeperServer
@@ -24,7 +24,7 @@ from straybit.targets.reference.standing.remote import Remote, ask, end, start
 from straybit.targets.reference.standing.status import read_alarms
 from straybit_nodes.topology import Topology
 
-CARD = Card(
+CARD = ClusterFile(
     wanted=Settings(backend="process", topology=Topology(), defences=frozenset({"gossip-crc"})),
     pid=1,
     keeper=("127.0.0.1", 1),
@@ -56,17 +56,17 @@ def server():
 def test_a_card_is_private_and_can_be_read_back(tmp_path):
     """A card is read back unchanged, and only its owner may read the file with the token."""
     write_card(tmp_path, CARD)
-    assert read_card(tmp_path) == CARD
+    assert read_cluster_file(tmp_path) == CARD
     assert (tmp_path / "cluster.json").stat().st_mode & 0o077 == 0
 
 
 def test_no_cluster_is_reported_in_one_line(tmp_path):
     """A missing folder, a damaged card and a dead keeper each raise NoClusterError."""
     with pytest.raises(NoClusterError, match="`straybit cluster up` starts one"):
-        read_card(tmp_path / "nowhere")
+        read_cluster_file(tmp_path / "nowhere")
     (tmp_path / "cluster.json").write_text("{")
     with pytest.raises(NoClusterError, match="cannot be read"):
-        read_card(tmp_path)
+        read_cluster_file(tmp_path)
     with socket.socket() as taken:
         taken.bind(("127.0.0.1", 0))  # and does not listen
         card = msgspec.structs.replace(CARD, keeper=taken.getsockname())
@@ -88,7 +88,7 @@ def test_a_card_of_another_straybit_is_refused_and_kept(tmp_path):
     """
     old = msgspec.json.encode(msgspec.structs.replace(CARD, schema=1))
     (tmp_path / "cluster.json").write_bytes(old)
-    for call in (read_card, end, lambda folder: start(CARD.wanted, folder)):
+    for call in (read_cluster_file, end, lambda folder: start(CARD.wanted, folder)):
         with pytest.raises(
             BackendError, match="has schema 1, and this straybit reads 2; stop that cluster"
         ) as caught:
@@ -215,7 +215,7 @@ def test_a_keeper_says_where_all_is_and_what_it_could_not_end(tmp_path, monkeypa
     with ThreadPoolExecutor() as pool:
 
         def ready(_):
-            card = read_card(tmp_path)
+            card = read_cluster_file(tmp_path)
             asked = [ask(card, *call) for call in (("controls",), ("restart", "gossip-1"))]
             found.append((card.network, card.run, card.restart_s, *asked))
             found.append(pool.submit(end, tmp_path))

@@ -7,8 +7,8 @@ from weak_nodes import WrittenUnread, planted
 
 from straybit import DANGEROUS, stepped
 from straybit.backends import BackendError
-from straybit.campaign.conduct import play_golden_runs
-from straybit.campaign.executors import Here
+from straybit.campaign.conduct import play_baseline_runs
+from straybit.campaign.executors import InlineLane
 from straybit.campaign.reference.agreement import MIX, agreement, choose_trials
 from straybit.campaign.reference.player import ATTEMPTS, Player, play_steps, play_until_valid
 from straybit.campaign.reference.record import record_message
@@ -19,7 +19,7 @@ from straybit.journal.records import Detection, Local, Trial, TrialPhases
 from straybit.outcome import Outcome
 from straybit.target import Exit
 from straybit.targets.reference.cluster import Spec
-from straybit.targets.reference.clusters import wanted_cluster
+from straybit.targets.reference.clusters import cluster_config
 from straybit.targets.reference.stepped import script
 from straybit.targets.reference.stepped.on_cores import CoreMembers
 from straybit.targets.reference.stepped.script import STEPPED
@@ -456,12 +456,12 @@ def test_a_golden_run_that_is_not_steady_stops_a_campaign(monkeypatch):
     """A plan whose message is another than the one recorded proves nothing."""
     message = record_message(MessageSelector.parse("gossip-1:gossip-2/state"), Setup())
     plan = census(message, Setup(), fields=("load",))
-    play_golden_runs(plan, Here(Player), "sim")
+    play_baseline_runs(plan, InlineLane(Player), "sim")
     other = type(message)(
         aimed=message.aimed, length=message.length, fields=message.fields, crc="00000000"
     )
     with pytest.raises(BackendError, match="carried another message"):
-        play_golden_runs(census(other, Setup(), fields=("load",)), Here(Player), "sim")
+        play_baseline_runs(census(other, Setup(), fields=("load",)), InlineLane(Player), "sim")
 
 
 # The script.
@@ -592,6 +592,6 @@ def samples_of_two():
 def test_a_closed_player_leaves_no_cluster_running():
     """Closing a player stops the clusters that it kept for the next trial."""
     player = Player()
-    cluster = player.clusters.cluster(wanted_cluster("sim", Topology.gossip_only(2), "none", 0))
+    cluster = player.clusters.cluster(cluster_config("sim", Topology.gossip_only(2), "none", 0))
     player.close()
     assert cluster.closed

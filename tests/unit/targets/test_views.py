@@ -2,9 +2,9 @@
 
 import pytest
 
-from straybit.targets.reference.beliefs import Entry, Originated, disagreements
+from straybit.targets.reference.beliefs import Announcement, Entry, disagreements
 
-TRUTH = {"gossip-1": Originated(1, 1, 7, 4), "gossip-2": Originated(2, 1, 7, 4)}
+TRUTH = {"gossip-1": Announcement(1, 1, 7, 4), "gossip-2": Announcement(2, 1, 7, 4)}
 GOOD = {"gossip-1": Entry(1, 1, 0, 7, 4), "gossip-2": Entry(2, 1, 9, 7, 2)}
 
 
@@ -48,6 +48,6 @@ def test_what_an_owner_no_longer_says_is_named():
     """A view is compared with the owner's current values,
     so earlier ones are reported as outdated.
     """
-    returned = {**TRUTH, "gossip-2": Originated(2, 1, 8, 4, frozenset({(7, 1), (7, 254)}))}
+    returned = {**TRUTH, "gossip-2": Announcement(2, 1, 8, 4, frozenset({(7, 1), (7, 254)}))}
     (line,) = disagreements("gossip-1", view(), returned)
     assert "gossip-2.generation = 7" in line

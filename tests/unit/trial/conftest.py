@@ -10,11 +10,11 @@ from straybit.backends.observers import Observation
 from straybit.backends.stalls import HostWatch
 from straybit.targets.reference.beliefs import wrong_values
 from straybit.targets.reference.control import (
+    Announcement,
     Entry,
     Frame,
     Health,
     NodeSilentError,
-    Originated,
     ReceivedFrames,
     View,
 )
@@ -271,7 +271,7 @@ class FakeCluster:
         return next((s.member for s in self.topology.services() if s.name == service), service)
 
     def wrong(self, seen=None):
-        said = {m.name: Originated(m.address, 1, 100, 7) for m in self.topology.members()}
+        said = {m.name: Announcement(m.address, 1, 100, 7) for m in self.topology.members()}
         seen = self.views() if seen is None else seen
         return wrong_values(
             {name: view.entries for name, view in seen.items() if isinstance(view, View)}, said

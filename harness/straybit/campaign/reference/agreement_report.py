@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from straybit.campaign.reference.agreement import Agreement, GroupAgreement
 from straybit.campaign.verdict import MAX_INVALID_SHARE
 from straybit.journal.records import Error, Expectation, JournalRecord, Table
-from straybit.targets.reference.settings import defences_word
+from straybit.targets.reference.settings import format_defences
 
 MAX_NAMED_BACKENDS = 6
 MAX_NAMED_FLIPS = 5
@@ -25,7 +25,7 @@ def describe_agreement(comparison: Agreement) -> Iterator[str]:
         f"{comparison.invalid} INVALID, not counted"
     )
     for differing in comparison.differing:
-        yield f"{differing.flip} with {defences_word(differing.defences)}:"
+        yield f"{differing.flip} with {format_defences(differing.defences)}:"
         for backend, trial in differing.trials.items():
             yield f"  {backend:<9} {trial.outcome}: {trial.why}"
 

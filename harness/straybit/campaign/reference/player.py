@@ -21,7 +21,7 @@ from straybit.targets.reference.backends import BACKENDS
 from straybit.targets.reference.cluster import Spec
 from straybit.targets.reference.clusters import ClusterConfig, Clusters
 from straybit.targets.reference.control import ControlError
-from straybit.targets.reference.settings import defences_word
+from straybit.targets.reference.settings import format_defences
 from straybit.targets.reference.stepped.on_cluster import ClusterMembers
 from straybit.targets.reference.stepped.on_cores import CoreMembers
 from straybit.targets.reference.stepped.script import STEPPED
@@ -224,7 +224,7 @@ def stepped_command(spec: TrialSpec, backend: str) -> str:
     """Return the complete command that replays this trial."""
     setup = spec.setup
     words = ["straybit", "replay", *spec.flips, "--stepped", "--gossip-only", str(setup.nodes)]
-    words += ["--defences", defences_word(setup.defences), "--backend", backend]
+    words += ["--defences", format_defences(setup.defences), "--backend", backend]
     words += ["--seed", str(setup.seed), "--rounds", str(setup.rounds)]
     if not setup.aftershock:
         words.append("--no-aftershock")

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import google_crc32c
 
-from straybit.campaign.space import Recorded, describe_message
+from straybit.campaign.space import RecordedMessage, describe_message
 from straybit.campaign.spec import MessageSelector, NeverCameError, Setup, describe_unseen
 from straybit.targets.reference.stepped.on_cores import CoreMembers
 from straybit.targets.reference.stepped.system import SteppedSystem
@@ -15,7 +15,7 @@ from straybit_faults.wires import find_wire
 from straybit_nodes.topology import Topology
 
 
-def record_message(selector: MessageSelector, setup: Setup) -> Recorded:
+def record_message(selector: MessageSelector, setup: Setup) -> RecordedMessage:
     """Return the message that a flip of `selector` would hit.
 
     Raises NeverCameError, FlipIdError for an unknown link.

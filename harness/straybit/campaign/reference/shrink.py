@@ -16,7 +16,7 @@ from straybit.campaign.spec import TrialSpec
 from straybit.journal.records import Trial
 from straybit.outcome import DANGEROUS, Outcome
 from straybit.quoting import gate
-from straybit.targets.reference.settings import defences_word
+from straybit.targets.reference.settings import format_defences
 from straybit_faults.flip import FieldAim, Flip, Link
 
 MAX_TRIALS = 500
@@ -30,7 +30,7 @@ class NothingToShrinkError(ValueError):
     """The original trial is INVALID."""
 
 
-class Shrunk(msgspec.Struct, frozen=True, omit_defaults=True):
+class ShrinkResult(msgspec.Struct, frozen=True, omit_defaults=True):
     """The smallest trial found, its record, and the number of trials that were played.
 
     `untried` is the next candidate, if the search ran out of time.
@@ -47,8 +47,8 @@ def shrink(
     play: Callable[[TrialSpec], Trial],
     *,
     time_s: float | None = None,
-    on_step: Callable[[Shrunk], None] = lambda _: None,
-) -> Shrunk:
+    on_step: Callable[[ShrinkResult], None] = lambda _: None,
+) -> ShrinkResult:
     """Return the smallest trial with the same outcome as `spec` that is found within `time_s`.
 
     `on_step` gets the original trial, and then each smaller one.
@@ -61,7 +61,7 @@ def shrink(
             f"the trial is INVALID, and shrinking it proves nothing: {original.why}"
         )
     played = 1
-    best = Shrunk(spec, original, played)
+    best = ShrinkResult(spec, original, played)
     on_step(best)
 
     candidates = _candidates(spec)
@@ -70,14 +70,14 @@ def shrink(
         if candidate is None:
             break
         if time_s is not None and time.monotonic() - began >= time_s:
-            return Shrunk(best.spec, best.trial, played, untried=candidate)
+            return ShrinkResult(best.spec, best.trial, played, untried=candidate)
         trial = play(candidate)
         played += 1
         if (trial.outcome, trial.detected_by) == (original.outcome, original.detected_by):
-            best = Shrunk(candidate, trial, played)
+            best = ShrinkResult(candidate, trial, played)
             on_step(best)
             candidates = _candidates(candidate)
-    return Shrunk(best.spec, best.trial, played)
+    return ShrinkResult(best.spec, best.trial, played)
 
 
 def _candidates(spec: TrialSpec) -> Iterator[TrialSpec]:
@@ -144,7 +144,7 @@ def _replace_aim(spec: TrialSpec, index: int, flip: Flip, **changes: object) -> 
     return (*spec.flips[:index], str(changed), *spec.flips[index + 1 :])
 
 
-def paste(shrunk: Shrunk) -> str:
+def paste(shrunk: ShrinkResult) -> str:
     """Return the source of a test of at most 15 lines.
 
     The test fails while the outcome is dangerous, or once a harmless outcome changes.
@@ -165,7 +165,7 @@ def paste(shrunk: Shrunk) -> str:
 
     options = [
         f"nodes={setup.nodes}",
-        f'defences="{defences_word(setup.defences)}"',
+        f'defences="{format_defences(setup.defences)}"',
         f"seed={setup.seed}",
         f"rounds={setup.rounds}",
     ]

@@ -8,14 +8,14 @@ from collections.abc import Iterator
 from difflib import SequenceMatcher
 from itertools import zip_longest
 
-from straybit.state.facts import Template, UsualFacts
+from straybit.state.facts import BaselineFacts, Template
 
 MAX_PATTERNS = 4
 
 _TOKEN = re.compile(r"(?P<digits>\d+)|(?P<space>\s+)|(?P<sign>[^\w\s])(?P=sign)*|.", re.DOTALL)
 
 
-def advise_on_varying_lines(baseline: UsualFacts) -> Iterator[str]:
+def advise_on_varying_lines(baseline: BaselineFacts) -> Iterator[str]:
     """Yield advice for each text that does not have the same lines in each baseline run."""
     for name, template in baseline.partly.items():
         if isinstance(template, Template) and template.has_other_lines:

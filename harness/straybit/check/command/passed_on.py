@@ -13,7 +13,7 @@ from straybit.capture.candidates import ENCRYPTED, Candidate
 from straybit.capture.logins import UNKNOWN, Conversations
 from straybit.capture.recording import Recording
 from straybit.check.planner import MAX_PLACES
-from straybit.state.facts import UsualFacts
+from straybit.state.facts import BaselineFacts
 from straybit_faults.about import Value, whole
 from straybit_faults.wire import Direction
 
@@ -35,7 +35,7 @@ MAX_SEARCHED_MESSAGES = 1_000
 _BETWEEN_COLUMNS = re.compile(rb"[\t\n]")
 
 
-def passed_on(recording: Recording, results: Iterable[UsualFacts | None]) -> Recording:
+def passed_on(recording: Recording, results: Iterable[BaselineFacts | None]) -> Recording:
     """Return the recording with only the values that reappear in the baseline runs' `results`.
 
     If nothing reappears, for example because it was encrypted, keep the largest messages.
@@ -52,7 +52,7 @@ def passed_on(recording: Recording, results: Iterable[UsualFacts | None]) -> Rec
     return msgspec.structs.replace(recording, targets=tuple(replies or targets))
 
 
-def _content_of(results: Iterable[UsualFacts]) -> bytes:
+def _content_of(results: Iterable[BaselineFacts]) -> bytes:
     """Return everything that the command printed and left behind, joined for searching."""
     content = bytearray()
     for result in results:

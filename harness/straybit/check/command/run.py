@@ -18,11 +18,11 @@ from straybit.check.command.passed_on import as_a_whole, passed_on
 from straybit.check.command.settings import CommandSettings
 from straybit.check.gates import flip_baseline
 from straybit.check.repeat import flips_to_repeat
-from straybit.check.result import Repetition, Result
+from straybit.check.result import CheckResult, Repetition
 from straybit.check.session import CheckSession
 from straybit.check.worst_findings import confirm
 from straybit.experiment.command import PATIENCE_S, CommandRunner
-from straybit.state.facts import UsualFacts
+from straybit.state.facts import BaselineFacts
 from straybit.targets.command import filled
 
 HANG_SHARE_OF_TIME = 0.2
@@ -84,7 +84,7 @@ class CommandCheck:
         for flip in flips:
             self._session.add(self._session.repeat(flip))
 
-    def result(self) -> Result:
+    def result(self) -> CheckResult:
         """Return the result so far."""
         result = self._session.result()
         output = self._runner.printed
@@ -93,7 +93,7 @@ class CommandCheck:
             result, command=self._settings.arguments, ignored=(*ignored_output, *result.ignored)
         )
 
-    def _baseline_results(self) -> list[UsualFacts]:
+    def _baseline_results(self) -> list[BaselineFacts]:
         """Return what the baseline runs printed and left behind, as far as it is compared."""
         results = (self._runner.printed, self._session.states[self._name])
         return [result for result in results if result is not None]

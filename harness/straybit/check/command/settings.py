@@ -7,7 +7,7 @@ import re
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 
-from straybit.capture.addresses import address_in, addresses_of
+from straybit.capture.addresses import addresses_of, parse_server_address
 from straybit.capture.allowlist import HostAllowlist
 from straybit.check.baseline import BaselineReader
 from straybit.experiment.command import require_program
@@ -55,7 +55,7 @@ def find_servers(
     words: Sequence[str], to: str | None, through: Iterable[str], allowlist: HostAllowlist
 ) -> Servers:
     """Return the servers of a command. Raises ValueError if the command cannot be checked."""
-    named = None if to is None else address_in(to)
+    named = None if to is None else parse_server_address(to)
     servers = Servers(named, addresses_of(through, os.environ))
     if not servers.addresses:
         raise ValueError(

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import Any
 
-from straybit.capture.addresses import address_in, with_address
+from straybit.capture.addresses import parse_server_address, with_address
 from straybit.capture.change import changed_value
 from straybit.capture.link_names import is_down
 from straybit.capture.messages import CapturedMessage
@@ -41,7 +41,7 @@ class OwnLink:
         self._links = links
         self._flipped = flipped
         self._seed = seed
-        address = address_in(server)
+        address = parse_server_address(server)
         url = server if "://" in server else f"{_scheme_of_port(address[1])}://{server}"
         # SQLAlchemy adds the driver to the scheme, as in postgresql+asyncpg.
         scheme = url.partition("://")[0].partition("+")[0]

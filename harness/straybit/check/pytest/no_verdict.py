@@ -9,7 +9,7 @@ from straybit.capture.logins import UNKNOWN
 from straybit.capture.messages import CapturedMessage
 from straybit.check.planner import draw
 from straybit.check.pytest.network import RedirectedNetwork
-from straybit.check.result import MORE_TIME, Result
+from straybit.check.result import MORE_TIME, CheckResult
 from straybit.check.session import CheckSession
 
 NO_TIME = f"time ran out before the first flip; {MORE_TIME}"
@@ -67,7 +67,7 @@ def explain_only_logins(check: CheckSession) -> str:
     )
 
 
-def explain_no_flips(result: Result | None) -> str:
+def explain_no_flips(result: CheckResult | None) -> str:
     """Return why no flip was delivered."""
     if result is None:
         return "pytest stopped before the check began"

@@ -22,7 +22,7 @@ from straybit.check.report.files import write_files, write_reports
 from straybit.check.report.reader import RecordedCheck
 from straybit.check.report.terminal import result_lines
 from straybit.check.report.writer import CheckJournal
-from straybit.check.result import Result, merge
+from straybit.check.result import CheckResult, merge
 from straybit.journal.head import describe_run
 from straybit.quoting.gate import (
     known_secrets,
@@ -126,7 +126,7 @@ class CheckPlugin:
         result = merge(results) if results else None
         gates = self._judge(result)
         if result is None:
-            result = Result(seed=self._settings.seed, targets=(), repetitions=())
+            result = CheckResult(seed=self._settings.seed, targets=(), repetitions=())
         self._recorded = self._write_files(result, gates)
 
         is_met = all(expectation.met for expectation in gates.expectations)
@@ -155,7 +155,7 @@ class CheckPlugin:
             self._config.stash[FORK_SERVER].close()
             self._network.close()
 
-    def _judge(self, result: Result | None) -> Gates:
+    def _judge(self, result: CheckResult | None) -> Gates:
         """Compare the result with the limits, or say why that is not possible."""
         for outcome in self._outcomes:
             if outcome.trouble:
@@ -176,7 +176,7 @@ class CheckPlugin:
         best_first = sorted(self._outcomes, key=lambda outcome: outcome.result is None)
         return next((outcome.idle_reason for outcome in best_first if outcome.idle_reason), "")
 
-    def _write_files(self, result: Result, gates: Gates) -> RecordedCheck:
+    def _write_files(self, result: CheckResult, gates: Gates) -> RecordedCheck:
         folder = self._settings.folder
         if self._journal is None:  # workers did the check, or pytest stopped before it
             return write_files(

@@ -25,7 +25,7 @@ from straybit.check.pytest.time_budget import FLIPPING, LAST, WAITING, affordabl
 from straybit.check.pytest.worker import TestRunner
 from straybit.check.repeat import flips_to_repeat
 from straybit.check.report.writer import CheckJournal
-from straybit.check.result import MORE_TIME, Repetition, Result, Skipped
+from straybit.check.result import MORE_TIME, CheckResult, Repetition, Skipped
 from straybit.check.session import CheckSession
 from straybit.check.worst_findings import confirm
 from straybit.experiment.runner import OutOfTimeError
@@ -48,7 +48,7 @@ class ProcessResult(msgspec.Struct):
     `idle_reason` is why there was nothing to flip. It counts only if no process had anything.
     """
 
-    result: Result | None = None
+    result: CheckResult | None = None
     trouble: str = ""
     idle_reason: str = ""
 
@@ -117,7 +117,7 @@ class SuiteCheck:
             self.outcome.result = self._result_of(check)
             runner.close()
 
-    def _result_of(self, check: CheckSession) -> Result:
+    def _result_of(self, check: CheckSession) -> CheckResult:
         return msgspec.structs.replace(check.result(), options=self._settings.repeat_options)
 
     # -- baseline runs -----------------------------------------------------------------------------

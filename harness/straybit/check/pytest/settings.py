@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from straybit.capture.addresses import address_in
+from straybit.capture.addresses import parse_server_address
 from straybit.capture.redirect import usual_name
 from straybit.check.baseline import read_baseline
 from straybit.check.pytest.options import (
@@ -110,7 +110,7 @@ def _parse_control(text: str) -> bool:
 
 
 def _parse_server(text: str) -> Address:
-    host, port = address_in(text)
+    host, port = parse_server_address(text)
     return usual_name(host), port
 
 

@@ -121,10 +121,10 @@ class Coverage(msgspec.Struct, frozen=True):
 def coverage_of(repetitions: Sequence[Repetition]) -> Coverage:
     """Count the delivered flips by their result, and judge the values that they hit."""
     delivered = [flip for flip in repetitions if flip.ending is not FlipResult.INVALID]
-    several_links = len({repetition.shot.link for repetition in delivered}) > 1
+    several_links = len({repetition.planned.link for repetition in delivered}) > 1
     by_row: dict[str, list[Repetition]] = defaultdict(list)
     for repetition in delivered:
-        by_row[row_name(repetition.shot, several_links=several_links)].append(repetition)
+        by_row[row_name(repetition.planned, several_links=several_links)].append(repetition)
 
     rows = [MessageCoverage(name, flips, judge_values(flips)) for name, flips in by_row.items()]
     rows.sort(key=lambda row: (row.share, -row.flips, row.name))
@@ -134,7 +134,7 @@ def coverage_of(repetitions: Sequence[Repetition]) -> Coverage:
 
 def headline(repetitions: Sequence[Repetition], coverage: Coverage) -> str:
     """Return the result in one or two sentences."""
-    controls = [repetition for repetition in repetitions if repetition.shot.control]
+    controls = [repetition for repetition in repetitions if repetition.planned.control]
     if controls:
         effects = sum(control.evidence.has_effect for control in controls)
         return (
@@ -168,12 +168,12 @@ def _with_count(count: int, singular: str, plural: str) -> str:
 
 def names_of(coverage: Coverage, verdict: Protection) -> Iterator[str]:
     """Yield the values with this verdict by message: `price, note in GET order:* (reply)`."""
-    several_links = len({value.shot.link for value in coverage.values}) > 1
+    several_links = len({value.planned.link for value in coverage.values}) > 1
     by_message: dict[str, list[str]] = defaultdict(list)
     for value in coverage.values:
         if value.verdict is not verdict:
             continue
-        message = row_name(value.shot, several_links=several_links)
+        message = row_name(value.planned, several_links=several_links)
         if verdict is Protection.UNCLEAR:
             message += f" (refused by {value.noticed_by})"
         by_message[message].append(value.name)

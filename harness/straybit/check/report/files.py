@@ -11,7 +11,7 @@ from straybit.check.report.page import check_html
 from straybit.check.report.reader import RecordedCheck, read_check
 from straybit.check.report.summary import check_markdown
 from straybit.check.report.writer import CheckJournal
-from straybit.check.result import Result
+from straybit.check.result import CheckResult
 from straybit.journal.file import JOURNAL
 from straybit.journal.records import Expectation, RunStarted
 from straybit.journal.result import RunResult
@@ -44,7 +44,7 @@ def write_reports(folder: Path) -> RecordedCheck:
 
 
 def write_files(
-    result: Result,
+    result: CheckResult,
     folder: Path,
     started: RunStarted,
     expectations: Sequence[Expectation] = (),

@@ -31,7 +31,7 @@ def is_finding(repetition: Repetition) -> bool:
     """Return whether a wrong value was delivered and nothing noticed it."""
     if repetition.change is None or repetition.ending not in _SEVERITY:
         return False
-    if not repetition.confirmed or repetition.shot.control or repetition.evidence.is_harmless:
+    if not repetition.confirmed or repetition.planned.control or repetition.evidence.is_harmless:
         return False
     if repetition.ending is FlipResult.PASSED:
         return repetition.change.cls is FieldClass.PAYLOAD and not repetition.evidence.is_unread
@@ -44,7 +44,7 @@ def worst(
     """Return the worst findings, each in another value; readable values come first."""
     by_value: dict[ValueKey, Repetition] = {}
     for finding in sorted(filter(is_finding, repetitions), key=_rank):
-        by_value.setdefault(finding.shot.value_key, finding)
+        by_value.setdefault(finding.planned.value_key, finding)
     return tuple(by_value.values())[:count]
 
 
@@ -58,7 +58,7 @@ def describe_flip(repetition: Repetition) -> str:
 def sentence(finding: Repetition) -> str:
     """Return a sentence such as `GET order:7 returned 39.99 instead of 19.99, and test passed`."""
     change = _describe_change(finding)
-    subject = finding.shot.test.rpartition("::")[2]
+    subject = finding.planned.test.rpartition("::")[2]
     match finding.ending:
         case FlipResult.HUNG:
             return f"{change}, and {subject} hung"
@@ -76,15 +76,15 @@ def sentence(finding: Repetition) -> str:
 
 def remedies(findings: Sequence[Repetition]) -> tuple[str, ...]:
     """Return what would have caught these findings."""
-    return tuple(dict.fromkeys(about_wire(finding.shot.wire).remedy for finding in findings))
+    return tuple(dict.fromkeys(about_wire(finding.planned.wire).remedy for finding in findings))
 
 
 def _describe_change(finding: Repetition) -> str:
     change = finding.change
     assert change is not None
-    verb = "returned" if finding.shot.direction is Direction.DOWN else "was sent with"
+    verb = "returned" if finding.planned.direction is Direction.DOWN else "was sent with"
     if change.cls is not FieldClass.PAYLOAD:
-        verb += f" {finding.shot.field}"  # such as a length
+        verb += f" {finding.planned.field}"  # such as a length
     return f"{change.about} {verb} {_readable(change.after)} instead of {_readable(change.before)}"
 
 
@@ -101,16 +101,16 @@ def _rank(finding: Repetition) -> tuple[object, ...]:
     assert change is not None
     is_numeric = _is_number(change.before) and _is_number(change.after)
     is_readable = (change.before + change.after).isascii() and "\\" not in change.after
-    is_header = finding.shot.field.startswith(("header.", "reason"))  # such as a date
+    is_header = finding.planned.field.startswith(("header.", "reason"))  # such as a date
 
-    if finding.shot.value in _SEVERITY_BY_VALUE:
-        severity = _SEVERITY_BY_VALUE[finding.shot.value]
+    if finding.planned.value in _SEVERITY_BY_VALUE:
+        severity = _SEVERITY_BY_VALUE[finding.planned.value]
     elif is_numeric and not is_header and finding.ending is FlipResult.PASSED:
         severity = _UNCHECKED_NUMBER_SEVERITY
     else:
         severity = _SEVERITY[finding.ending]
     awkwardness = abs(len(change.before) - BEST_EXAMPLE_LENGTH)
-    return (severity, is_header, not is_numeric, not is_readable, awkwardness, str(finding.shot))
+    return (severity, is_header, not is_numeric, not is_readable, awkwardness, str(finding.planned))
 
 
 def _is_number(text: str) -> bool:

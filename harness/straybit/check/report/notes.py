@@ -7,14 +7,14 @@ from collections.abc import Iterator, Sequence
 from straybit.capture.candidates import ValueKey
 from straybit.capture.logins import UNKNOWN
 from straybit.check.judge import FlipResult
-from straybit.check.result import Result
+from straybit.check.result import CheckResult
 from straybit_faults.values import about_wire
 from straybit_faults.wire import Direction
 
 MAX_NAMES_PER_NOTE = 5
 
 
-def notes(result: Result) -> Iterator[str]:
+def notes(result: CheckResult) -> Iterator[str]:
     """Yield one line for everything that limits the meaning of the results."""
     yield from _about_protocols(result)
     yield from _about_state(result)
@@ -22,14 +22,14 @@ def notes(result: Result) -> Iterator[str]:
     yield from _about_left_out(result)
 
 
-def notes_before_flips(result: Result) -> Iterator[str]:
+def notes_before_flips(result: CheckResult) -> Iterator[str]:
     """Yield the notes that are known after the baseline runs."""
     yield from _about_protocols(result)
     yield from _about_state(result)
     yield from _about_left_out(result)
 
 
-def _about_protocols(result: Result) -> Iterator[str]:
+def _about_protocols(result: CheckResult) -> Iterator[str]:
     messages = [target.sent for target in result.targets]
     wires = {message.wire for message in messages}
     ways_without_tls = set()
@@ -55,7 +55,7 @@ def _about_protocols(result: Result) -> Iterator[str]:
         )
 
 
-def _about_state(result: Result) -> Iterator[str]:
+def _about_state(result: CheckResult) -> Iterator[str]:
     if not result.has_state and result.command:
         yield (
             "Incorrectly stored data goes unnoticed: "
@@ -78,7 +78,7 @@ def _about_state(result: Result) -> Iterator[str]:
         )
 
 
-def _about_flips(result: Result) -> Iterator[str]:
+def _about_flips(result: CheckResult) -> Iterator[str]:
     undelivered = sum(flip.ending is FlipResult.INVALID for flip in result.repetitions)
     if undelivered:
         yield f"Flips that did not reach their receiver and are not counted: {undelivered}."
@@ -93,7 +93,7 @@ def _about_flips(result: Result) -> Iterator[str]:
         yield f"Never flipped, and not counted: {_abbreviate(untried)}."
 
 
-def _about_left_out(result: Result) -> Iterator[str]:
+def _about_left_out(result: CheckResult) -> Iterator[str]:
     if result.not_reached:
         yield (
             "Not flipped, because they vary between runs or set up a connection: "

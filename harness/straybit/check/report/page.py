@@ -73,11 +73,11 @@ def _confirmed_findings(
 def _example_messages(check: RecordedCheck) -> Iterator[_ShownMessage]:
     """Yield the message of each kind in which most flips went unnoticed."""
     delivered = [flip for flip in check.flips if flip.repetition.evidence.delivered]
-    several_links = len({flip.repetition.shot.link for flip in delivered}) > 1
+    several_links = len({flip.repetition.planned.link for flip in delivered}) > 1
     by_row: dict[str, dict[int, list[FlipEntry]]] = defaultdict(dict)
     for flip in delivered:
         if flip.message is not None:
-            name = row_name(flip.repetition.shot, several_links=several_links)
+            name = row_name(flip.repetition.planned, several_links=several_links)
             by_row[name].setdefault(flip.message, []).append(flip)
 
     for name, by_message in sorted(by_row.items()):
@@ -109,7 +109,7 @@ def _pieces(message: MessageEntry, flips: Sequence[FlipEntry]) -> Iterator[_Piec
 def _flipped_piece(character: str, repetitions: Sequence[Repetition]) -> _Piece:
     css = "bad" if any(map(is_finding, repetitions)) else "good"
     results = [
-        f"bit {repetition.shot.bit % 8}: {repetition.ending.value}" for repetition in repetitions
+        f"bit {repetition.planned.bit % 8}: {repetition.ending.value}" for repetition in repetitions
     ]
-    field = repetitions[0].shot.field
+    field = repetitions[0].planned.field
     return _Piece(character, css, f"{field}: {'; '.join(results)}")

@@ -128,7 +128,7 @@ def _tables(coverage: Coverage) -> Iterator[Table]:
     message_rows = [(row.name, *row.counts) for row in (*coverage.rows, coverage.total)]
     yield Table(name="integrity coverage", columns=_COVERAGE_COLUMNS, rows=tuple(message_rows))
     value_rows = [
-        (row_name(value.shot), value.name, value.verdict.value, value.flips, value.noticed_by)
+        (row_name(value.planned), value.name, value.verdict.value, value.flips, value.noticed_by)
         for value in coverage.values
     ]
     yield Table(name="values", columns=_VALUE_COLUMNS, rows=tuple(value_rows))

@@ -26,7 +26,7 @@ from straybit.check.report.excerpts import (
 )
 from straybit.check.report.findings import describe_flip
 from straybit.check.report.notes import notes, notes_before_flips
-from straybit.check.result import Repetition, Result
+from straybit.check.result import CheckResult, Repetition
 from straybit.journal.file import JOURNAL, Journal
 from straybit.journal.records import (
     Error,
@@ -52,7 +52,7 @@ class CheckJournal:
 
     def __init__(self, folder: Path, started: RunStarted, *, began: float | None = None) -> None:
         self._journal = Journal(folder / JOURNAL, start=began)
-        self._result = Result(seed=started.seed, targets=(), repetitions=())
+        self._result = CheckResult(seed=started.seed, targets=(), repetitions=())
         self._messages: dict[tuple[str, ...], CapturedMessage] = {}
         self._excerpts: dict[tuple[str, ...], tuple[int, dict[int, int]]] = {}
         """The number and the positions of each excerpt that was written."""
@@ -60,7 +60,7 @@ class CheckJournal:
         self._journal.write(started)
         self._write_entry(NotesEntry())  # tells `straybit report` that this is a check
 
-    def start_flips(self, result: Result) -> None:
+    def start_flips(self, result: CheckResult) -> None:
         """Record what the baseline runs found."""
         self._use(result)
         self._write_entry(NotesEntry(tuple(notes_before_flips(result))))
@@ -68,7 +68,7 @@ class CheckJournal:
     def add(self, repetition: Repetition) -> None:
         """Record a finished flip."""
         flip_id = _flip_id(len(self._written))
-        flip = repetition.shot
+        flip = repetition.planned
         message = self._messages.get(flip.message_key)
         offset = None if message is None else offset_of(flip, message)
         message_number = position = None
@@ -90,7 +90,7 @@ class CheckJournal:
 
     def close(
         self,
-        result: Result,
+        result: CheckResult,
         expectations: Sequence[Expectation] = (),
         trouble: str = "",
         *,
@@ -116,7 +116,7 @@ class CheckJournal:
                 self._journal.write(Interrupted())
             self._journal.write(RunEnded())
 
-    def _use(self, result: Result) -> None:
+    def _use(self, result: CheckResult) -> None:
         self._result = result
         self._messages = {target.key: target.sent for target in result.targets}
 
@@ -148,14 +148,14 @@ class CheckJournal:
             id=flip_id,
             outcome=outcome,
             expected=outcome,  # findings fail a check only through the limits that the user sets
-            title=repetition.shot.test,
+            title=repetition.planned.test,
             why=describe_flip(repetition),
-            flips=(str(repetition.shot.flip),),
+            flips=(str(repetition.planned.flip),),
             at_s=None if receipt is None else receipt.sent,
             receipts=() if receipt is None else (receipt,),
             detected_by=evidence.noticed_by,
             by_luck=repetition.ending is FlipResult.NOTICED and not evidence.by_check,
-            replay=self._result.repeat_command(repetition.shot),
+            replay=self._result.repeat_command(repetition.planned),
         )
 
 

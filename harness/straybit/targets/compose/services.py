@@ -12,7 +12,7 @@ from straybit.backends.containers.containers import Containers, service_of
 from straybit.backends.containers.engine import EngineError
 from straybit.quoting import gate
 from straybit.quoting.complaints import MAX_BRIEF_LENGTH, SERVICE_LOGS, Complaint
-from straybit.state.lines import UsualLines
+from straybit.state.lines import BaselineLines
 from straybit.target import Exit
 from straybit.targets.compose.application import READY_S, Application
 from straybit.targets.compose.hints import Hints
@@ -31,7 +31,7 @@ class ComposeServices(Containers):
         super().__init__(application.engine, application.label, harness=application.added.proxies)
         self.application = application
         self.hints = hints
-        self.baseline_states: dict[str, UsualLines] = {}
+        self.baseline_states: dict[str, BaselineLines] = {}
         """What each service with a `state` holds after a run without a fault."""
         self._signalled: set[str] = set()
         self.find()
@@ -143,7 +143,7 @@ class ComposeServices(Containers):
         """
         is_reset = bool(self.hints.reset)
         self.baseline_states = {
-            name: UsualLines(before[name], after[name], is_reset=is_reset) for name in after
+            name: BaselineLines(before[name], after[name], is_reset=is_reset) for name in after
         }
 
     def read_state(self, service: str) -> Counter[str]:

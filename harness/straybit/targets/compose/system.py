@@ -24,7 +24,7 @@ from straybit.target import Answer, Notice, State, Step, System
 from straybit.targets.compose.host import ComposeHost
 from straybit.targets.compose.services import ComposeServices
 from straybit.targets.reference.host_faults import HostFault, HostReceipt, inject_host_fault
-from straybit.targets.reference.network_toxics import Shown, network_toxic
+from straybit.targets.reference.network_toxics import ListedToxic, network_toxic
 from straybit.trial.errors import TargetError
 from straybit_faults.client import STREAMS, ProxyError, Stream
 from straybit_faults.flip import Flip
@@ -129,7 +129,7 @@ class ComposeSystem(System):
 
     def toxic(
         self, kind: str, *links: str, stream: Stream = "upstream", **attributes: object
-    ) -> AbstractContextManager[tuple[Shown, ...]]:
+    ) -> AbstractContextManager[tuple[ListedToxic, ...]]:
         """Return a context manager that adds a toxic to links.
 
         For example: `toxic("latency", "web:db", latency=200)`.

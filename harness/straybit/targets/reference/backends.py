@@ -37,7 +37,7 @@ class ClusterBackend(ABC):
 
     A busy machine needs many times as long as an idle one.
     """
-    is_cramped = False
+    has_few_cpus = False
     """Whether this machine is too small to run a heavy scenario at full speed."""
 
     def __init__(self) -> None:

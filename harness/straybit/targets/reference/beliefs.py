@@ -28,7 +28,7 @@ class Entry(msgspec.Struct, frozen=True):
     version: int
 
 
-class Originated(msgspec.Struct, frozen=True):
+class Announcement(msgspec.Struct, frozen=True):
     """What an owner announces about itself.
 
     `earlier` contains every pair of generation and status that it has announced before.
@@ -51,9 +51,9 @@ class Oracle:
     def __init__(self, beat_s: float) -> None:
         self._beat_s = beat_s
         self._last_heard_at: dict[str, float] = {}
-        self.said: dict[str, Originated] = {}
+        self.said: dict[str, Announcement] = {}
 
-    def hear(self, owner: str, now: Originated, at: float) -> None:
+    def hear(self, owner: str, now: Announcement, at: float) -> None:
         """Record the announcement `now`, which `owner` made at time `at`."""
         before = self.said.get(owner, now)
         earlier = before.earlier | now.earlier | {(before.generation, before.status)}
@@ -61,7 +61,7 @@ class Oracle:
         self.said[owner] = msgspec.structs.replace(now, heartbeats=heartbeats, earlier=earlier)
         self._last_heard_at[owner] = at
 
-    def allowing(self, answered: Iterable[str], at: float) -> dict[str, Originated]:
+    def allowing(self, answered: Iterable[str], at: float) -> dict[str, Announcement]:
         """Return the announcements, allowing for heartbeats that could not be observed.
 
         Each owner that is not in `answered` gets the heartbeats it may have counted until `at`.
@@ -79,7 +79,7 @@ Beliefs = Mapping[str, Entry]
 """One member's entries by owner."""
 
 
-class Wrong(msgspec.Struct, frozen=True, order=True):
+class WrongValue(msgspec.Struct, frozen=True, order=True):
     """`holder` believes `field` of `owner` to be `value`, which the owner never announced."""
 
     holder: str
@@ -105,8 +105,8 @@ class Wrong(msgspec.Struct, frozen=True, order=True):
 
 
 def wrong_values(
-    views: Mapping[str, Beliefs], announced: Mapping[str, Originated], *, outdated: bool = False
-) -> tuple[Wrong, ...]:
+    views: Mapping[str, Beliefs], announced: Mapping[str, Announcement], *, outdated: bool = False
+) -> tuple[WrongValue, ...]:
     """Return every wrong value in the views, sorted.
 
     With `outdated`, include values that were right earlier.
@@ -115,7 +115,9 @@ def wrong_values(
     return tuple(sorted(_find_wrong(views, announced, outdated)))
 
 
-def wrong_state(holders: Iterable[str], values: Iterable[Wrong], *, silent: Iterable[str]) -> State:
+def wrong_state(
+    holders: Iterable[str], values: Iterable[WrongValue], *, silent: Iterable[str]
+) -> State:
     """Return a `State` with each holder's wrong values, or None for a holder that is `silent`."""
     state: dict[str, dict[str, object]] = {name: {} for name in holders}
     for wrong in values:
@@ -124,7 +126,7 @@ def wrong_state(holders: Iterable[str], values: Iterable[Wrong], *, silent: Iter
 
 
 def disagreements(
-    holder: str, view: Beliefs, announced: Mapping[str, Originated]
+    holder: str, view: Beliefs, announced: Mapping[str, Announcement]
 ) -> tuple[str, ...]:
     """Return a line for each member that `view` lacks, and for each wrong or outdated value."""
     lines = [f"{holder}'s view lacks {owner}" for owner in sorted(announced.keys() - view.keys())]
@@ -135,24 +137,24 @@ def disagreements(
 
 
 def _find_wrong(
-    views: Mapping[str, Beliefs], announced: Mapping[str, Originated], outdated: bool
-) -> Iterable[Wrong]:
+    views: Mapping[str, Beliefs], announced: Mapping[str, Announcement], outdated: bool
+) -> Iterable[WrongValue]:
     for holder, view in views.items():
         for owner, entry in view.items():
             truth = announced.get(owner)
             if truth is None:
-                yield Wrong(holder, owner, "owner", 0)
+                yield WrongValue(holder, owner, "owner", 0)
                 continue
             if entry.address != truth.address:
-                yield Wrong(holder, owner, "address", entry.address)
+                yield WrongValue(holder, owner, "address", entry.address)
             if entry.status != truth.status or entry.generation != truth.generation:
                 valid_pairs = {(truth.generation, truth.status)}
                 if not outdated:
                     valid_pairs |= truth.earlier
                 for field in _unannounced_fields(entry, valid_pairs):
-                    yield Wrong(holder, owner, field, getattr(entry, field))
+                    yield WrongValue(holder, owner, field, getattr(entry, field))
             if entry.version > truth.heartbeats:
-                yield Wrong(holder, owner, "version", entry.version)
+                yield WrongValue(holder, owner, "version", entry.version)
 
 
 def _unannounced_fields(entry: Entry, valid_pairs: set[tuple[int, int]]) -> Iterable[str]:

@@ -21,8 +21,8 @@ from straybit.backends.threads import DeferredSignals
 from straybit.compat.clusters import ClusterMethods, compares_versions
 from straybit.target import Exit, System
 from straybit.targets.reference.beliefs import (
-    Originated,
-    Wrong,
+    Announcement,
+    WrongValue,
 )
 from straybit.targets.reference.control import Control, ControlError, View
 from straybit.targets.reference.host_faults import (
@@ -37,7 +37,7 @@ from straybit.targets.reference.inspector import (
     find_not_running,
     without_errors,
 )
-from straybit.targets.reference.network_toxics import Shown, network_toxic
+from straybit.targets.reference.network_toxics import ListedToxic, network_toxic
 from straybit.targets.reference.partition import Partition, cut_links
 from straybit.targets.reference.service_names import names_of_kind, service_names
 from straybit.targets.reference.with_blocks import WithBlocks
@@ -259,7 +259,7 @@ class Cluster(ClusterMethods):
 
     def toxic(
         self, kind: str, *links: str, stream: Stream = "upstream", **attributes: object
-    ) -> AbstractContextManager[tuple[Shown, ...]]:
+    ) -> AbstractContextManager[tuple[ListedToxic, ...]]:
         """Return a context manager that adds a toxic to links.
 
         For example: `toxic("latency", "lb-1:storage-1", latency=200)`.
@@ -414,11 +414,13 @@ class Cluster(ClusterMethods):
         return self._inspector.fetch_views(names)
 
     @property
-    def said(self) -> Mapping[str, Originated]:
+    def said(self) -> Mapping[str, Announcement]:
         """What each member has announced about itself, now and earlier."""
         return self._inspector.announced
 
-    def wrong(self, seen: Mapping[str, View | ControlError] | None = None) -> tuple[Wrong, ...]:
+    def wrong(
+        self, seen: Mapping[str, View | ControlError] | None = None
+    ) -> tuple[WrongValue, ...]:
         """Return the values in any view that their owner never announced.
 
         For a paused service, its last view is used.

@@ -14,7 +14,7 @@ ClusterConfig = tuple[str, Spec]
 """The name of a backend, and the specification of a cluster on it."""
 
 
-def wanted_cluster(backend: str, topology: Topology, defences: str, seed: int) -> ClusterConfig:
+def cluster_config(backend: str, topology: Topology, defences: str, seed: int) -> ClusterConfig:
     """Return the argument for `Clusters.cluster`. Raises ValueError for an unknown defence."""
     return backend, Spec(topology=topology, defences=parse_defences(defences), seed=seed)
 

@@ -9,7 +9,7 @@ import msgspec
 import urllib3
 from prometheus_client.parser import text_string_to_metric_families
 
-from straybit.targets.reference.beliefs import Entry, Originated
+from straybit.targets.reference.beliefs import Announcement, Entry
 
 CONNECT_S = 1.0
 ANSWER_S = 2.0
@@ -68,7 +68,7 @@ class View(msgspec.Struct, frozen=True):
     state: str
     entries: dict[str, Entry]
     marked: tuple[str, ...] = ()
-    originated: Originated | None = None
+    originated: Announcement | None = None
     busy: int = 0
     queued: int = 0
     exchanges: dict[str, int] = {}

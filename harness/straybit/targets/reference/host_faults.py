@@ -1,6 +1,6 @@
 """Host faults: a slow, full or corrupted disk, a wrong clock, or an interrupted process.
 
-`strike` applies a fault and returns its receipt; `heal` reverts the fault.
+`apply_fault` applies a fault and returns its receipt; `heal` reverts the fault.
 Slow and full disks and wrong clocks are simulated inside the node's process,
 so they also end with that process.
 """
@@ -102,7 +102,7 @@ class HostReceipt(msgspec.Struct, frozen=True):
     after: Any
 
 
-def strike(hosts: Hosts, fault: HostFault) -> HostReceipt:
+def apply_fault(hosts: Hosts, fault: HostFault) -> HostReceipt:
     """Apply a fault and return its receipt. Raises ControlError, ValueError, BackendError."""
     match fault:
         case BitRot(host, bucket, key, offset, bit):
@@ -126,7 +126,10 @@ def strike(hosts: Hosts, fault: HostFault) -> HostReceipt:
 
 
 def heal(hosts: Hosts, fault: HostFault) -> None:
-    """Revert a fault. Bit rot stays until a node finds it. Raises the same errors as `strike`."""
+    """Revert a fault.
+
+    Bit rot stays until a node finds it. Raises the same errors as `apply_fault`.
+    """
     match fault:
         case SlowDisk(host) | FullDisk(host):
             hosts.control(host).disk()
@@ -142,8 +145,8 @@ def heal(hosts: Hosts, fault: HostFault) -> None:
 
 @contextmanager
 def inject_host_fault(hosts: Hosts, fault: HostFault) -> Iterator[HostReceipt]:
-    """Apply a fault for the duration of the block. Raises the same errors as `strike`."""
-    receipt = strike(hosts, fault)
+    """Apply a fault for the duration of the block. Raises the same errors as `apply_fault`."""
+    receipt = apply_fault(hosts, fault)
     try:
         yield receipt
     finally:

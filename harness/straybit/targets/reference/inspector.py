@@ -10,9 +10,9 @@ import msgspec
 from straybit.backends.clock import Clock
 from straybit.backends.observers import Observers
 from straybit.targets.reference.beliefs import (
+    Announcement,
     Oracle,
-    Originated,
-    Wrong,
+    WrongValue,
     disagreements,
     wrong_values,
 )
@@ -61,7 +61,7 @@ class ViewInspector:
         self._paused_views: dict[str, View] = {}
 
     @property
-    def announced(self) -> Mapping[str, Originated]:
+    def announced(self) -> Mapping[str, Announcement]:
         """What each member has announced about itself."""
         return self._oracle.said
 
@@ -95,7 +95,7 @@ class ViewInspector:
         """Forget the view that was kept for a paused service."""
         self._paused_views.pop(name, None)
 
-    def find_wrong_values(self, replies: ViewReplies) -> tuple[Wrong, ...]:
+    def find_wrong_values(self, replies: ViewReplies) -> tuple[WrongValue, ...]:
         """See `Cluster.wrong`."""
         views = self._paused_views | without_errors(replies)
         entries = {name: view.entries for name, view in views.items()}
@@ -118,7 +118,7 @@ class ViewInspector:
                 problems += self.find_out_of_service()
             problems += find_not_running(replies)
 
-        def compare(announced: Mapping[str, Originated]) -> list[str]:
+        def compare(announced: Mapping[str, Announcement]) -> list[str]:
             known = {name: announced[name] for name in expected if name in announced}
             differences: list[str] = []
             for view in without_errors(replies).values():
@@ -137,7 +137,7 @@ class ViewInspector:
         ]
 
     def _compare_twice(
-        self, compare: Callable[[Mapping[str, Originated]], Sequence[T]]
+        self, compare: Callable[[Mapping[str, Announcement]], Sequence[T]]
     ) -> Sequence[T]:
         """Return the differences that `compare` still finds after the owners were asked again.
 

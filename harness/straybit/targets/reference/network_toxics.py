@@ -9,7 +9,7 @@ from typing import Any
 
 from straybit_faults.client import ProxyServer, Stream
 
-Shown = tuple[str, str, str, str]
+ListedToxic = tuple[str, str, str, str]
 """Link, type, stream and attributes of a toxic, as the server's API lists it."""
 
 _TOXIC_NUMBERS = itertools.count()
@@ -23,7 +23,7 @@ def network_toxic(
     links: Iterable[str],
     *,
     stream: Stream = "upstream",
-) -> Iterator[tuple[Shown, ...]]:
+) -> Iterator[tuple[ListedToxic, ...]]:
     """Keep a toxic on each of `links` during the block. Yields the toxics as the server lists them.
 
     If a call to the server fails, removes as many toxics as possible and raises ProxyError.
@@ -36,7 +36,7 @@ def network_toxic(
         yield tuple(_list_toxics(server, name))
 
 
-def _list_toxics(server: ProxyServer, name: str) -> Iterator[Shown]:
+def _list_toxics(server: ProxyServer, name: str) -> Iterator[ListedToxic]:
     """Yield the toxics called `name` on all links."""
     for link, proxy in server.proxies().items():
         for toxic in proxy.toxics:

@@ -52,7 +52,7 @@ class DockerBackend(ClusterBackend):
 
     name = "docker"
     start_s = 60.0
-    is_cramped = (os.cpu_count() or 1) <= 2
+    has_few_cpus = (os.cpu_count() or 1) <= 2
 
     def __init__(self) -> None:
         super().__init__()

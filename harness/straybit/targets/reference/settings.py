@@ -9,7 +9,7 @@ from typing import Any
 import msgspec
 
 from straybit.targets.reference.restore import Recovery
-from straybit.trial.budgets import options_of
+from straybit.trial.budgets import replay_options
 from straybit.workload.s3_clients import DEFAULT_CHECKSUM
 from straybit_nodes.defences import DEFENCES, GROUPS
 from straybit_nodes.topology import ServiceKind, Topology
@@ -17,7 +17,7 @@ from straybit_nodes.topology import ServiceKind, Topology
 _DEFAULT_TOPOLOGY = Topology()
 
 
-def defences_word(names: Iterable[str]) -> str:
+def format_defences(names: Iterable[str]) -> str:
     """Return the value of `--defences` for these names: the name of a group, if one matches."""
     defences = frozenset(names)
     for group_name, group in GROUPS.items():
@@ -28,7 +28,7 @@ def defences_word(names: Iterable[str]) -> str:
 
 def describe_defences(names: Iterable[str]) -> str:
     """Return a description of these defences for a report, such as "no defences"."""
-    option = defences_word(names)
+    option = format_defences(names)
     descriptions = {"none": "no defences", "2008": "the defences of 2008", "all": "all defences"}
     return descriptions.get(option, option.replace(",", ", "))
 
@@ -98,8 +98,8 @@ class Settings(msgspec.Struct, frozen=True, kw_only=True):
             topology_options = _topology_options(self.topology)
         except ValueError:
             return ""
-        defence_options = ["--defences", defences_word(self.defences)]
-        common_options = options_of(self.backend, self.seed, self.budgets)
+        defence_options = ["--defences", format_defences(self.defences)]
+        common_options = replay_options(self.backend, self.seed, self.budgets)
         return shlex.join(
             ["straybit", *words, *defence_options, *common_options, *topology_options]
         )

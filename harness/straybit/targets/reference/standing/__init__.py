@@ -3,7 +3,11 @@
 A background process, the *keeper*, runs each one. Its folder identifies it.
 """
 
-from straybit.targets.reference.standing.cluster_file import Card, NoClusterError, read_card
+from straybit.targets.reference.standing.cluster_file import (
+    ClusterFile,
+    NoClusterError,
+    read_cluster_file,
+)
 from straybit.targets.reference.standing.remote import attach, end, start
 
-__all__ = ["Card", "NoClusterError", "attach", "end", "read_card", "start"]
+__all__ = ["ClusterFile", "NoClusterError", "attach", "end", "read_cluster_file", "start"]

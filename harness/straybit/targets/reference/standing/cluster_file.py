@@ -22,7 +22,7 @@ class NoClusterError(BackendError):
     """There is no cluster in that folder, or it is gone."""
 
 
-class Card(msgspec.Struct, frozen=True, kw_only=True):
+class ClusterFile(msgspec.Struct, frozen=True, kw_only=True):
     """The contents of `cluster.json`.
 
     `wanted` are the settings with which the cluster was started.
@@ -52,12 +52,14 @@ class _Versioned(msgspec.Struct, frozen=True):
 
 
 _VERSIONED = msgspec.json.Decoder(_Versioned)
-_CARD = msgspec.json.Decoder(Card)
+_CARD = msgspec.json.Decoder(ClusterFile)
 
 
-def make_card(cluster: Cluster, settings: Settings, keeper: tuple[str, int], token: str) -> Card:
+def make_card(
+    cluster: Cluster, settings: Settings, keeper: tuple[str, int], token: str
+) -> ClusterFile:
     """Return the card of a running cluster."""
-    return Card(
+    return ClusterFile(
         wanted=settings,
         pid=os.getpid(),
         keeper=keeper,
@@ -70,7 +72,7 @@ def make_card(cluster: Cluster, settings: Settings, keeper: tuple[str, int], tok
     )
 
 
-def write_card(folder: Path, card: Card) -> None:
+def write_card(folder: Path, card: ClusterFile) -> None:
     """Write the card, readable only by its owner. Raises OSError."""
     # Write and rename, so that readers never see half a file.
     temporary = folder / f"{FILE_NAME}.new"
@@ -80,7 +82,7 @@ def write_card(folder: Path, card: Card) -> None:
     temporary.replace(folder / FILE_NAME)
 
 
-def read_card(folder: Path) -> Card:
+def read_cluster_file(folder: Path) -> ClusterFile:
     """Return the card in `folder`. Raises NoClusterError.
 
     Raises BackendError for a card of another schema, because its cluster may still be running.

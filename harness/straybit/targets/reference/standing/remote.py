@@ -20,9 +20,9 @@ from straybit.targets.reference.cluster import Cluster, Spec
 from straybit.targets.reference.control import Control
 from straybit.targets.reference.settings import Settings
 from straybit.targets.reference.standing.cluster_file import (
-    Card,
+    ClusterFile,
     NoClusterError,
-    read_card,
+    read_cluster_file,
     remove_card,
 )
 from straybit.targets.reference.system import ClusterSystem
@@ -54,7 +54,7 @@ class KeeperReply(msgspec.Struct, frozen=True):
 _REPLY = msgspec.json.Decoder(KeeperReply)
 
 
-def ask(card: Card, call: str, *names: str, within_s: float = ANSWER_S) -> Any:  # noqa: ANN401 - depends on the call
+def ask(card: ClusterFile, call: str, *names: str, within_s: float = ANSWER_S) -> Any:  # noqa: ANN401 - depends on the call
     """Make one call to the keeper, and return its result, decoded from JSON.
 
     Raises NoClusterError if the keeper is gone.
@@ -88,7 +88,7 @@ def ask(card: Card, call: str, *names: str, within_s: float = ANSWER_S) -> Any: 
     return reply.result
 
 
-def start(settings: Settings, folder: Path) -> Card:
+def start(settings: Settings, folder: Path) -> ClusterFile:
     """Run a keeper in a new session, and wait for its cluster.
 
     Raises BackendError if it fails to start, or if a cluster already runs in `folder`.
@@ -118,7 +118,7 @@ def start(settings: Settings, folder: Path) -> Card:
         raise BackendError(
             first_line or f"the keeper exited without a message; see {folder / 'keeper.err'}"
         )
-    return read_card(folder)
+    return read_cluster_file(folder)
 
 
 def _prepare_folder(folder: Path) -> None:
@@ -129,7 +129,7 @@ def _prepare_folder(folder: Path) -> None:
             f"{folder} cannot be created: {error.strerror}; choose another folder with --cluster"
         ) from None
     try:
-        ask(read_card(folder), "exits")
+        ask(read_cluster_file(folder), "exits")
     except NoClusterError:
         remove_card(folder)
         return
@@ -139,12 +139,12 @@ def _prepare_folder(folder: Path) -> None:
     )
 
 
-def end(folder: Path) -> Card:
+def end(folder: Path) -> ClusterFile:
     """Stop the cluster in `folder`, and return when it is gone.
 
     Raises BackendError if anything is left.
     """
-    card = read_card(folder)
+    card = read_cluster_file(folder)
     try:
         ask(card, "end")
     except NoClusterError:
@@ -159,7 +159,7 @@ def attach(folder: Path) -> Cluster:
     Closing the result does not stop the cluster. Raises NoClusterError.
     """
     folder = folder.resolve()
-    card = read_card(folder)
+    card = read_cluster_file(folder)
     settings = card.wanted
     controls = {
         name: Control(name, tuple(address), card.token)
@@ -199,7 +199,7 @@ class Remote:
     Other processes have to attach again.
     """
 
-    def __init__(self, card: Card, controls: Mapping[str, Control]) -> None:
+    def __init__(self, card: ClusterFile, controls: Mapping[str, Control]) -> None:
         self._card = card
         self._controls = controls
 

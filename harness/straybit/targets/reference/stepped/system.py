@@ -22,7 +22,13 @@ from typing import Protocol
 import msgspec
 
 from straybit.target import Answer, Backend, Notice, State, Step, System
-from straybit.targets.reference.beliefs import Beliefs, Originated, Wrong, wrong_state, wrong_values
+from straybit.targets.reference.beliefs import (
+    Announcement,
+    Beliefs,
+    WrongValue,
+    wrong_state,
+    wrong_values,
+)
 from straybit.targets.reference.stepped import script
 from straybit_faults.flip import Flip, Link
 from straybit_faults.receipt import Receipt
@@ -94,7 +100,7 @@ class SteppedSystem(System):
         self.members = members
         self.backend = members.backend
         self._announced = {
-            member.name: Originated(member.address, UP, GENERATION, 0)
+            member.name: Announcement(member.address, UP, GENERATION, 0)
             for member in members.topology.members()
         }
         self._names = tuple(self._announced)
@@ -225,5 +231,5 @@ class SteppedSystem(System):
         self.members.start(name)
         return (name,)
 
-    def _wrong_values(self) -> tuple[Wrong, ...]:
+    def _wrong_values(self) -> tuple[WrongValue, ...]:
         return wrong_values(self.members.views(), self._announced)

@@ -5,7 +5,7 @@ import pytest
 from campaign_samples import MESSAGE, PLAN, one
 
 from straybit.backends import BackendError
-from straybit.campaign.conduct import play_golden_runs
+from straybit.campaign.conduct import play_baseline_runs
 from straybit.campaign.space import census
 from straybit.campaign.spec import Setup
 from straybit_faults.flip import Flip
@@ -31,7 +31,7 @@ class Lanes:
 def test_it_is_the_plans_first_flip_as_a_control_twice():
     """The baseline run has the same message and setup, and changes no bit."""
     lanes = Lanes()
-    play_golden_runs(PLAN, lanes, "sim")
+    play_baseline_runs(PLAN, lanes, "sim")
     assert [spec.id for spec in lanes.specs] == ["baseline-1", "baseline-2"]
     for spec in lanes.specs:
         assert (spec.flips, spec.setup) == (PLAN.flips[:1], PLAN.setup)
@@ -42,7 +42,7 @@ def test_the_messages_of_a_target_may_vary():
     """For example, a target's messages may contain the time."""
     other = (msgspec.structs.replace(RECEIPT, crc="deadbeef"),)
     plan = census(MESSAGE, Setup(target="shop:Shop"))
-    play_golden_runs(plan, Lanes({"receipts": other}, {}), "process")
+    play_baseline_runs(plan, Lanes({"receipts": other}, {}), "process")
 
 
 @pytest.mark.parametrize(
@@ -65,12 +65,12 @@ def test_what_is_not_steady_ends_the_campaign(change, says):
     }
     for changes in ((change, {}), ({}, change)):
         with pytest.raises(BackendError, match=says):
-            play_golden_runs(PLAN, Lanes(*changes), "process")
+            play_baseline_runs(PLAN, Lanes(*changes), "process")
 
 
 def test_two_runs_of_one_seed_are_the_same_in_the_simulator_alone():
     """Two runs must be identical in virtual time, but not with real processes."""
     changes = ({}, {"reached": ("gossip-3",)})
-    play_golden_runs(PLAN, Lanes(*changes), "process")
+    play_baseline_runs(PLAN, Lanes(*changes), "process")
     with pytest.raises(BackendError, match="two baseline runs with the same seed differ"):
-        play_golden_runs(PLAN, Lanes(*changes), "sim")
+        play_baseline_runs(PLAN, Lanes(*changes), "sim")
