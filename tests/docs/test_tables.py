@@ -7,7 +7,7 @@ import msgspec
 import pytest
 from pages import PAGES, ROOT, links
 
-from straybit.check.judge import ENDINGS
+from straybit.check.judge import RESULT_LEGEND
 from straybit_faults.toxics import TOXICS
 from straybit_faults.toxics.content import Content
 
@@ -37,7 +37,7 @@ def test_the_endings_of_a_check_are_explained_as_in_its_report():
         r"^\| result \| meaning .*\n\|[-|]+\n((?:\|.*\n)+)", (DOCS / "check.md").read_text(), re.M
     )
     rows = [line.split(" | ")[:2] for line in table.splitlines()]
-    assert rows == [[f"| {name}", meaning] for name, meaning in ENDINGS.items()]
+    assert rows == [[f"| {name}", meaning] for name, meaning in RESULT_LEGEND.items()]
 
 
 def test_every_fault_is_listed_with_its_attributes():

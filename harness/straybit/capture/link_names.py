@@ -18,7 +18,7 @@ _LISTENING = "0A"
 CONNECT_TIMEOUT_S = 2.0
 """How long a server on another machine may take to accept a connection."""
 
-EPHEMERAL = 32_768
+FIRST_EPHEMERAL_PORT = 32_768
 """Linux assigns ports from here on to servers that ask for any port (ip_local_port_range)."""
 
 
@@ -30,7 +30,7 @@ def link_names(host: str, port: int) -> Iterator[str]:
     The names contain only characters that are allowed in a flip id.
     """
     safe_host = "localhost6" if host == "::1" else host.replace(":", "-")
-    if port < EPHEMERAL:
+    if port < FIRST_EPHEMERAL_PORT:
         yield f"{safe_host}:{port}"
         return
     yield f"{safe_host}:any"

@@ -32,14 +32,14 @@ _ADJACENT_WILDCARDS = re.compile(r"\*(?:[-_.]\*)+")
 class Recording(msgspec.Struct, frozen=True, kw_only=True):
     """The baseline runs of one test.
 
-    `exchanges` omits the first run, which only fills caches and pools.
+    `captures` omits the first run, which only fills caches and pools.
     `took_s` is the duration of the longest run.
     `targets` has the messages that all runs sent.
     `not_reached` names what is not flipped: messages that only some runs sent, messages that set
     up connections, and values that differ between runs.
     """
 
-    exchanges: tuple[Capture, ...]
+    captures: tuple[Capture, ...]
     took_s: float
     targets: tuple[Candidate, ...]
     not_reached: tuple[str, ...] = ()
@@ -72,7 +72,7 @@ def record(
     not_reached |= _missed_requests(captures, candidates)
 
     return Recording(
-        exchanges=tuple(captures[1:]),
+        captures=tuple(captures[1:]),
         took_s=max(took_s for _, took_s in runs[1:]),
         targets=tuple(candidates),
         not_reached=tuple(sorted(not_reached)),

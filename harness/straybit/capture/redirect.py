@@ -13,7 +13,7 @@ from straybit.target import Address
 _LOOPBACK_ALIASES = {"localhost": "127.0.0.1", "": "127.0.0.1", "0.0.0.0": "127.0.0.1", "::": "::1"}
 
 
-def usual_name(host: str) -> str:
+def canonical_host(host: str) -> str:
     """Return the same name for all names of this machine, since servers are told apart by name."""
     return _LOOPBACK_ALIASES.get(host, host)
 
@@ -130,7 +130,7 @@ class Redirect:
             return address
         if sock.family not in (socket.AF_INET, socket.AF_INET6):
             return address
-        host, port = usual_name(address[0]), address[1]
+        host, port = canonical_host(address[0]), address[1]
         if sock.type != socket.SOCK_STREAM:
             self.others.add(f"{host}:{port} over UDP")
             return address

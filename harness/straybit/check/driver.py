@@ -11,7 +11,7 @@ import msgspec
 from straybit.capture.candidates import PlannedFlip
 from straybit.capture.recording import Recording, record
 from straybit.check.judge import FlipEvidence
-from straybit.check.observation import CallTrace, Inside, SubjectRun
+from straybit.check.observation import CallTrace, ProcessTracer, SubjectRun
 from straybit.check.result import MORE_TIME, Skipped
 from straybit.check.tracing.explain import ChecksumOverride, TracedFlip, flipped_bytes
 from straybit.experiment.model import Probe
@@ -32,7 +32,7 @@ class CheckDriver:
     """
 
     def __init__(
-        self, network: ProxiedNetwork[PlannedFlip], runner: Runner, inside: Inside | None
+        self, network: ProxiedNetwork[PlannedFlip], runner: Runner, inside: ProcessTracer | None
     ) -> None:
         self.inside = inside
         self.recordings: dict[str, Recording] = {}
@@ -63,7 +63,7 @@ class CheckDriver:
                 continue
             checksums: set[bytes] = set()
             for run in runs:
-                checksums |= run.seen.noted.made
+                checksums |= run.seen.digests.made
             traffic = [(run.exchange, run.took_s) for run in runs]
             self.recordings[subject] = record(subject, traffic, checksums)
             self.listed[subject] = max(run.seen.listed for run in runs)
@@ -99,14 +99,14 @@ class CheckDriver:
     def baseline_exceptions(self, subject: str) -> Collection[str]:
         """Return the exceptions that a subject raises and catches without a flip."""
         if subject not in self._exceptions and subject in self.recordings:
-            follow = partial(self._watch_baseline, follows=True)
+            follow = partial(self._watch_baseline, traces_calls=True)
             run = self._rerun.run(subject, self._limit_s(subject), on_prepared=follow)
             self._exceptions[subject] = frozenset(self._observe(run).seen.raised)
         return self._exceptions.get(subject, ())
 
     def locate_in_baselines(self, flip: PlannedFlip) -> list[LocatedMessage]:
         """Return the message that a flip is aimed at, in each baseline run."""
-        return [locate(flip, capture) for capture in self.recordings[flip.test].exchanges]
+        return [locate(flip, capture) for capture in self.recordings[flip.test].captures]
 
     # -- runs with a flip ----------------------------------------------------------------------
 
@@ -147,9 +147,9 @@ class CheckDriver:
             reason = "no longer passes without a flip, even in a new process"
             self._skip(subject, f"{reason}; a flip may have left lasting damage: {trouble}")
 
-    def _watch_baseline(self, *, follows: bool = False) -> None:
+    def _watch_baseline(self, *, traces_calls: bool = False) -> None:
         if self.inside is not None:
-            self.inside.watch(None, believes=False, follows=follows)
+            self.inside.watch(None, ignores_flip=False, traces_calls=traces_calls)
 
     def _watch_flip(self, traced: TracedFlip, baseline: LocatedMessage) -> None:
         if self.inside is None:
@@ -158,7 +158,7 @@ class CheckDriver:
         if damage is not None and traced.override is ChecksumOverride.SENDER:
             damage = damage.reverse()
         is_overridden = traced.override is not ChecksumOverride.NOBODY
-        self.inside.watch(damage, believes=is_overridden, follows=traced.follows)
+        self.inside.watch(damage, ignores_flip=is_overridden, traces_calls=traced.traces_calls)
 
     def _observe(self, run: Rerun) -> SubjectRun:
         """Add to a run what was seen inside its process."""

@@ -100,7 +100,7 @@ class FlipJudge:
         """Explain a run of a test by tracing its checksums and exceptions."""
         flip = probe.fault.flip
         baseline_listed = self._driver.listed[probe.subject]
-        saw_damage = bool(run.seen.noted.of_damage)
+        saw_damage = bool(run.seen.digests.of_damage)
         if not (run.evidence.has_effect or saw_damage or run.seen.listed > baseline_listed):
             return run, True
         key = (probe.subject, flip.value_key, run.end, saw_damage, run.seen.listed)

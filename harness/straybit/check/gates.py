@@ -13,8 +13,8 @@ from straybit.check.report.coverage import MessageCoverage, coverage_of, row_nam
 from straybit.check.result import MORE_TIME, CheckResult, Repetition
 from straybit.check.session import CheckSession
 from straybit.check.values import (
-    ENOUGH,
-    MAX_FLIPS,
+    FLIPS_TO_SETTLE,
+    MAX_FLIPS_PER_VALUE,
     JudgedValue,
     Protection,
     is_telling,
@@ -50,20 +50,22 @@ def flip_baseline(session: CheckSession, baseline: BaselineReader, time_s: float
     def is_in_baseline(key: ValueKey) -> bool:
         return any(value.matches(key) for value in expected)
 
-    session.run(MAX_FLIPS * len(expected), time_s, only=is_in_baseline, is_settled=_is_certain)
+    session.run(
+        MAX_FLIPS_PER_VALUE * len(expected), time_s, only=is_in_baseline, is_settled=_is_certain
+    )
 
 
 def _is_certain(flips: Sequence[Repetition]) -> bool:
     """Return whether more flips in a value of the baseline would tell nothing new."""
-    if len(flips) < MAX_FLIPS:
+    if len(flips) < MAX_FLIPS_PER_VALUE:
         flips = list(filter(is_telling, flips))
     unnoticed = sum(map(lets_through, flips))
     if unnoticed == 0:
-        return len(flips) >= ENOUGH
+        return len(flips) >= FLIPS_TO_SETTLE
     if unnoticed == len(flips):
         return len(flips) >= MIN_FLIPS_PER_MESSAGE
     # New messages of the same kind may have no checksum, so each message needs enough flips.
-    return len(flips) >= 2 * ENOUGH
+    return len(flips) >= 2 * FLIPS_TO_SETTLE
 
 
 def judge_gates(
@@ -158,7 +160,7 @@ def _require_enough_values(result: CheckResult, values: Sequence[JudgedValue]) -
 
     A value was tried if a flip passed, or if enough were noticed.
     """
-    needed_flips = result.values(ENOUGH)  # some values have fewer plausible bits than that
+    needed_flips = result.values(FLIPS_TO_SETTLE)  # some values have fewer plausible bits than that
     tried = {flip.planned.value_key for flip in result.repetitions if flip.evidence.is_harmless}
     for value in values:
         key = value.planned.value_key

@@ -69,7 +69,7 @@ class FlipEvidence(msgspec.Struct, frozen=True, kw_only=True):
         return bool(self.check) or (self.failure is not None and self.failure.by_check)
 
 
-ENDINGS = {
+RESULT_LEGEND = {
     "invalid": "no receipt proves that the flip was delivered; never counted",
     "noticed by a check": "TLS, a checksum or an exception that you listed told damage from data",
     "hung": "the test took over 10 times as long as usual, and at least 2 s",

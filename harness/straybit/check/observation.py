@@ -17,7 +17,7 @@ from straybit_faults.receipt import Receipt
 class CallTrace(msgspec.Struct, frozen=True, kw_only=True):
     """What was traced inside the process during one call of a test.
 
-    `noted` has the checksums that were computed.
+    `digests` has the checksums that were computed.
     `listed` counts the exceptions that `straybit_integrity_errors` lists, even if they were caught.
     `errors` says where each exception that pytest reported was raised, and `texts` has its message.
     `is_own` means that the test itself raised all of them, by an assertion or a lookup.
@@ -27,7 +27,7 @@ class CallTrace(msgspec.Struct, frozen=True, kw_only=True):
     `reached` says whether one of these functions returned the damaged value to the test.
     """
 
-    noted: Digests = Digests()
+    digests: Digests = Digests()
     listed: int = 0
     errors: tuple[str, ...] = ()
     texts: tuple[str, ...] = ()
@@ -36,14 +36,14 @@ class CallTrace(msgspec.Struct, frozen=True, kw_only=True):
     reached: bool = False
 
 
-class Inside(Protocol):
+class ProcessTracer(Protocol):
     """Looks into the process of a subject, if that is possible; see `insight`."""
 
-    def watch(self, damage: FlippedBytes | None, *, believes: bool, follows: bool) -> None:
+    def watch(self, damage: FlippedBytes | None, *, ignores_flip: bool, traces_calls: bool) -> None:
         """Watch for damaged bytes until the next `watch`.
 
-        With `believes`, checksums are computed as if the bit were intact.
-        With `follows`, function calls and exceptions are traced.
+        With `ignores_flip`, checksums are computed as if the bit were intact.
+        With `traces_calls`, function calls and exceptions are traced.
         """
 
     def seen(self) -> CallTrace | None:

@@ -28,7 +28,7 @@ from straybit.capture.proxy_links import ProxyLinks
 from straybit.capture.recording import Recording
 from straybit.check.driver import CheckDriver
 from straybit.check.flip_judge import FlipJudge
-from straybit.check.observation import Inside
+from straybit.check.observation import ProcessTracer
 from straybit.check.planner import draw
 from straybit.check.result import CheckResult, Repetition, Skipped
 from straybit.check.tracing.explain import TracedFlip
@@ -53,7 +53,7 @@ class CheckSession:
         links: ProxyLinks,
         runner: Runner,
         *,
-        inside: Inside | None = None,
+        inside: ProcessTracer | None = None,
         seed: int = 0,
         only: Collection[str] = (),
         control: bool = False,

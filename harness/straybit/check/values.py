@@ -12,13 +12,13 @@ from straybit.capture.candidates import PlannedFlip
 from straybit.check.judge import FlipResult
 from straybit.check.result import Repetition
 
-ENOUGH = 5
+FLIPS_TO_SETTLE = 5
 """Number of flips that must all be noticed before a value counts as protected.
 
 Fewer will do if the value has fewer plausible bits.
 """
 
-MAX_FLIPS = 20
+MAX_FLIPS_PER_VALUE = 20
 """Maximum number of flips in a value. It applies if flips are not delivered or never read."""
 
 MIN_LONG_FIELD_BYTES = 256
@@ -97,7 +97,7 @@ def is_settled(flips: Sequence[Repetition]) -> bool:
             return True
         if flip.evidence.is_harmless and _is_in_short_field(flip):
             return True
-    return sum(map(is_telling, flips)) >= ENOUGH or len(flips) >= MAX_FLIPS
+    return sum(map(is_telling, flips)) >= FLIPS_TO_SETTLE or len(flips) >= MAX_FLIPS_PER_VALUE
 
 
 def is_telling(repetition: Repetition) -> bool:
@@ -118,7 +118,7 @@ def _is_noticed_by_check(repetition: Repetition, flip_count: int) -> bool:
         return True
     # A command doesn't know the right values, so whatever refuses every flip must be a check.
     is_noticed = repetition.ending is FlipResult.NOTICED
-    return repetition.evidence.is_impartial and is_noticed and flip_count >= ENOUGH
+    return repetition.evidence.is_impartial and is_noticed and flip_count >= FLIPS_TO_SETTLE
 
 
 def _judge_value(flips: Sequence[Repetition]) -> JudgedValue:

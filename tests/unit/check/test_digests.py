@@ -34,7 +34,7 @@ def damaged(data, at):
 @contextmanager
 def believing(data, at):
     """While this lasts, checksum functions believe that damage."""
-    WATCH.begin(damage_in(data, at, 0), believes=True)
+    WATCH.begin(damage_in(data, at, 0), ignores_flip=True)
     try:
         yield
     finally:
@@ -90,7 +90,7 @@ def test_a_function_that_believes_the_damage_returns_the_old_checksum(name, real
     changed = damaged(body, at := body.index(b"4.50"))
     with believing(body, at):
         assert compute(*before, changed) == real(*before, body)
-        assert WATCH.noted().of_damage
+        assert WATCH.digests().of_damage
     assert compute(*before, changed) == real(*before, changed) != real(*before, body)
 
 

@@ -63,10 +63,10 @@ def test_a_function_that_believes_the_damage_computes_the_original_checksum(func
     original, damaged = checksum(DATA[9:]), checksum(DAMAGED[9:])
     watch.begin(damage)
     assert checksum(DAMAGED[9:]) == damaged != original
-    assert watch.noted().of_damage
-    watch.begin(damage, believes=True)
+    assert watch.digests().of_damage
+    watch.begin(damage, ignores_flip=True)
     assert checksum(DAMAGED[9:]) == original
-    assert watch.noted().of_damage
+    assert watch.digests().of_damage
 
 
 def test_a_checksum_that_is_continued_is_still_one_of_the_damage(functions):
@@ -75,7 +75,7 @@ def test_a_checksum_that_is_continued_is_still_one_of_the_damage(functions):
     """
     digests.WATCH.begin(damage_in(DATA, PRICE, 1))
     last = zlib.crc32(b"the next piece", zlib.crc32(DAMAGED))
-    assert last.to_bytes(4) in digests.WATCH.noted().of_damage
+    assert last.to_bytes(4) in digests.WATCH.digests().of_damage
 
 
 def test_a_short_word_is_not_found_in_a_longer_one():
@@ -94,20 +94,20 @@ def test_a_watch_that_is_off_notes_nothing():
     """
     watch = ChecksumWatch()
     watch.note(b"1234", digests.DigestOf.OTHER)
-    assert watch.noted() == Digests()
+    assert watch.digests() == Digests()
 
 
 FAILED = Failure(what="AssertionError")
 CRC = bytes.fromhex("0badc0de")
 
 
-def observed(*, wire=(), failure=FAILED, answer=DATA, noted=None, **seen):
+def observed(*, wire=(), failure=FAILED, answer=DATA, digests=None, **seen):
     """One run with a flip."""
     return SubjectRun(
         was_watched=True,
         evidence=FlipEvidence(delivered=True, wire=wire, failure=failure),
         exchange=exchange(reply("GET a", answer)),
-        seen=CallTrace(noted=noted or Digests(of_damage=(b"else",), by_product=True), **seen),
+        seen=CallTrace(digests=digests or Digests(of_damage=(b"else",), by_product=True), **seen),
     )
 
 
@@ -129,14 +129,14 @@ BELIEVED = Digests(of_damage=(CRC,), by_product=True)
 
 def test_a_test_that_ends_differently_was_protected_by_a_checksum():
     """The checksum of the undamaged data came with it."""
-    assert told(REFUSED, observed(failure=None, noted=BELIEVED)).check == CHECKSUM
+    assert told(REFUSED, observed(failure=None, digests=BELIEVED)).check == CHECKSUM
 
 
 def test_a_checksum_that_was_never_sent_is_no_check():
     """A checksum that was never sent,
     such as one for choosing a server or for a log, is not a check.
     """
-    elsewhere = observed(failure=None, noted=BELIEVED, answer=DATA[9:])
+    elsewhere = observed(failure=None, digests=BELIEVED, answer=DATA[9:])
     found = told(REFUSED, elsewhere, REFUSED)
     assert (found.check, found.raised, found.is_wrong) == ("", ("Torn",), False)
 
@@ -144,7 +144,7 @@ def test_a_checksum_that_was_never_sent_is_no_check():
 def test_words_that_always_differ_prove_nothing():
     """Text that differs in every run, such as a time, is not evidence of a check."""
     first, second, third = (
-        observed(texts=(f"at {second}",), noted=BELIEVED, reached=True) for second in range(3)
+        observed(texts=(f"at {second}",), digests=BELIEVED, reached=True) for second in range(3)
     )
     first = observed(texts=first.seen.texts, reached=True)
     found = told(first, second, third)
@@ -157,7 +157,7 @@ def test_a_check_that_asks_again_is_a_check_although_the_test_also_asks_again():
     while the checksum believed it.
     """
     asked = {"failure": None, "wire": ("the client sent GET a again",)}
-    believing = observed(**asked, noted=BELIEVED, reached=True)
+    believing = observed(**asked, digests=BELIEVED, reached=True)
     assert told(observed(**asked), believing, observed(**asked)).check == CHECKSUM
     assert told(observed(**asked), believing, observed(**asked, reached=True)).is_wrong
 
@@ -167,12 +167,12 @@ def test_a_test_that_compares_has_noticed_nothing():
 
     If somebody else refused it, that is unclear.
     """
-    assert told(observed(noted=Digests()), observed(noted=Digests())).is_wrong
+    assert told(observed(digests=Digests()), observed(digests=Digests())).is_wrong
     polls = observed(
-        failure=None, wire=("the client sent GET a again",), noted=Digests(), reached=True
+        failure=None, wire=("the client sent GET a again",), digests=Digests(), reached=True
     )
     assert told(polls, polls).is_wrong
-    refused = observed(noted=Digests(), raised=("SoldOut shop.py:9",))
+    refused = observed(digests=Digests(), raised=("SoldOut shop.py:9",))
     assert told(refused, refused).raised == ("SoldOut",)
 
 
@@ -181,18 +181,18 @@ def test_checks_that_are_not_in_checksum_functions_of_the_process():
     and so is a server that verifies the checksum.
     """
     assert told(observed(listed=1)).check == LISTED
-    noted = Digests(of_original=frozenset([bytes.fromhex("00112233445566778899aabbccddeeff")]))
-    digest = b64encode(*noted.of_original)
+    digests = Digests(of_original=frozenset([bytes.fromhex("00112233445566778899aabbccddeeff")]))
+    digest = b64encode(*digests.of_original)
     error = ("127.0.0.1:9000 answered with the error 400",)
     head = b"PUT /a HTTP/1.1\r\nContent-MD5: %s\r\n\r\n\xff\x00" % digest
-    refused = observed(wire=error, noted=noted, answer=head)
+    refused = observed(wire=error, digests=digests, answer=head)
     assert told(refused, observed(failure=None)).check == SERVER
     assert told(refused, refused, refused).check == ""
 
 
 def test_stored_damage_is_certain_only_if_it_is_stored_again():
     """Data that differs only once, for example because of a background job, is no finding."""
-    right = observed(failure=None, noted=Digests())
+    right = observed(failure=None, digests=Digests())
     stored = right.with_evidence(state_differs=True)
     assert told(stored, stored).is_certain
     assert not told(stored, right).is_certain

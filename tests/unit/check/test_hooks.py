@@ -138,6 +138,6 @@ def test_a_single_integrity_error_needs_no_tuple(request, monkeypatch):
     test = steps.TestSteps(SimpleNamespace(items=[], config=config))
     fixtures = SimpleNamespace(getfixturevalue=lambda _: TornError)
     test.item = SimpleNamespace(path=request.path, name="test", _request=fixtures)
-    test.watch(None, believes=False, follows=False)
+    test.watch(None, ignores_flip=False, traces_calls=False)
     TornError()
     assert test.seen().listed == 1

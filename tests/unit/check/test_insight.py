@@ -2,7 +2,7 @@
 
 import pytest
 
-from straybit.check.tracing.insight import Insight, TestCode
+from straybit.check.tracing.insight import CallTracer, TestCode
 
 HELPER = """
 def must_be(found, wanted):
@@ -26,8 +26,8 @@ def test_assertions_of_registered_helpers_belong_to_the_test(function, module, i
     and in modules that the project registers.
     """
     exec(HELPER, module)
-    insight = Insight()
-    insight.begin(TestCode(__file__, "test"), (), None, believes=False, follows=True)
+    insight = CallTracer()
+    insight.begin(TestCode(__file__, "test"), (), None, ignores_flip=False, traces_calls=True)
     with insight.following():
         try:
             module[function]("39.99", "19.99")

@@ -15,7 +15,7 @@ from straybit.capture import allowlist as safety
 from straybit.capture import link_names as names
 from straybit.capture.allowlist import HostAllowlist
 from straybit.capture.link_names import (
-    EPHEMERAL,
+    FIRST_EPHEMERAL_PORT,
     display_name,
     is_down,
     is_gone,
@@ -159,7 +159,7 @@ def test_a_repeated_test_reaches_only_servers_that_unharmed_runs_used(network, l
     """A repeated test can only reach known servers,
     so that a flipped address cannot lead to another.
     """
-    ports = range(EPHEMERAL - 1, 1023, -1)  # each of these has a link name of its own
+    ports = range(FIRST_EPHEMERAL_PORT - 1, 1023, -1)  # each of these has a link name of its own
     known, other = listening(ports), listening(ports)
     connect(known)
     network._in_child = True

@@ -114,7 +114,7 @@ def recorded(kind, bad, state=None):
     links = Links()
     session = CheckSession(links, kind(links, bad))
     target = Candidate(test=TEST, kind=bad.kind, ordinal=0, sent=reply(bad.kind))
-    session.recordings[TEST] = Recording(exchanges=(exchange(),), took_s=0.1, targets=(target,))
+    session.recordings[TEST] = Recording(captures=(exchange(),), took_s=0.1, targets=(target,))
     session.states[TEST] = expect([state, state])
     return session
 
@@ -204,7 +204,7 @@ class Scripted(Runner):
         is_flipped = getattr(self.links, "armed", None) is not None
         return Failure(what="AssertionError") if is_flipped and next(self.fails, False) else None
 
-    def watch(self, damage, *, believes, follows):
+    def watch(self, damage, *, ignores_flip, traces_calls):
         """There are no checksums."""
 
     def seen(self):
@@ -241,7 +241,7 @@ def test_a_flip_that_misses_its_value_does_not_settle_it():
     """
     session = sending(reply("GET a", b'{"price": 19.99}'))
     moved = iter([exchange(reply("GET a", b'{         "price": 19.99}'))])
-    session.links.exchange = lambda _: next(moved, session.recordings[TEST].exchanges[-1])
+    session.links.exchange = lambda _: next(moved, session.recordings[TEST].captures[-1])
     session.run(10)
     assert [one.planned.value for one in session.repetitions] == ["", "price"]
 

@@ -82,7 +82,7 @@ def as_a_whole(recording: Recording) -> Recording:
     """
     if _has_values(recording):
         return recording
-    conversations = Conversations(recording.exchanges)
+    conversations = Conversations(recording.captures)
     targets = []
     for target in recording.targets:
         message = target.sent
@@ -94,7 +94,7 @@ def as_a_whole(recording: Recording) -> Recording:
 
 def _has_values(recording: Recording) -> bool:
     """Return whether there is a value, other than a few random bytes that happen to repeat."""
-    first_run = {message.data for message in recording.exchanges[0].messages}
+    first_run = {message.data for message in recording.captures[0].messages}
     for target in recording.targets:
         if not target.values:
             continue

@@ -52,7 +52,7 @@ def without_logins(
     """
     constant_by_test = {}
     for test, recording in recordings.items():
-        runs = [earlier.get(test, {}), *map(answers_in, recording.exchanges)]
+        runs = [earlier.get(test, {}), *map(answers_in, recording.captures)]
         constant_by_test[test] = _constant_answers(runs)
     test_dependent = _test_dependent_answers(constant_by_test.values())
     return {
@@ -93,7 +93,7 @@ def _remove_logins(
         indexes = [index for index in digests if (link, index) in test_dependent]
         if indexes:
             first_answers[key] = min(indexes)
-    safe_by_run = [_positions_from(capture, first_answers) for capture in recording.exchanges]
+    safe_by_run = [_positions_from(capture, first_answers) for capture in recording.captures]
     safe = set.intersection(*safe_by_run)
 
     kept = []

@@ -14,7 +14,7 @@ from straybit.capture.addresses import addresses_of, with_address
 from straybit.capture.allowlist import HostAllowlist
 from straybit.capture.link_names import is_down
 from straybit.capture.proxy_links import ProxyLinks, ProxyProcess
-from straybit.capture.redirect import Redirect, usual_name
+from straybit.capture.redirect import Redirect, canonical_host
 from straybit.check.tracing import digests
 from straybit.target import Address
 
@@ -47,7 +47,9 @@ class RedirectedNetwork:
             for variable, (host, port) in addresses_of(through, os.environ).items():
                 original = os.environ[variable]
                 self._original_environment[variable] = original
-                os.environ[variable] = with_address(original, self._link(usual_name(host), port))
+                os.environ[variable] = with_address(
+                    original, self._link(canonical_host(host), port)
+                )
         except ValueError:
             self.close()
             raise

@@ -58,7 +58,7 @@ def explain_only_logins(check: CheckSession) -> str:
         return ""
     messages: list[CapturedMessage] = []
     for recording in check.recordings.values():
-        messages += recording.exchanges[-1].messages
+        messages += recording.captures[-1].messages
     if {message.wire for message in messages} != {UNKNOWN}:
         return ""
     return (

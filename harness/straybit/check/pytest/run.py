@@ -21,7 +21,12 @@ from straybit.check.pytest.no_verdict import (
 )
 from straybit.check.pytest.progress import Progress
 from straybit.check.pytest.settings import CheckSettings
-from straybit.check.pytest.time_budget import FLIPPING, LAST, WAITING, affordable
+from straybit.check.pytest.time_budget import (
+    CONFIRMING_SHARE,
+    FLIPPING_SHARE,
+    PER_TEST_SHARE,
+    affordable,
+)
 from straybit.check.pytest.worker import TestRunner
 from straybit.check.repeat import flips_to_repeat
 from straybit.check.report.writer import CheckJournal
@@ -147,14 +152,14 @@ class SuiteCheck:
         The first one is exempt, because it may start servers.
         """
         time_s = self._settings.time_s
-        recording_deadline = self._deadline - FLIPPING * time_s
+        recording_deadline = self._deadline - FLIPPING_SHARE * time_s
         with self._progress.counter("recording tests", len(tests)) as advance:
             for test in tests:
                 now = time.monotonic()
                 if started:
                     if now > recording_deadline:
                         break
-                    limit_s = WAITING * time_s + HANG_FACTOR * self._tests[test].took_s
+                    limit_s = PER_TEST_SHARE * time_s + HANG_FACTOR * self._tests[test].took_s
                     runner.deadline = min(recording_deadline, now + limit_s)
                 started.append(test)
                 yield test
@@ -203,7 +208,7 @@ class SuiteCheck:
 
     def _time_for_flips_s(self) -> float:
         """Return the time that is left, less what is needed at the end to confirm findings."""
-        reserve_s = LAST * self._settings.time_s
+        reserve_s = CONFIRMING_SHARE * self._settings.time_s
         return max(0.0, self._deadline - time.monotonic() - reserve_s)
 
 

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 from straybit.capture.addresses import parse_server_address
-from straybit.capture.redirect import usual_name
+from straybit.capture.redirect import canonical_host
 from straybit.check.baseline import read_baseline
 from straybit.check.pytest.options import (
     SEED,
@@ -111,7 +111,7 @@ def _parse_control(text: str) -> bool:
 
 def _parse_server(text: str) -> Address:
     host, port = parse_server_address(text)
-    return usual_name(host), port
+    return canonical_host(host), port
 
 
 def _parse_flip(text: str) -> Flip | None:

@@ -12,7 +12,7 @@ import pytest
 from straybit.capture.redirect import acknowledge, direct
 from straybit.check.observation import CallTrace
 from straybit.check.tracing.digests import FlippedBytes
-from straybit.check.tracing.insight import Insight, TestCode
+from straybit.check.tracing.insight import CallTracer, TestCode
 from straybit.experiment.runner import Failure
 from straybit.state.facts import StoredFacts
 from straybit.state.sources import Source, source_of
@@ -34,17 +34,21 @@ class TestSteps:
         self.items = {item.nodeid: item for item in session.items}
         self.item: Any = None  # a pytest.Item, of which private attributes are used as well
         self.source: Source | None = None
-        self.insight = Insight()
+        self.insight = CallTracer()
         session.config.pluginmanager.register(self.insight, "straybit-insight")
 
-    def watch(self, damage: FlippedBytes | None, believes: bool, follows: bool) -> None:
-        """Watch a damaged value until the next `watch`; see `Insight.begin`."""
+    def watch(self, damage: FlippedBytes | None, ignores_flip: bool, traces_calls: bool) -> None:
+        """Watch a damaged value until the next `watch`; see `CallTracer.begin`."""
         configured: Any = ()
         with suppress(Exception):  # a test may fail in any way, also while its fixtures are set up
             configured = self._fixture("straybit_integrity_errors") or ()
         listed = (configured,) if isinstance(configured, type) else tuple(configured)
         self.insight.begin(
-            TestCode.of(self.item), listed, damage, believes=believes, follows=follows
+            TestCode.of(self.item),
+            listed,
+            damage,
+            ignores_flip=ignores_flip,
+            traces_calls=traces_calls,
         )
 
     def seen(self) -> CallTrace:

@@ -10,13 +10,13 @@ RUNS_BEFORE_FLIPS = 5
 RECORDING_SHARE = 0.5
 """Share of the time for recording tests, if they take as long as usual."""
 
-FLIPPING = 0.4
+FLIPPING_SHARE = 0.4
 """Share of the time that is kept for flips in any case."""
 
-WAITING = 0.15
+PER_TEST_SHARE = 0.15
 """Share of the time that recording one test may take, on top of ten times its usual duration."""
 
-LAST = 0.1
+CONFIRMING_SHARE = 0.1
 """Share of the time for repeating findings at the end."""
 
 

@@ -91,9 +91,9 @@ class TestRunner:
             raise StateError(answer.what)
         return cast("StoredFacts | None", answer)
 
-    def watch(self, damage: FlippedBytes | None, *, believes: bool, follows: bool) -> None:
+    def watch(self, damage: FlippedBytes | None, *, ignores_flip: bool, traces_calls: bool) -> None:
         """Watch a damaged value from the next `call` on; see `observation.Inside`."""
-        self._watch_call = ("watch", (damage, believes, follows))
+        self._watch_call = ("watch", (damage, ignores_flip, traces_calls))
 
     def seen(self) -> CallTrace | None:
         """Return what happened from `watch` to `finish`, or None if the process has exited."""

@@ -7,7 +7,7 @@ from collections.abc import Iterator, Sequence
 
 import msgspec
 
-from straybit.check.judge import ENDINGS, FlipResult
+from straybit.check.judge import RESULT_LEGEND, FlipResult
 from straybit.check.report.coverage import COLUMN_NAMES, headline, row_name
 from straybit.check.report.entries import FlipEntry, MessageEntry
 from straybit.check.report.excerpts import split_at_line_ends
@@ -52,7 +52,7 @@ def check_html(check: RecordedCheck) -> str:
         findings=_confirmed_findings(check.repetitions, worst)[:MAX_FINDINGS],
         messages=list(_example_messages(check)),
         notes=check.notes,
-        legend=ENDINGS,
+        legend=RESULT_LEGEND,
         sentence=sentence,
         repeat_command=check.repeat_command,
     )

@@ -257,23 +257,23 @@ class ChecksumWatch:
         self,
         damage: FlippedBytes | None,
         *,
-        believes: bool = False,
+        ignores_flip: bool = False,
         is_test: Callable[[FrameType], bool] = lambda _: False,
     ) -> None:
         """Record checksums from now on, and watch for `damage` in their input.
 
-        With `believes`, compute checksums as if the bit were intact.
+        With `ignores_flip`, compute checksums as if the bit were intact.
         `is_test` says whether the caller of a checksum function belongs to the test.
         """
         self.is_on = True
         self._damage = damage
-        self._undoes_damage = believes
+        self._undoes_damage = ignores_flip
         self._is_test = is_test
         self._by_product = False
         # The inner dictionaries serve as ordered sets.
         self._made: dict[DigestOf, dict[bytes, None]] = {origin: {} for origin in DigestOf}
 
-    def noted(self) -> Digests:
+    def digests(self) -> Digests:
         """Return what happened since `begin`."""
         return Digests(
             made=frozenset().union(*self._made.values()),

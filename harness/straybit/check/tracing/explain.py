@@ -58,11 +58,11 @@ class ChecksumOverride(Enum):
 
 
 class TracedFlip(msgspec.Struct, frozen=True):
-    """A flip, and how the test's process is watched. `follows` traces calls and exceptions."""
+    """A flip, and how the test's process is watched. `traces_calls` traces calls and exceptions."""
 
     flip: PlannedFlip
     override: ChecksumOverride = ChecksumOverride.NOBODY
-    follows: bool = False
+    traces_calls: bool = False
 
 
 class Explanation(msgspec.Struct, frozen=True, kw_only=True):
@@ -91,7 +91,7 @@ def explain(
     """
     if first.seen.listed > listed:
         return Explanation(check=LISTED)
-    if first.refusals and _carries(first.exchange.messages, first.seen.noted.of_original):
+    if first.refusals and _carries(first.exchange.messages, first.seen.digests.of_original):
         fitting = yield _traced(probe, ChecksumOverride.SENDER)
         if _has_trace(fitting) and fitting.refusals != first.refusals:
             return Explanation(check=SERVER)
@@ -103,7 +103,7 @@ def _explain_by_receiver(
 ) -> Attempts[TracedFlip, SubjectRun, Explanation]:
     """Find out whether a checksum in the test's own process noticed the flip."""
     overridden = None
-    if first.seen.noted.of_damage:
+    if first.seen.digests.of_damage:
         overridden = yield _traced(probe, ChecksumOverride.RECEIVER)
         if not _has_trace(overridden):
             return Explanation(is_certain=False)
@@ -122,7 +122,7 @@ def _explain_by_receiver(
 
 
 def _traced(probe: Probe[TracedFlip], override: ChecksumOverride) -> Probe[TracedFlip]:
-    return Probe(probe.subject, TracedFlip(probe.fault.flip, override, follows=True))
+    return Probe(probe.subject, TracedFlip(probe.fault.flip, override, traces_calls=True))
 
 
 def _has_trace(run: SubjectRun) -> bool:
@@ -210,7 +210,7 @@ def is_unread(run: SubjectRun, damage: FlippedBytes | None) -> bool:
     request = run.sent
     if request is None or damage is None or request.direction is Direction.DOWN:
         return False
-    digests = run.seen.noted
+    digests = run.seen.digests
     if not digests.of_original or digests.of_damage:
         return False
     if run.evidence.failure or run.evidence.hung or run.evidence.wire:
@@ -236,12 +236,12 @@ def _is_compared(first: SubjectRun, overridden: SubjectRun) -> bool:
 
     The module's docstring lists the conditions.
     """
-    if first.seen.is_own and not overridden.seen.noted.by_product:
+    if first.seen.is_own and not overridden.seen.digests.by_product:
         return False
     # An error reply may quote the wrong checksum without accepting it.
     accepted = [message for message in first.exchange.messages if not error_in(message)]
-    wrong_digests = first.seen.noted.of_damage
-    right_digests = overridden.seen.noted.of_damage
+    wrong_digests = first.seen.digests.of_damage
+    right_digests = overridden.seen.digests.of_damage
     for wrong, right in zip(wrong_digests, right_digests, strict=False):
         if _carries(overridden.exchange.messages, [right]) and not _carries(accepted, [wrong]):
             return True

@@ -134,7 +134,7 @@ class _CallTracer:
         return False
 
 
-class Insight:
+class CallTracer:
     """Records what happens while a test runs. It is a plugin of the process that repeats tests."""
 
     def __init__(self) -> None:
@@ -164,22 +164,22 @@ class Insight:
         listed: tuple[type[BaseException], ...],
         damage: FlippedBytes | None,
         *,
-        believes: bool,
-        follows: bool,
+        ignores_flip: bool,
+        traces_calls: bool,
     ) -> None:
         """Prepare for the next call of a test, and count the `listed` exceptions in it.
 
-        See `Inside.watch` for the other arguments.
+        See `ProcessTracer.watch` for the other arguments.
         """
         self.reported = []
         self._code = code
         self._tracer = _CallTracer(code, damage)
-        self._traces_calls = follows
+        self._traces_calls = traces_calls
         self._listed_count = 0
         for error_class in set(listed) - self._listed_classes:
             self._listed_classes.add(error_class)
             self._count_instances(error_class)
-        WATCH.begin(damage, believes=believes, is_test=self._is_test)
+        WATCH.begin(damage, ignores_flip=ignores_flip, is_test=self._is_test)
 
     def _is_test(self, frame: FrameType) -> bool:
         """Return whether a frame counts as the test.
@@ -231,7 +231,7 @@ class Insight:
         listed_classes = tuple(self._listed_classes)
         listed = self._listed_count or sum(isinstance(error, listed_classes) for error in errors)
         return CallTrace(
-            noted=WATCH.noted(),
+            digests=WATCH.digests(),
             listed=listed,
             errors=tuple(map(_type_and_location, errors)),
             texts=tuple(_MEMORY_ADDRESS.sub("0x", _safe_text(error)) for error in errors),
