@@ -18,7 +18,7 @@ def shared_names(root):
         path for top in ("faults", "harness", "nodes") for path in (root / top).rglob("*.py")
     ):
         module = path.relative_to(root).with_suffix("")
-        if "compat" not in module.parts:
+        if not {"compat", "released"} & set(module.parts):
             for name in re.findall(
                 r"^(?:class (?=[A-Z])|def (?=judge\b)|(?=TABLE\b))(\w+)",
                 path.read_text(),

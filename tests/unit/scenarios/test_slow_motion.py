@@ -111,7 +111,7 @@ def test_there_is_an_end_to_it(play, tmp_path):
 
 
 @pytest.mark.parametrize(
-    ("is_heavy", "is_cramped", "paces"),
+    ("is_heavy", "has_few_cpus", "paces"),
     [(True, True, [2.0, 4.0]), (True, False, [1.0, 2.0]), (False, True, [1.0, 2.0])],
 )
 def test_a_heavy_scenario_begins_at_half_speed_on_a_small_machine(
