@@ -31,7 +31,7 @@ _HOST_LIST = re.compile(
 )
 """The hosts of a URL, with commas between them.
 
-Another URL or an option after a comma is no host.
+Another URL or an option after a comma is not a host.
 """
 
 _ADDRESS_WORDS = re.compile(
@@ -41,7 +41,7 @@ _ADDRESS_WORDS = re.compile(
 _HOST_SUFFIX = re.compile(r"(?<=.)(?:HOSTNAME|HOST|ADDRESS|ADDR|SERVER)?$")
 """The part of a host variable's name that is PORT in its port variable: HOST in DB_HOST."""
 _HOST_OR_PORT_WORDS = re.compile(r"HOST_?NAME|HOST|ADDRESS|ADDR|SERVER|PORT|(?<![A-Z])IP(?![A-Z])")
-"""Words by which the names of a server's host variable and port variable differ."""
+"""Words that distinguish the name of a host variable from the name of its port variable."""
 
 
 class _Place(NamedTuple):
@@ -128,7 +128,10 @@ def _server_name(variable: str) -> str:
 
 
 def with_address(text: str, address: tuple[str, int]) -> str:
-    """Return `text` with another host and port; it may be only one of them. Raises ValueError."""
+    """Return `text` with its host and port replaced.
+
+    `text` may also be a bare host or a bare port. Raises ValueError.
+    """
     host, port = address
     if text.isdecimal():
         return str(port)

@@ -55,7 +55,7 @@ def _resolve(host: str) -> set[str]:
 def _containers(since: datetime) -> set[str]:
     """Return the addresses of the containers that were started at `since` or later.
 
-    The set is empty if no container engine answers.
+    The set is empty if no container engine is reachable.
     """
     import docker  # noqa: PLC0415 - only for servers beyond loopback
     from docker.errors import DockerException  # noqa: PLC0415 - as above

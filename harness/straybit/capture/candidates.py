@@ -1,4 +1,7 @@
-"""Messages that can be flipped, the values in them, and planned flips; pure."""
+"""Messages that can be flipped, the values in them, and planned flips.
+
+This module does no I/O.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""What one flipped bit did to a value, in readable form; pure."""
+"""Format a value before and after a bit flip.
+
+This module does no I/O.
+"""
 
 from __future__ import annotations
 
@@ -14,7 +17,7 @@ from straybit_faults.wire import Field
 def changed_value(
     message: CapturedMessage | None, field_name: str, field_bit: int
 ) -> ChangedValue | None:
-    """Return the smallest readable value around a bit of a field, before and after its flip.
+    """Return the value that contains the given bit, formatted before and after the flip.
 
     Return None if the message has no such bit.
     """
@@ -34,7 +37,8 @@ def changed_value(
 
     texts = None
     if field.is_number:
-        texts = numbers_in(original, flipped, field.form, little=not field.number)
+        is_little_endian = not field.number  # `number` marks big-endian numbers
+        texts = numbers_in(original, flipped, field.form, little=is_little_endian)
     if texts is None:
         start, stop = _value_span(message, field, original, byte)
         texts = readable(original[start:stop], flipped[start:stop], byte - start)

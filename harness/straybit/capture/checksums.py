@@ -1,4 +1,7 @@
-"""Find checksums in messages: in hexadecimal, base64, decimal or binary; pure."""
+"""Find checksums in messages: in hexadecimal, base64, decimal or binary.
+
+This module does no I/O.
+"""
 
 from __future__ import annotations
 
@@ -12,7 +15,7 @@ from straybit_faults.about import Value
 from straybit_faults.values import is_text
 
 MIN_CHECKSUM_CHARS = 4
-"""Minimum number of characters of a checksum; shorter ones could be anything."""
+"""Minimum number of characters of a checksum; shorter ones would match by chance."""
 
 _SHORTENED_HEX_LENGTHS = (8, 10, 12, 16, 20, 24, 32, 40, 64)
 """Usual lengths of hexadecimal checksums that were shortened."""
@@ -20,8 +23,8 @@ _SHORTENED_HEX_LENGTHS = (8, 10, 12, 16, 20, 24, 32, 40, 64)
 _WORD = re.compile(rb"[\w+/-]+")
 
 
-def _spellings(digest: bytes) -> Iterator[bytes]:
-    """Yield the ways to write a checksum as text, without padding.
+def _text_encodings(digest: bytes) -> Iterator[bytes]:
+    """Yield the text encodings of a checksum, without padding.
 
     Hexadecimal digits are in lower case.
     """
@@ -50,7 +53,7 @@ class Checksums:
         self._binary: list[bytes] = []
         for digest in frozenset(digests):
             self._texts.update(
-                text for text in _spellings(digest) if len(text) >= MIN_CHECKSUM_CHARS
+                text for text in _text_encodings(digest) if len(text) >= MIN_CHECKSUM_CHARS
             )
             self._binary += [digest, digest[::-1]]
 

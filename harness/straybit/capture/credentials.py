@@ -1,4 +1,4 @@
-"""Teach the gate the credentials that travel in captured messages.
+"""Register credentials found in captured messages for redaction.
 
 `TrafficReader` does this for every message that it reads, so a credential is masked wherever else
 it appears, such as in an error message. The messages themselves stay as they are.
@@ -31,9 +31,9 @@ _HINTS = (
     b"cookie",
     b"://",
 )
-"""Every name of a secret contains one of these, and so does a URL with a password.
+"""Prefilter: every sensitive field name contains one of these substrings, and so does any URL.
 
-Most messages contain none. Splitting all of them into values would slow down large dumps.
+Most messages contain none. Splitting every message into values would slow down large dumps.
 """
 
 _AMQP_PLAIN = re.compile(rb"\x05PLAIN(?P<size>.{4})", re.DOTALL)
@@ -41,7 +41,7 @@ _AMQP_PLAIN = re.compile(rb"\x05PLAIN(?P<size>.{4})", re.DOTALL)
 
 
 def learn_credentials(wire: str, message: WholeMessage) -> None:
-    """Pass the credentials in a message of that wire to the gate."""
+    """Register the credentials in `message` for redaction. `wire` is its protocol."""
     for password in _login_passwords(wire, message):
         gate.learn_secret(password)
     for field in message.fields:
@@ -53,19 +53,20 @@ def learn_credentials(wire: str, message: WholeMessage) -> None:
 
 
 def _learn_header(wire: str, name: str, value: bytes) -> None:
-    spellings = [value]
+    candidates = [value]
     if wire == "http2":
-        # A field doesn't say whether its sender compressed it, so both readings are tried.
+        # A field doesn't say whether its sender compressed it, so try it raw and Huffman-decoded.
         with suppress(HPACKError):
-            spellings.append(decode_huffman(value))
-    for spelling in spellings:
-        if _has_hint(name.encode() + spelling) or b"?" in spelling:
-            gate.learn(name, spelling)
+            candidates.append(decode_huffman(value))
+    for candidate in candidates:
+        has_query_string = b"?" in candidate
+        if _has_hint(name.encode() + candidate) or has_query_string:
+            gate.learn(name, candidate)
 
 
 def _learn_values(wire: str, message: WholeMessage) -> None:
-    """Learn the values that have the name of a secret, and the passwords in URLs."""
-    # Some protocols name a value in an earlier message, as databases do with columns.
+    """Register the values with sensitive names, and the passwords in URLs."""
+    # Search field names too: a column name, for example, is sent in an earlier message.
     field_names = " ".join(field.name for field in message.fields).encode()
     if not message.fields or not _has_hint(field_names + message.data[:LARGEST]):
         return
@@ -86,7 +87,7 @@ def _content(message: WholeMessage, field: Field) -> bytes:
 
 
 def _login_passwords(wire: str, message: WholeMessage) -> Iterator[bytes]:
-    """Yield the password of a login that sends it in clear text, and without a name."""
+    """Yield cleartext passwords that are identified by position, not by field name."""
     match wire, message.kind:
         case "resp", "command" if message.identity.startswith(("AUTH ", "HELLO ")):
             yield from _redis_password(message)
@@ -94,8 +95,10 @@ def _login_passwords(wire: str, message: WholeMessage) -> Iterator[bytes]:
             # The steps of SASL have the same kind, but don't end in a zero byte.
             yield _content(message, message.fields[-1]).rstrip(b"\0")
         case "amqp", "connection" if plain := _AMQP_PLAIN.search(message.data):
-            response = message.data[plain.end() : plain.end() + int.from_bytes(plain["size"])]
-            yield response.rpartition(b"\0")[2]  # RFC 4616: two names, then the password
+            start = plain.end()
+            size = int.from_bytes(plain["size"])
+            response = message.data[start : start + size]
+            yield response.rpartition(b"\0")[2]  # RFC 4616: authzid NUL authcid NUL passwd
         case "memcached", "login":
             yield message.data.split()[-1]
 

@@ -1,4 +1,4 @@
-"""Names of links that stay the same when a server takes a random port, and tests of ports."""
+"""Stable link names for servers with random ports, and checks of whether a port is in use."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ CONNECT_TIMEOUT_S = 2.0
 """How long a server on another machine may take to accept a connection."""
 
 FIRST_EPHEMERAL_PORT = 32_768
-"""Linux assigns ports from here on to servers that ask for any port (ip_local_port_range)."""
+"""Linux assigns ephemeral ports starting at this number (ip_local_port_range)."""
 
 
 def link_names(host: str, port: int) -> Iterator[str]:
@@ -51,7 +51,7 @@ def display_name(link: str) -> str:
 
 
 def is_down(host: str, port: int) -> bool:
-    """Return whether that is a port of this machine on which nothing listens."""
+    """Return whether `host` is a loopback address and nothing listens on `port`."""
     return is_loopback(host) and not is_open(host, port)
 
 
@@ -85,7 +85,7 @@ def _tcp_sockets() -> Iterator[tuple[int, str]]:
 def is_open(host: str, port: int) -> bool:
     """Return whether something listens on that port of this machine.
 
-    A server might count a connection, so this tries to bind the port instead.
+    Try to bind the port instead of connecting, because a server might count connections.
     Ports that need privileges also seem to be open.
     """
     with socket.socket(socket.AF_INET6 if ":" in host else socket.AF_INET) as probe:

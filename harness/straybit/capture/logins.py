@@ -1,6 +1,8 @@
-"""Find the end of the login on a connection whose protocol is unknown; pure.
+"""Find the end of the login on a connection whose protocol is unknown.
 
 A login must not be flipped, since that might select another database.
+
+This module does no I/O.
 """
 
 from __future__ import annotations
@@ -30,11 +32,11 @@ _WORD = re.compile(rb"[A-Za-z][\w:.-]{2,20}")
 class Conversations:
     """The connections with an unknown protocol in the last of several runs.
 
-    In a login with several steps, the client answers a random challenge, so it sends something
-    else in each run. Servers answer each step of a login, and each setting, with the same few
-    bytes. So the login ends no later than the first answer whose size differs from that of the
-    first one. If there is no such answer, as on a connection with one request, the login ends with
-    the first answer.
+    In a login with several steps, the client answers a random challenge, so its request
+    differs in each run. Servers answer each step of a login, and each setting, with the same few
+    bytes. So the login ends no later than the first answer that has a different size than the
+    first answer. If there is no such answer, as on a connection with one request, the login ends
+    with the first answer.
     """
 
     def __init__(self, runs: Sequence[Capture]) -> None:

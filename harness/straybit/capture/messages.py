@@ -47,7 +47,7 @@ class CapturedMessage(WholeMessage, frozen=True, kw_only=True):
     def size_of(self, field: Field) -> int:
         """Return the size of a field in bytes.
 
-        One without a length extends to the end of the message.
+        A field without a length extends to the end of the message.
         """
         return len(self.data) - field.at if field.length is None else field.length
 
@@ -64,7 +64,7 @@ class Closed(msgspec.Struct, frozen=True):
 
 
 class Capture(msgspec.Struct, frozen=True):
-    """What the links carried while a test function, or a command, ran."""
+    """The traffic on all links during one run of a test function or a command."""
 
     messages: tuple[CapturedMessage, ...] = ()
     closed: tuple[Closed, ...] = ()
@@ -77,7 +77,7 @@ class TrafficReader:
     With `brief`, only the first row of a set-up reply is sure to have fields. That saves time
     with dump programs, which read thousands of such rows.
 
-    The gate learns the credentials in every message that is read; see `credentials`.
+    Credentials in the messages are registered for redaction; see `credentials`.
     """
 
     def __init__(self, wires: Mapping[str, str] = {}, *, brief: bool = False) -> None:
@@ -281,7 +281,7 @@ class _Stream:
     def take(self, *, whole: bool) -> list[CapturedMessage]:
         """Remove and return the complete messages.
 
-        Unless `whole`, also return what has arrived of a last message whose end is unknown.
+        If `whole` is false, also return the received part of a last message of unknown length.
         """
         messages = []
         received = self._buffer.end
@@ -302,7 +302,7 @@ class _Stream:
         raw, is_complete = self._buffer.cut(pending.start, end)
         data = _join_parts(raw, message, pending.parts)
 
-        # A layout that is no tuple is computed on demand, which is slow for thousands of rows.
+        # A layout that is not a tuple is computed on demand, which is slow for thousands of rows.
         name = (message.kind, message.identity)
         skips_fields = name == self._setup_reply and not isinstance(message.layout, tuple)
         fields = () if skips_fields else message.fields

@@ -45,12 +45,12 @@ POLL_INTERVAL_S = 0.002
 class ProxyProcess:
     """A proxy on loopback that stops when this object is closed, or when this process dies.
 
-    It knows the wires that this process had added when it was started.
+    The proxy supports the wires that were registered before it started.
     """
 
     def __init__(self) -> None:
         # The proxy exits when the write end of this pipe is closed.
-        read_end, self._owned = os.pipe()
+        read_end, self._owner_fd = os.pipe()
         command = [sys.executable, "-P", "-m", "straybit_faults.proxy"]
         command += ["--port", "0", "--owner-fd", str(read_end)]
         # Without SSL_CERT_FILE, aiohttp would load every certificate.
@@ -82,11 +82,11 @@ class ProxyProcess:
 
     def disown(self) -> None:
         """In a forked child, leave the proxy to the parent."""
-        os.close(self._owned)
+        os.close(self._owner_fd)
 
     def close(self) -> None:
         """Stop the proxy, and wait until it has exited."""
-        os.close(self._owned)
+        os.close(self._owner_fd)
         self._process.communicate()
 
 
@@ -126,7 +126,7 @@ class ProxyLinks:
         return self._listen_addresses[host, port]
 
     def leads_here(self, host: str, port: int) -> bool:
-        """Return whether that is the address of the proxy itself, or of one of its links."""
+        """Return whether `host`:`port` is the address of the proxy or of one of its links."""
         return (host, port) == self.api or (host, port) in self._listen_addresses.values()
 
     def has(self, host: str, port: int) -> bool:
@@ -174,7 +174,7 @@ class ProxyLinks:
         raise AssertionError("a fixed port has one name")
 
     def exchange(self, since: float) -> Capture:
-        """Return what the links carried since `since` (CLOCK_MONOTONIC seconds).
+        """Return the captured traffic since `since` (CLOCK_MONOTONIC seconds).
 
         Each call continues the previous one.
         An armed flip is removed, so later messages are not changed.
@@ -186,7 +186,7 @@ class ProxyLinks:
         return self._reader.read(events, since=since)
 
     def passages(self) -> list[TrafficEvent]:
-        """Return what passed the links since the last call, and remove an armed flip."""
+        """Return the traffic events since the last call, and remove an armed flip."""
         armed_toxic = None if self.armed is None else (self.armed, FLIP)
         self.armed = None
         traffic = self.server.traffic(self._next_event, self._next_receipt, remove=armed_toxic)

@@ -1,6 +1,8 @@
-"""Compare the baseline runs of a test, to find the messages that can be flipped; pure.
+"""Compare the baseline runs of a test, to find the messages that can be flipped.
 
 The kind of a message is its identity with `*` for the parts that change, such as `SET order:*`.
+
+This module does no I/O.
 """
 
 from __future__ import annotations

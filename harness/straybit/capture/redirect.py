@@ -56,8 +56,8 @@ def acknowledge() -> None:
 class Redirect:
     """While installed, sends every TCP connection to the address that `route` returns.
 
-    If `route` returns None, the connection is left alone. If it raises OSError, the client gets
-    that error.
+    If `route` returns None, the connection is not redirected. If `route` raises OSError, the client
+    gets that error.
 
     This works for clients that use Python's sockets: redis-py, urllib3, asyncio and most drivers.
     It does not work for libpq and other C libraries, or for uvloop, which make their own
@@ -99,7 +99,7 @@ class Redirect:
                 setattr(socket_class, name, wrapper)
 
     def remove(self) -> None:
-        """Put the previous methods back."""
+        """Restore the original methods."""
         for (socket_class, name), method in self._originals.items():
             if method is not None:
                 setattr(socket_class, name, method)
@@ -142,6 +142,6 @@ class Redirect:
 
 
 def _as_ipv6(address: Address) -> tuple[str, int, int, int]:
-    """Return the mapped address through which an IPv6 socket reaches a link, which has IPv4."""
+    """Return a link's IPv4 address as an IPv4-mapped IPv6 address."""
     host, port = address
     return (f"::ffff:{host}", port, 0, 0)

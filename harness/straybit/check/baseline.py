@@ -1,4 +1,4 @@
-"""Values that were protected once, kept in a file: later runs must find them protected again."""
+"""The baseline file: protected values that must stay protected in later runs."""
 
 from __future__ import annotations
 
@@ -30,7 +30,7 @@ class BaselineValue(msgspec.Struct, frozen=True, order=True):
     noticed_by: str = ""
 
     def matches(self, key: ValueKey) -> bool:
-        """Return whether that may be the same value. `SET price:*` may have become `SET cost:*`."""
+        """Return whether `key` may name this value. `SET price:*` may have become `SET cost:*`."""
         _, message, direction, name = key
         is_same_verb = message.partition(" ")[0] == self.message.partition(" ")[0]
         return is_same_verb and direction == self.direction and name == self.value
@@ -93,7 +93,7 @@ def _values_hit_by(
 
 
 def _value_names(flip: StoredFlip, targets: Sequence[Candidate]) -> set[str]:
-    """Return the names of the values that hold a bit: none if it is in a command's name, say."""
+    """Return the names of the values that contain a bit. A bit in a command's name is in none."""
     place = flip.shot
     same_kind = [
         target
@@ -111,7 +111,7 @@ def _sorted_values(noticed_by: _NoticedBy) -> tuple[BaselineValue, ...]:
 
 
 def write_baseline(path: Path, values: Iterable[JudgedValue]) -> int:
-    """Store the protected values, and return their number. Without any, write no file."""
+    """Store the protected values, and return their number. If there are none, skip the file."""
     noticed_by: _NoticedBy = {}
     for value in values:
         if value.verdict is Protection.PROTECTED:
@@ -131,7 +131,7 @@ def compare(
     """Find each value of the baseline again, in the same message or else in a renamed one.
 
     A message counts as renamed if it has the same verb, and the baseline does not know it.
-    `pending` values may not have been flipped yet, so no renamed message shows that they are lost.
+    `pending` values may not have been flipped yet, so a renamed message cannot prove them lost.
     """
     known_messages = {(expected.message, expected.direction) for expected in baseline}
     lost: dict[ValueKey, JudgedValue] = {}

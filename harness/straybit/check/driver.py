@@ -26,7 +26,7 @@ MIN_HANG_S = 2.0
 
 
 class CheckDriver:
-    """Records subjects, and runs them with flips. `inside` looks into their process, if it can.
+    """Records subjects, and runs them with flips. `inside`, if given, traces their process.
 
     `recordings` has the subjects that can be flipped, and `skipped` the others.
     """
@@ -45,7 +45,7 @@ class CheckDriver:
 
     @property
     def runner(self) -> Runner:
-        """What runs the subjects."""
+        """The runner that executes the subjects."""
         return self._rerun.runner
 
     # -- baseline runs -------------------------------------------------------------------------
@@ -74,10 +74,10 @@ class CheckDriver:
             self._learn_state(subject, compared)
 
     def _learn_state(self, subject: str, runs: Sequence[SubjectRun]) -> None:
-        """Compare the states of these runs with that of one more run.
+        """Learn the expected state from `runs` and one extra baseline run.
 
-        That run is in another second, and after all other subjects. Otherwise a timestamp in the
-        data, or what another subject left there, would look like the effect of a flip.
+        The extra run starts in a later second, and after all other subjects. Otherwise a timestamp,
+        or data stored by another subject, would look like the effect of a flip.
         """
         now = time.time()
         if int(now) == int(runs[0].ended):
@@ -86,7 +86,7 @@ class CheckDriver:
             self.states[subject] = expect([run.state for run in (*runs, *late)])
 
     def _run_baselines(self, subject: str, times: int) -> list[SubjectRun]:
-        """Return that many runs without a flip. If one fails, skip the subject and return none."""
+        """Return `times` baseline runs. If one fails, skip the subject and return an empty list."""
         runs = []
         for _ in range(times):
             run = self._rerun.run(subject, BASELINE_LIMIT_S, on_prepared=self._watch_baseline)
@@ -99,8 +99,8 @@ class CheckDriver:
     def baseline_exceptions(self, subject: str) -> Collection[str]:
         """Return the exceptions that a subject raises and catches without a flip."""
         if subject not in self._exceptions and subject in self.recordings:
-            follow = partial(self._watch_baseline, traces_calls=True)
-            run = self._rerun.run(subject, self._limit_s(subject), on_prepared=follow)
+            watch = partial(self._watch_baseline, traces_calls=True)
+            run = self._rerun.run(subject, self._limit_s(subject), on_prepared=watch)
             self._exceptions[subject] = frozenset(self._observe(run).seen.raised)
         return self._exceptions.get(subject, ())
 
@@ -111,7 +111,7 @@ class CheckDriver:
     # -- runs with a flip ----------------------------------------------------------------------
 
     def run(self, probe: Probe[TracedFlip]) -> SubjectRun:
-        """Run a subject with a flip, and restore it after any effect.
+        """Run a subject with a flip, and restore the subject if the flip had an effect.
 
         A subject that was skipped in the meantime does not run, so its flip is not delivered.
         """
@@ -131,15 +131,15 @@ class CheckDriver:
         return msgspec.structs.replace(run, sent=flipped.message, differences=wrong)
 
     def restore(self, subject: str) -> None:
-        """Make sure that a flip left nothing behind.
+        """Check that the subject passes again without a flip, restarting its process if needed.
 
-        Skip the subject if a new process fails, too.
+        Skip the subject if it also fails in a new process.
         """
 
         def find_damage(run: Rerun) -> str:
             return next(iter(differences(self.states[subject], run.state)), "")
 
-        # The first run in a new process fills caches, so the subject gets a second one.
+        # The first run in a new process fills caches, so a no-op remedy allows a second run.
         remedies = (self.runner.renew, lambda: None)
         limit_s = self._limit_s(subject)
         trouble = self._rerun.restore(subject, limit_s, remedies=remedies, find_damage=find_damage)
@@ -161,7 +161,7 @@ class CheckDriver:
         self.inside.watch(damage, ignores_flip=is_overridden, traces_calls=traced.traces_calls)
 
     def _observe(self, run: Rerun) -> SubjectRun:
-        """Add to a run what was seen inside its process."""
+        """Return the run combined with the trace from inside its process."""
         trace = self.inside.seen() if self.inside is not None and run.was_called else None
         delivered = run.receipt is not None
         return SubjectRun(

@@ -1,4 +1,4 @@
-"""The judge of a check: repeat one flip until it is clear what it did, and who noticed."""
+"""The judge of a check: repeat one flip until its effect and what detected it are known."""
 
 from __future__ import annotations
 
@@ -31,13 +31,13 @@ Explained = Attempts[TracedFlip, SubjectRun, tuple[SubjectRun, bool]]
 
 
 class FlipJudge:
-    """Judges flips by the baseline runs of `driver`. Without `confirms`, one finding is enough."""
+    """Judges flips by the baseline runs of `driver`. `confirms` enables repeating findings."""
 
     def __init__(self, driver: CheckDriver, *, confirms: bool = True) -> None:
         self._driver = driver
         self._confirms = confirms
         self._explanations: dict[tuple[object, ...], Explanation] = {}
-        """What earlier flips in a value showed, by the way in which the test ended."""
+        """Cached explanations of earlier flips, keyed by test, value and test result."""
 
     def __call__(self, probe: Probe[TracedFlip]) -> Attempts[TracedFlip, SubjectRun, Repetition]:
         """See Judge."""
@@ -61,7 +61,7 @@ class FlipJudge:
         )
 
     def _explain(self, probe: Probe[TracedFlip], run: SubjectRun) -> Explained:
-        """Add to the evidence who noticed the flip."""
+        """Find out what detected the flip, and add that to the evidence."""
         flip = probe.fault.flip
         if flip.is_encrypted:
             # A record without any effect was never read, such as the one that ends a connection.

@@ -1,4 +1,4 @@
-"""Limits that make a run fail: a share of protected values, and a baseline of them."""
+"""Gates that can fail a check: a minimum share of protected values, and a baseline file."""
 
 from __future__ import annotations
 
@@ -24,23 +24,23 @@ from straybit.check.values import (
 from straybit.journal.records import Expectation
 
 MIN_TRIED_SHARE = 0.5
-"""A limit says nothing unless more than this share of the known values was tried."""
+"""A limit is evaluated only if more than this share of the known values was tried."""
 
 MIN_FLIPS_PER_MESSAGE = 3
-"""Number of flips that tell whether one message of a kind still has its checksum."""
+"""Number of flips needed to decide whether a single message still has its checksum."""
 
 _LOST_VERDICTS = {Protection.THROUGH: "lets damage through", Protection.UNCLEAR: "is unclear"}
 
 
 class Gates(msgspec.Struct, frozen=True):
-    """The limits in words, and whether they were met; `trouble` is why there is no verdict."""
+    """The result of each gate. If there is no verdict, `trouble` has the reason."""
 
     expectations: tuple[Expectation, ...] = ()
     trouble: str = ""
 
 
 class _InconclusiveError(Exception):
-    """Raised when a result says too little to be compared with a limit."""
+    """Raised when a result has too little data to be compared with a limit."""
 
 
 def flip_baseline(session: CheckSession, baseline: BaselineReader, time_s: float | None) -> None:
@@ -56,7 +56,7 @@ def flip_baseline(session: CheckSession, baseline: BaselineReader, time_s: float
 
 
 def _is_certain(flips: Sequence[Repetition]) -> bool:
-    """Return whether more flips in a value of the baseline would tell nothing new."""
+    """Return whether more flips in a value of the baseline would not change its verdict."""
     if len(flips) < MAX_FLIPS_PER_VALUE:
         flips = list(filter(is_telling, flips))
     unnoticed = sum(map(lets_through, flips))
@@ -148,7 +148,7 @@ def _compare_with_baseline(
 
 
 def _pending_values(expected: Sequence[BaselineValue], result: CheckResult) -> set[BaselineValue]:
-    """Return the baseline's values that the check may not have got to."""
+    """Return the baseline's values that the check may not have flipped yet."""
     if any(skipped.why.endswith(MORE_TIME) for skipped in result.skipped):
         return set(expected)  # a test that was skipped for time may send any of them
     untried = result.untried()
@@ -158,7 +158,7 @@ def _pending_values(expected: Sequence[BaselineValue], result: CheckResult) -> s
 def _require_enough_values(result: CheckResult, values: Sequence[JudgedValue]) -> None:
     """Raise _InconclusiveError if too few values were tried to compare the result with a limit.
 
-    A value was tried if a flip passed, or if enough were noticed.
+    A value was tried if a flip passed, or if enough flips were noticed.
     """
     needed_flips = result.values(FLIPS_TO_SETTLE)  # some values have fewer plausible bits than that
     tried = {flip.planned.value_key for flip in result.repetitions if flip.evidence.is_harmless}
@@ -175,7 +175,7 @@ def _require_enough_values(result: CheckResult, values: Sequence[JudgedValue]) -
 
 
 def _advice_for_untried(result: CheckResult, *options: str) -> str:
-    """Return why values were not tried, or else advise raising these limits."""
+    """Return the reason why values were not tried, or advice to raise the given `options`."""
     flipped_subjects = {target.test for target in result.targets}
     for skipped in result.skipped:
         if skipped.subject in flipped_subjects:

@@ -1,4 +1,7 @@
-"""The evidence about one flip, its outcome, and the name that a check gives that outcome; pure."""
+"""Derive the outcome of a flip, and its `FlipResult`, from the evidence.
+
+This module does no I/O.
+"""
 
 from __future__ import annotations
 
@@ -65,7 +68,7 @@ class FlipEvidence(msgspec.Struct, frozen=True, kw_only=True):
 
     @property
     def by_check(self) -> bool:
-        """Whether a check noticed, which would also catch any other bit. The opposite is luck."""
+        """Whether an integrity check detected the flip. Any other detection counts as luck."""
         return bool(self.check) or (self.failure is not None and self.failure.by_check)
 
 
@@ -103,7 +106,7 @@ def outcome_of(evidence: FlipEvidence) -> Outcome:
 
 
 def result_of(evidence: FlipEvidence) -> FlipResult:
-    """Return the outcome in the words of a check."""
+    """Return the `FlipResult` that corresponds to the outcome."""
     return {
         Outcome.INVALID: FlipResult.INVALID,
         Outcome.SILENT: FlipResult.STORED if evidence.failure is None else FlipResult.RETURNED,

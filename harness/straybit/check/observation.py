@@ -22,7 +22,7 @@ class CallTrace(msgspec.Struct, frozen=True, kw_only=True):
     `errors` says where each exception that pytest reported was raised, and `texts` has its message.
     `is_own` means that the test itself raised all of them, by an assertion or a lookup.
 
-    Two more are known only if function calls were traced:
+    Two more fields are set only if function calls were traced:
     `raised` has the exceptions that were raised in functions that the test called.
     `reached` says whether one of these functions returned the damaged value to the test.
     """
@@ -37,7 +37,7 @@ class CallTrace(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class ProcessTracer(Protocol):
-    """Looks into the process of a subject, if that is possible; see `insight`."""
+    """Traces the process of a subject; see `insight`."""
 
     def watch(self, damage: FlippedBytes | None, *, ignores_flip: bool, traces_calls: bool) -> None:
         """Watch for damaged bytes until the next `watch`.
@@ -47,15 +47,15 @@ class ProcessTracer(Protocol):
         """
 
     def seen(self) -> CallTrace | None:
-        """Return what happened since `watch`, or None if the process has exited."""
+        """Return the call trace since `watch`, or None if the process has exited."""
 
 
 class SubjectRun(msgspec.Struct, frozen=True, kw_only=True):
     """One run of a subject, with or without a flip.
 
     `ended` is in seconds since the epoch.
-    `seen` is empty unless `was_watched`. The process of a command cannot be watched, and that of a
-    test may have died.
+    `seen` is empty unless `was_watched`. The process of a command cannot be watched, and a test's
+    process may have died.
     `sent` is the flipped message.
     `differences` says how `state` differs from that of baseline runs.
     `began_clean` means that the subject had passed a baseline run since the previous flip.

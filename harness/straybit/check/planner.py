@@ -1,4 +1,7 @@
-"""Choose the bits that a check flips, and their order, from the seed; pure."""
+"""Choose the bits that a check flips, and their order, from the seed.
+
+This module does no I/O.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""Find the message that a flip id from an earlier report names; pure."""
+"""Resolve a flip id from an earlier report to the messages of this run.
+
+This module does no I/O.
+"""
 
 from __future__ import annotations
 
@@ -9,10 +12,10 @@ from straybit_faults.flip import Flip, Link
 
 
 def flips_to_repeat(flip: Flip, targets: Sequence[Candidate]) -> list[PlannedFlip]:
-    """Return that flip for each subject that sends its message.
+    """Return a planned flip for each subject that sends the message targeted by `flip`.
 
     A link is named after its server's address, which may have changed since the report.
-    So if the named link does not carry the message, look for it on all other links.
+    So if the named link does not carry the message, search all other links.
     """
     on_named_link = list(planned_flips_of(flip, targets))
     if on_named_link:

@@ -16,14 +16,14 @@ from straybit_faults.receipt import Receipt
 from straybit_faults.values import plausible_bits
 
 MORE_TIME = "allow more with --straybit-time"
-"""The end of every message about something for which there was no time."""
+"""The advice at the end of every message about running out of time."""
 
 
 class Repetition(msgspec.Struct, frozen=True, kw_only=True):
     """One flip and its effect.
 
-    `change` is what it did to a value;
-    `differences` is what the subject left behind, unlike in baseline runs.
+    `change` has the value before and after the flip.
+    `differences` describes how the stored data differs from baseline runs.
     `confirmed` is False for a finding that could not be reproduced.
     """
 
@@ -37,7 +37,7 @@ class Repetition(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class Skipped(msgspec.Struct, frozen=True):
-    """A subject that is not repeated, or no longer, and why."""
+    """A subject that was skipped, before or during the flips, and the reason."""
 
     subject: str
     why: str
@@ -51,7 +51,7 @@ class CheckResult(msgspec.Struct, frozen=True, kw_only=True):
     `ignored` names what is not compared, because it differs between baseline runs.
     `left_nothing` has the subjects that leave nothing behind that can be compared.
     `command` has the arguments of `straybit check`; it is empty for tests.
-    `options` are the pytest options without which a repeated flip may end differently.
+    `options` are the pytest options that are needed to reproduce the result of a flip.
     """
 
     seed: int
@@ -79,7 +79,7 @@ class CheckResult(msgspec.Struct, frozen=True, kw_only=True):
                 key = (*target.row, value.name)
                 bits = islice(plausible_bits(target.sent, value), max_bits - bit_counts[key])
                 bit_counts[key] += len(list(bits))
-        return +bit_counts  # without those that have no plausible bit
+        return +bit_counts  # unary plus drops the values with a count of zero
 
     def untried(self) -> list[ValueKey]:
         """Return the values in which no flip was delivered."""

@@ -3,9 +3,9 @@
 Theory of operation.
 A *subject* is anything that can run repeatedly and reports whether it passed: a test, or a command.
 `driver` runs each subject three times without a flip, and finds the messages that all runs sent.
-If the data that it leaves behind is compared, it runs a fourth time, after all other subjects.
+If stored data is compared, the subject runs a fourth time, after all other subjects.
 The session then plans flips in the values of these messages, and hands them to the experiment loop.
-`flip_judge` decides what each flip did, and `values` what that means for each value.
+`flip_judge` decides what each flip did, and `values` derives a verdict for each value.
 
 A new kind of subject needs only a `Runner`:
 
@@ -42,10 +42,10 @@ from straybit.state.facts import BaselineFacts
 class CheckSession:
     """Records subjects and repeats them with flipped bits.
 
-    `inside` looks into the subjects' process.
-    Without it, a value is protected if every flip was noticed.
-    `only` names the links to flip on; none means all.
-    `control` does everything except change the bit.
+    `inside` traces the subjects' process.
+    Without a tracer, a value is protected if every flip was noticed.
+    `only` names the links to flip on. If it is empty, all links are used.
+    If `control` is true, the check runs as usual but changes no bits.
     """
 
     def __init__(
@@ -85,7 +85,7 @@ class CheckSession:
 
     @property
     def skipped(self) -> list[Skipped]:
-        """The subjects that are not repeated, or no longer."""
+        """The subjects that were skipped, before or during the flips."""
         return self.driver.skipped
 
     def record(self, subjects: Iterable[str]) -> None:
@@ -116,7 +116,7 @@ class CheckSession:
         """Repeat subjects with up to `flips` flipped bits, for `time_s` at most.
 
         `among` has the messages to flip, by default all, and `only` chooses values in them.
-        A value gets no more flips once `is_settled` accepts those so far.
+        A value gets no more flips once `is_settled` returns true for its results.
         """
         self._flipped_recordings.update(self.recordings)
         targets = self.targets() if among is None else among
@@ -147,14 +147,14 @@ class CheckSession:
     def _draw_untried(
         self, targets: Sequence[Candidate], is_done: Callable[[ValueKey], bool]
     ) -> Iterator[PlannedFlip]:
-        """Yield flips, without those of an earlier call of `run`."""
+        """Yield flips that no earlier call of `run` has tried."""
         tried = {(earlier.planned.test, earlier.planned.flip) for earlier in self.repetitions}
         for flip in draw(targets, self.seed, is_settled=is_done):
             if (flip.test, flip.flip) not in tried:
                 yield flip
 
     def _draw_controls(self) -> Iterator[PlannedFlip]:
-        """Yield flips that change nothing, without end. Each can show that a test is flaky."""
+        """Yield control flips indefinitely. They change nothing, so any effect means flakiness."""
         for seed in count(self.seed):
             flips = draw(self.targets(), seed, control=True)
             first = next(flips, None)

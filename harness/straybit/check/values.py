@@ -1,4 +1,7 @@
-"""The verdict on each value, from the results of all flips in it; pure."""
+"""The verdict on each value, from the results of all flips in it.
+
+This module does no I/O.
+"""
 
 from __future__ import annotations
 
@@ -15,7 +18,7 @@ from straybit.check.result import Repetition
 FLIPS_TO_SETTLE = 5
 """Number of flips that must all be noticed before a value counts as protected.
 
-Fewer will do if the value has fewer plausible bits.
+Fewer flips suffice if the value has fewer plausible bits.
 """
 
 MAX_FLIPS_PER_VALUE = 20
@@ -36,7 +39,7 @@ class Protection(StrEnum):
 
 
 class JudgedValue(msgspec.Struct, frozen=True, kw_only=True):
-    """One value in one kind of message, with its flips; `example` is the one that decides."""
+    """One value in one kind of message, with its flips; `example` decided the verdict."""
 
     planned: PlannedFlip
     verdict: Protection
@@ -59,7 +62,7 @@ class JudgedValue(msgspec.Struct, frozen=True, kw_only=True):
 
 
 def lets_through(repetition: Repetition) -> bool:
-    """Return whether damage passed: nothing noticed it, or only the test did."""
+    """Return whether the damage went unnoticed, or was noticed only by the test."""
     evidence = repetition.evidence
     if not repetition.confirmed or repetition.planned.control:
         return False
@@ -91,7 +94,7 @@ def _counts(repetition: Repetition) -> bool:
 
 
 def is_settled(flips: Sequence[Repetition]) -> bool:
-    """Return whether another flip in the same value would tell nothing new."""
+    """Return whether another flip in the same value would not change its verdict."""
     for flip in flips:
         if lets_through(flip):
             return True
@@ -122,7 +125,7 @@ def _is_noticed_by_check(repetition: Repetition, flip_count: int) -> bool:
 
 
 def _judge_value(flips: Sequence[Repetition]) -> JudgedValue:
-    # Flips that nobody read count only if there are no others.
+    # Unread flips count only if there are no other flips.
     flips = [flip for flip in flips if is_telling(flip)] or flips
 
     def judged(verdict: Protection, example: Repetition) -> JudgedValue:

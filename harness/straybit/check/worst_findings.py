@@ -28,7 +28,7 @@ class _JudgedRuns:
 
 
 def confirm(session: CheckSession) -> None:
-    """Repeat the worst findings whose test passed, until those in the summary are certain."""
+    """Repeat the worst findings whose test passed, until the summary has only confirmed ones."""
     repeated: set[PlannedFlip] = set()
     for _ in range(MAX_CONFIRMED):
         finding = _next_unconfirmed(session, repeated)

@@ -43,11 +43,11 @@ class CommandRunner:
     `ignore` has patterns that are removed from the output and the data before they are compared.
     The command stores its data in `folder`, which is emptied before each run,
     and in `stored_in`, which is any place that `source_of` can read.
-    With `is_test`, a failure does not always count as noticing: tests compare results.
+    If `is_test` is true, a failure may be a failed assertion, which does not count as noticing.
 
     A run with a flip may take `limit_s`, by default a few times as long as a baseline run.
-    The first one that takes longer gets `patience_s` more.
-    If it then exits by itself, later runs may take as long.
+    The first run that takes longer gets `patience_s` extra seconds.
+    If that run then exits by itself, the limit is raised for later runs.
     For `spare_s`, `grace_s` and `max_output`, see the constants that are their defaults.
     """
 
@@ -162,7 +162,7 @@ class CommandRunner:
         return None
 
     def _exits_by_itself(self, process: subprocess.Popen[bytes], limit_s: float) -> bool:
-        """Give the first command that takes too long more time, and return whether it exits."""
+        """Extend the timeout of the first slow run, and return whether the command exits."""
         patience_s = self.patience_s if self.limit_s is None else 0.0
         self.patience_s = 0.0
         began = time.monotonic()

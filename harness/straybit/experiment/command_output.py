@@ -1,4 +1,7 @@
-"""Compare what a command printed, and its exit code, with baseline runs; pure."""
+"""Compare what a command printed, and its exit code, with baseline runs.
+
+This module does no I/O.
+"""
 
 from __future__ import annotations
 
@@ -32,7 +35,7 @@ class Output(msgspec.Struct, frozen=True):
 
     @property
     def complaints(self) -> list[Complaint]:
-        """The lines of standard error. There, any line may be a complaint, whatever its words."""
+        """The non-empty lines of standard error. Each is treated as a possible complaint."""
         lines = (line.strip() for line in self.errors)
         return [Complaint("", line, detector=COMMAND_ERRORS) for line in lines if line]
 
@@ -64,8 +67,8 @@ class BaselineOutput(msgspec.Struct, frozen=True):
 def compare(baseline: BaselineOutput, output: Output, *, is_test: bool = False) -> Failure | None:
     """Return how `output` differs from baseline runs; None if it does not.
 
-    A command noticed the corruption if it has another exit code, or reports a new error.
-    Of a test, only the exit code matters, and it may have failed just because it compared a result.
+    A command noticed the corruption if it has a different exit code, or reports a new error.
+    For a test, only the exit code is compared. A failed assertion does not count as noticing.
     """
     if is_test:
         return None if output.code == baseline.code else _describe_failed_suite(baseline, output)
@@ -134,9 +137,9 @@ def _reason_to_quote(complaint: str, output: Output) -> str:
 
 
 def _first_changed_line(difference: Difference) -> tuple[str, str]:
-    """Return the first line that differs, as it is and as it should be.
+    """Return the actual and the expected version of the first line that differs.
 
-    One wider value changes the layout of every line of a table, so such lines come last.
+    One wider value realigns a whole table, so prefer lines that differ in more than layout.
     """
     actual = difference.found if isinstance(difference.found, str) else ""
     expected = difference.right if isinstance(difference.right, str) else ""

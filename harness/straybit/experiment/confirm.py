@@ -1,7 +1,9 @@
-"""The rules for repeating a flip. Judges use them with `yield from`; pure.
+"""The rules for repeating a flip. Judges use them with `yield from`.
 
 A flip is repeated for three reasons: it proved nothing, an earlier flip may have caused its effect,
 or its effect is a finding, which counts only if it happens twice.
+
+This module does no I/O.
 """
 
 from __future__ import annotations
@@ -31,7 +33,7 @@ def once(probe: Probe[F]) -> Attempts[F, O, O]:
 def all_until_valid(
     probe: Probe[F], is_valid: Callable[[O], bool], *, attempts: int
 ) -> Attempts[F, O, list[O]]:
-    """Return all observations of a probe up to the first valid one, and `attempts` at most."""
+    """Run a probe until it is valid, at most `attempts` times. Return all observations."""
     observations = [(yield probe)]
     while len(observations) < attempts and not is_valid(observations[-1]):
         observations.append((yield probe))
@@ -67,4 +69,5 @@ def happens_again(
 ) -> Attempts[F, O, tuple[bool, O]]:
     """Repeat a probe. Return whether it had the same effect as in `first`, and the observation."""
     second = yield from until_valid(probe, is_valid, attempts=attempts)
-    return is_valid(second) and effect_of(second) == effect_of(first), second
+    has_same_effect = is_valid(second) and effect_of(second) == effect_of(first)
+    return has_same_effect, second

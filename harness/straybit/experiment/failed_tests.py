@@ -1,4 +1,7 @@
-"""Failed tests in the output of test runners in other languages; pure."""
+"""Parse failed tests from the output of test runners, such as go test and jest.
+
+This module does no I/O.
+"""
 
 from __future__ import annotations
 
@@ -51,10 +54,10 @@ _NOISE = re.compile(
     r"type|stack): .*"
     r"|error: (?:\|-|'test failed')|thread .* panicked at .*|)\s*"
 )
-"""Lines that say nothing about the reason."""
+"""Lines that do not explain the failure."""
 
 _DECORATION = re.compile(r"^(?:[\w/.-]+\.go:\d+: |error: '?)|'$")
-"""What test runners put around the reason."""
+"""Prefixes and quotes that test runners add to the reason."""
 
 _COMPARISON = re.compile(
     r"\bassert|ERR_ASSERTION|Comparison(?:Failure|Exception)|<<< FAILURE!|expect\(|"
@@ -63,9 +66,9 @@ _COMPARISON = re.compile(
     r"|^\s*(?:\S+\.go:\d+: )?expected\b.*\b(?:got|but)\b",
     re.IGNORECASE | re.MULTILINE,
 )
-"""What test libraries write if a test compared a result.
+"""Output of test libraries that indicates a failed assertion.
 
-Then the test noticed, and not the program under test.
+In that case the test noticed the damage, not the program under test.
 """
 
 

@@ -1,4 +1,4 @@
-"""The experiment loop: plan a probe, run it until its judge is sure, record the result.
+"""The experiment loop: plan a probe, run it until the judge has a result, and record that.
 
 Theory of operation.
 A command first records its baseline runs through its driver, and builds a planner from them.
@@ -9,7 +9,7 @@ For each probe, `settle` passes messages between the judge and the driver:
     judge returns          ->  that is the result
 
 So the judge decides how often a flip is repeated, by the rules in `confirm`, but does no I/O.
-Each result goes to `on_result` at once, so that a run that breaks off keeps what it finished.
+Each result goes to `on_result` at once, so that an aborted run keeps its finished results.
 """
 
 from __future__ import annotations
@@ -62,7 +62,7 @@ def settle(driver: Driver[F, O], judge: Judge[F, O, R], probe: Probe[F]) -> R:
 
 
 def run_attempts(driver: Driver[F, O], attempts: Attempts[F, O, R]) -> R:
-    """Run each probe that `attempts` yields, and return what it returns."""
+    """Run each probe that `attempts` yields, and return the generator's result."""
     try:
         probe = next(attempts)
         while True:

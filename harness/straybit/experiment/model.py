@@ -1,6 +1,6 @@
 """The roles in an experiment: a planner chooses probes, a driver runs them, a judge concludes.
 
-Each command brings its own types for a fault (`F`), for what one run showed (`O`),
+Each command defines its own types for a fault (`F`), for what one run showed (`O`),
 and for the result of a probe (`R`).
 """
 
@@ -28,14 +28,14 @@ class Probe(Generic[F]):
 
 
 Attempts = Generator[Probe[F], O, R]
-"""A generator that yields a probe to have it run, is sent the observation, and returns a result."""
+"""A generator that yields probes, receives an observation for each, and returns a result."""
 
 
 class Planner(Protocol[F, R_contra]):
     """Chooses faults. It neither runs nor judges them."""
 
     def __call__(self, so_far: Sequence[R_contra], /) -> Iterable[Probe[F]]:
-        """Yield probes lazily. `so_far` has the results of earlier ones, and grows in between."""
+        """Yield probes lazily. `so_far` has the earlier results, and grows as probes finish."""
 
 
 class Driver(Protocol[F, O_co]):
@@ -53,7 +53,7 @@ class Judge(Protocol[F, O_contra, R_co]):
 
 
 class Executor(Protocol):
-    """Decides where and when probes are settled."""
+    """Decides where and when probes run. `settle` runs one probe to its final result."""
 
     def __call__(
         self, settle: Callable[[Probe[F]], R], probes: Iterable[Probe[F]], /

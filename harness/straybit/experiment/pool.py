@@ -24,10 +24,10 @@ MAX_WORKER_DEATHS = 3
 
 
 class PoolExecutor:
-    """Keeps `in_flight` probes in the pool that `open_pool` returns.
+    """Runs up to `in_flight` probes at a time in the pool that `open_pool` returns.
 
     `give_up` returns the result of a probe that keeps killing its workers.
-    Without it, the first death raises BrokenProcessPool.
+    Without `give_up`, the first worker that dies raises BrokenProcessPool.
     """
 
     def __init__(
@@ -85,7 +85,7 @@ class PoolExecutor:
             yield self._settle_alone(settle, probe)
 
     def _submit(self, settle: Callable[[Probe[F]], R], probe: Probe[F]) -> Future[R]:
-        """Submit a probe. If the pool has just broken, it is lost like those that were running."""
+        """Submit a probe. If the pool has just broken, return a future that has failed."""
         try:
             return self.pool.submit(settle, probe)
         except BrokenProcessPool as error:

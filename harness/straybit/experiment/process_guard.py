@@ -1,7 +1,7 @@
 """Run a command so that it does not outlive straybit, even if straybit is killed.
 
 The command gets a session of its own. A second process, the guard, runs this file as a script
-and waits for the end of a pipe. The kernel closes that pipe however straybit exits,
+and waits for EOF on a pipe. The kernel closes that pipe no matter how straybit exits,
 and the guard then kills the command's processes.
 
 The guard starts without site-packages, so this file imports only the standard library.

@@ -53,7 +53,7 @@ class ProxiedNetwork(Protocol[F_contra]):
         """Apply the fault to the next message that it names."""
 
     def exchange(self, since: float, /) -> Capture:
-        """Return what the links carried since that monotonic time, and remove an armed fault."""
+        """Return the traffic since the monotonic time `since`, and remove any armed fault."""
 
     def receipt(self) -> Receipt | None:
         """Return the receipt of the fault that `exchange` removed, if it was delivered."""
@@ -89,7 +89,7 @@ class Services(Protocol):
 
 
 class Rerun(msgspec.Struct, frozen=True, kw_only=True):
-    """What one run of a subject showed.
+    """The observations from one run of a subject.
 
     `was_called` is False if its preparation failed. `receipt` proves that the fault was delivered.
     `began_clean` means that the subject had passed a run without a fault since the previous fault.
@@ -118,7 +118,7 @@ class RerunDriver(Generic[F]):
     """Runs subjects through `runner`, with faults on `network`.
 
     `services` are those of the application that the subjects use, if straybit controls them.
-    With `drains`, each run waits until the links are quiet, and discards what they carried before.
+    If `drains` is true, each run first waits for the links to go quiet and discards old traffic.
     """
 
     def __init__(
@@ -172,9 +172,9 @@ class RerunDriver(Generic[F]):
     ) -> str:
         """Run a subject without a fault until it passes, and apply one remedy after each failure.
 
-        `find_damage` says what is wrong with a run that passed.
-        That run only has its messages with `is_observed`.
-        Return what is still wrong after the last remedy, or an empty string.
+        `find_damage` describes any remaining damage in a run that passed.
+        The run includes captured messages only if `is_observed` is true.
+        Return the problem that remains after the last remedy, or an empty string.
         """
         untried = iter(remedies)
         while True:
@@ -189,7 +189,7 @@ class RerunDriver(Generic[F]):
     def wrong_states(self) -> ServiceStates:
         """Return the states of services that differ from those after baseline runs.
 
-        Runs do not include this, because it takes a command in each service.
+        This is separate from `run`, because it has to execute a command in each service.
         """
         if self.services is None:
             return {}

@@ -1,4 +1,4 @@
-"""What the rerun driver needs from whatever runs its subjects: tests, or a command."""
+"""The interface through which the rerun driver runs its subjects: tests, or a command."""
 
 from __future__ import annotations
 
@@ -40,30 +40,30 @@ class Runner(Protocol):
 
     @property
     def is_impartial(self) -> bool:
-        """Whether subjects do not know the right values.
+        """Whether subjects run without knowing the expected values, as a plain command does.
 
-        Tests know them, and so fail even if the system under test checks nothing.
+        Tests know the expected values, so they fail even if the system under test checks nothing.
         """
 
     def prepare(self, subject: str) -> Failure | None:
-        """Do everything that precedes the observed part, such as fixtures.
+        """Set up the subject, for example its fixtures.
 
         Return None if that succeeded.
         """
 
     def call(self, limit_s: float, cut: Callable[[], None]) -> Failure | None:
-        """Run the observed part. Return None if it passed.
+        """Run the test function or the command. Return None if it passed.
 
-        It may take `limit_s`, unless the runner has a limit of its own.
-        If it hangs, call `cut` to close its connections, so that it stops waiting for a reply.
-        If it still does not return, kill it.
+        The timeout is `limit_s`, unless the runner has its own.
+        On timeout, call `cut` to close the subject's connections, which unblocks pending reads.
+        Kill the subject if it still does not return.
         """
 
     def state(self) -> StoredFacts | None:
         """Return the data that the subject stored; None if unknown. Raises StateError."""
 
     def finish(self, limit_s: float, cut: Callable[[], None]) -> Failure | None:
-        """Clean up after the observed part, within the same limits as `call`.
+        """Clean up after `call`. `limit_s` and `cut` have the same meaning as there.
 
         Return None if that succeeded.
         """

@@ -1,4 +1,4 @@
-"""The trial driver, which plays a `Trial` on a live `System`, and the judges of its records."""
+"""The trial driver, which runs a `Trial` on a live `System`, and the judges of its records."""
 
 from __future__ import annotations
 
@@ -41,7 +41,7 @@ class PlannedTrial:
 
 @dataclass(frozen=True, kw_only=True)
 class TrialDriver(Generic[S]):
-    """Plays each trial on the system that `supply_system` starts, or keeps running.
+    """Runs each trial on the system that `supply_system` starts, or keeps running.
 
     To run in a pool of processes, its functions must be picklable.
     """
@@ -56,14 +56,14 @@ class TrialDriver(Generic[S]):
     """Errors that make a trial INVALID. All others end the experiment."""
 
     def run(self, probe: Probe[PlannedTrial], /) -> Record:
-        """Play the trial once, and return its record."""
+        """Run the trial once, and return its record."""
         try:
             with self.supply_system() as system:
-                return self._play(system, probe.fault)
+                return self._run_trial(system, probe.fault)
         except self.invalid_on as error:
             return _invalid_record(probe.fault, error)
 
-    def _play(self, system: S, planned: PlannedTrial) -> Record:
+    def _run_trial(self, system: S, planned: PlannedTrial) -> Record:
         budgets = system.trial_budgets if self.budgets is None else self.budgets
         trial = Trial(
             system,
@@ -105,8 +105,8 @@ def retry_invalid(probe: Probe[PlannedTrial]) -> Attempts[PlannedTrial, Record, 
 def confirm_hangs(probe: Probe[PlannedTrial]) -> Attempts[PlannedTrial, Record, Record]:
     """Judge a flip by its first valid trial, or by the second if the first one hung.
 
-    A hang counts only if it happens twice, because servers that restart sometimes take long
-    to agree without any flip.
+    A hang counts only if it happens twice, because servers that restart can be slow
+    to converge even without a flip.
     """
     *invalid, first = yield from all_until_valid(probe, is_valid, attempts=MAX_INVALID_ATTEMPTS)
     if first.outcome is not Outcome.HANG:

@@ -1,4 +1,7 @@
-"""Find signs on the links that a flip was noticed, by comparison with baseline runs; pure."""
+"""Find signs on the links that a flip was noticed, by comparison with baseline runs.
+
+This module does no I/O.
+"""
 
 from __future__ import annotations
 
@@ -16,7 +19,7 @@ from straybit_faults.wire import Direction
 MAX_SHORTFALL_BYTES = 32
 """How much shorter than in baseline runs a complete conversation in an unknown protocol may be.
 
-A client need not wait for a goodbye,
+A client may close before the server's final message,
 and timing decides into how many frames rsync cuts the same data.
 """
 
@@ -24,7 +27,7 @@ ERROR_REPLY_WORDS = "answered with the error"
 
 
 class LocatedMessage(NamedTuple):
-    """What the links carried in one run, and the message there that a flip is aimed at."""
+    """The traffic of one run, and the message in it that a flip targets."""
 
     exchange: Capture
     message: CapturedMessage | None

@@ -95,7 +95,7 @@ _RUNS_NO_TESTS = (
     "setupplan",
     "cacheshow",
 )
-"""Options of pytest with which there is nothing to check."""
+"""Options that make pytest run no tests, so that there is nothing to check."""
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
@@ -158,7 +158,7 @@ def _choose_seed(text: str) -> int:
 
 
 def _refuse_check_options(config: pytest.Config) -> None:
-    """Raise UsageError if an option of the check was typed. In `addopts`, it is only a default."""
+    """Raise UsageError if a check option is on the command line. `addopts` may contain them."""
     typed = {str(argument).partition("=")[0] for argument in config.invocation_params.args}
     for name, _, _ in CHECK_OPTIONS:
         if f"--straybit-{name}" in typed:
@@ -268,7 +268,8 @@ def straybit_links() -> Iterator[Callable[[], ProxyLinks]]:
 
         @cache
         def start(_: tuple[str, ...]) -> ProxyLinks:
-            return ProxyLinks(stack.enter_context(closing(ProxyProcess())).address)
+            proxy = stack.enter_context(closing(ProxyProcess()))
+            return ProxyLinks(proxy.address)
 
         yield lambda: start(added_wires())
 
@@ -353,7 +354,7 @@ def cluster(
     from straybit.trial.budgets import format_budgets  # noqa: PLC0415 - as above
     from straybit.trial.trials import Trials  # noqa: PLC0415 - as above
 
-    test = request.node.stash[CLUSTER_TEST] = ClusterTest(
+    test = ClusterTest(
         {
             "defences": straybit_defences,
             "backend": straybit_backend,
@@ -361,15 +362,15 @@ def cluster(
             "budgets": ",".join(format_budgets(straybit_budgets)),
         }
     )
+    request.node.stash[CLUSTER_TEST] = test
     running: Cluster | System
     system: System
     if isinstance(straybit_target, Topology):
         running = _get_cluster(
             straybit_systems, straybit_target, straybit_backend, straybit_defences, straybit_seed
         )
-        system = running.system = ClusterSystem(
-            running, traffic=straybit_workload, steady=straybit_steady
-        )
+        system = ClusterSystem(running, traffic=straybit_workload, steady=straybit_steady)
+        running.system = system
         test.folder = running.folder
         test.about = {
             **describe_cluster(running.topology, running.defences),
@@ -378,7 +379,8 @@ def cluster(
     else:
         is_named = straybit_target is request.config.stash.get(NAMED_TARGET, None)
         name = setting(request.config, "target") if is_named else ""
-        running = system = _get_system(straybit_systems, straybit_target, name, straybit_seed)
+        system = _get_system(straybit_systems, straybit_target, name, straybit_seed)
+        running = system
         test.folder = getattr(system.backend, "home", None)
         test.about = {"backend": getattr(system.backend, "name", "")}
 
@@ -388,7 +390,8 @@ def cluster(
     trials = Trials(
         system, id=request.node.nodeid, budgets=straybit_budgets, on_trial=remember_replay
     )
-    system.trials = test.trials = trials
+    system.trials = trials
+    test.trials = trials
     trials.unnamed = {}
     yield running
     request.node.user_properties += _junit_properties(trials)
@@ -417,15 +420,15 @@ def _get_system(
     from straybit.trial.errors import TargetError  # noqa: PLC0415 - as above
 
     resolved = Compose(target) if isinstance(target, str | Path) else target
-    # A target exists for as long as its system runs, so no other one can have its id.
+    # A target exists for as long as its system runs, so its id cannot be reused in the meantime.
     key = resolved if isinstance(resolved, Compose) else id(resolved)
     try:
         return systems.get(
             (key, seed), lambda: start_reusable(resolved, name=name, seed=seed)
         ).system
     except (BackendError, TargetError) as error:
-        why = f"straybit_target: {error}"
-    pytest.fail(why, pytrace=False)
+        reason = f"straybit_target: {error}"
+    pytest.fail(reason, pytrace=False)
 
 
 def _get_cluster(
@@ -443,7 +446,7 @@ def _get_cluster(
     try:
         return clusters.cluster(cluster_config(backend, target, defences, seed))
     except ValueError as error:
-        why = f"straybit_defences: {error}"
+        reason = f"straybit_defences: {error}"
     except BackendError as error:
-        why = f"straybit: {error}"
-    pytest.fail(why, pytrace=False)
+        reason = f"straybit: {error}"
+    pytest.fail(reason, pytrace=False)

@@ -1,7 +1,7 @@
 """The failures of tests with a cluster: short explanations, and commands to repeat them.
 
 `pytest_plugin` registers this module.
-Both are imported in every pytest run, so they import as little as possible.
+Every pytest run imports this module, so it imports as little as possible.
 """
 
 from __future__ import annotations
@@ -66,7 +66,7 @@ SUMMARY = "straybit_summary"
 
 @pytest.hookimpl(wrapper=True)
 def pytest_runtest_call(item: pytest.Item) -> Generator[None, object, object]:
-    """Fail a test that has not named the dangerous outcome of a trial by its end."""
+    """Fail a test if a trial had a dangerous outcome that the test did not explicitly expect."""
     trials = item.stash.get(CLUSTER_TEST, ClusterTest({})).trials
     try:
         result = yield
@@ -86,9 +86,9 @@ def pytest_runtest_makereport(
     report = yield
     if report.skipped and not hasattr(report, "wasxfail") and _must_run(item):
         _fail_skipped(report, item.name)
-    if why := _why_unproven(item, call):
+    if reason := _why_unproven(item, call):
         report.outcome = "failed"
-        report.longrepr = report.longrepr or why
+        report.longrepr = report.longrepr or reason
         vars(report).pop("wasxfail", None)
         vars(report)[UNPROVEN] = True
     if report.failed and (flipped := item.stash.get(FLIPPED, [])):
@@ -119,7 +119,7 @@ def _explain_failure(
     if is_wrong_usage:
         replay = ""
     elif is_failed_expectation:
-        # A failed recovery is no trial, so only the whole test repeats it.
+        # A failed recovery is not a trial, so only the whole test repeats it.
         replay = _replay_from_error(error) or whole_test
     else:
         replay = _replay_from_error(error) or test.replay or whole_test
@@ -180,7 +180,7 @@ def _must_run(item: pytest.Item) -> bool:
 
 
 def _uses_straybit(module: pytest.Collector) -> bool:
-    """Return whether a module that was not collected is checked, or names one of our fixtures."""
+    """Return whether a check is running, or a skipped module uses a straybit fixture."""
     if is_on(module.config, "check"):
         return True
     tree = ast.parse(Path(module.path).read_bytes())

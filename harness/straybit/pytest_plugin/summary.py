@@ -55,9 +55,9 @@ def _write_replay_file(config: pytest.Config, reports: list[pytest.TestReport]) 
 
 
 def _summaries(reports: list[pytest.TestReport]) -> list[dict[str, Any]]:
-    """Return what each test did.
+    """Return the summary of each test.
 
-    Of a test that pytest-rerunfailures repeated, only the last attempt counts.
+    If pytest-rerunfailures repeated a test, only the last attempt counts.
     """
     summarised = [report for report in reports if hasattr(report, SUMMARY)]
     last_attempt: Counter[str] = Counter()

@@ -1,1 +1,1 @@
-"""`straybit check -- COMMAND`: what is special about checking a command."""
+"""`straybit check -- COMMAND`: the parts of a check that are specific to commands."""

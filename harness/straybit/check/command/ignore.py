@@ -1,4 +1,7 @@
-"""Suggest what to ignore if a command does not print the same lines in each run; pure."""
+"""Suggest what to ignore if a command does not print the same lines in each run.
+
+This module does no I/O.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""The values that a command passes on: from a message into its output or its data; pure."""
+"""Find the values that a command copies from messages into its output or its data.
+
+This module does no I/O.
+"""
 
 from __future__ import annotations
 
@@ -27,7 +30,7 @@ MAX_SEARCHED_BYTES = 4_194_304
 """Number of bytes of a result that are searched."""
 
 MAX_KEPT = 2 * MAX_PLACES
-"""Number of messages of each kind, and of values in each message. More are never flipped."""
+"""Maximum number of messages kept of each kind, and of values kept in each message."""
 
 MAX_SEARCHED_MESSAGES = 1_000
 """Number of messages of each kind whose values are searched for. Each search reads the result."""
@@ -64,7 +67,7 @@ def _content_of(results: Iterable[BaselineFacts]) -> bytes:
 
 
 def _select_largest(targets: Sequence[Candidate]) -> list[Candidate]:
-    """Return the kind of message with the longest value. A list of files has many short ones."""
+    """Return all messages of the kind with the longest value. This skips file listings."""
     if not targets:
         return []
     largest = max(targets, key=_longest_value)
@@ -128,7 +131,7 @@ def _keep_values_in(targets: Sequence[Candidate], content: bytes) -> list[Candid
 def _find_values(target: Candidate, content: bytes, rng: random.Random) -> Iterator[Value]:
     """Yield values of a message that are in `content`.
 
-    Of rows that COPY sends, the longest column has to be there.
+    For rows sent by COPY, only the longest column must be in `content`.
     """
     for value in rng.sample(target.values, min(len(target.values), MAX_KEPT)):
         columns = _BETWEEN_COLUMNS.split(target.sent.data[value.at : value.at + value.length])

@@ -26,7 +26,7 @@ from straybit.state.facts import BaselineFacts
 from straybit.targets.command import filled
 
 HANG_SHARE_OF_TIME = 0.2
-"""Share of `--time` for which the first command that hangs may go on."""
+"""Share of `--time` that the first hung command may keep running."""
 
 
 class CommandCheck:
@@ -70,7 +70,7 @@ class CommandCheck:
                 self._say(advice)
         if self._settings.repeat is None:
             session.recordings[self._name] = as_a_whole(recording)
-        gc.freeze()  # what was recorded stays until the end, and may be millions of objects
+        gc.freeze()  # stop the collector from rescanning millions of long-lived recorded objects
 
     def flip(self, on_repetition: Callable[[Repetition], None]) -> None:
         """Flip bits, and pass on each result. Raises ValueError if `--repeat` matches nothing."""

@@ -34,7 +34,7 @@ class CommandSettings:
     """What to run, and how to check it.
 
     `words` is the command. `arguments` are those of `straybit check`, as reports show them.
-    `repeat` is the one flip to repeat, instead of drawn ones.
+    `repeat` is a single flip to run instead of random ones.
     """
 
     words: tuple[str, ...]

@@ -1,12 +1,14 @@
-"""Find the messages of an unknown protocol that certainly follow the login; pure.
+"""Find the messages of an unknown protocol that certainly follow the login.
 
 Nothing marks the end of a login, but a server gives the same answers to the logins of all tests.
-So nothing is flipped before the first answer that depends on the test: one that is the same in
-all runs of one test, and is constant but different in another test.
+So nothing is flipped before the first answer that depends on the test.
+Such an answer is constant across the runs of each test, but differs between two tests.
 
-A time or a counter in an answer cannot be mistaken for that. All tests run once before any of
-them is repeated, so whatever is the same in all runs of one test is also the same for a test that
-ran in between.
+A time or a counter in an answer does not qualify. All tests run once before any test is repeated.
+So if a time or a counter is constant across the runs of one test, it has the same value in the
+tests that ran in between.
+
+This module does no I/O.
 """
 
 from __future__ import annotations
@@ -31,7 +33,7 @@ _ConstantAnswers = dict[ConnectionKey, dict[int, bytes]]
 """The digests of the answers that all runs of a test got, by their index on each connection."""
 
 _Position = tuple[str, Direction, int]
-"""A link, a direction, and the index of a message among those that went that way."""
+"""A link, a direction, and the index of a message on that link in that direction."""
 
 
 def answers_in(capture: Capture) -> Answers:
@@ -109,7 +111,7 @@ def _remove_logins(
 
 
 def _positions_from(capture: Capture, first_answers: Mapping[ConnectionKey, int]) -> set[_Position]:
-    """Return the positions of the messages from an answer on.
+    """Return the positions of a given answer and all later messages on its connection.
 
     `first_answers` has the index of that answer on each connection.
     """

@@ -19,7 +19,7 @@ StepCall = tuple[str, tuple[Any, ...]]
 
 
 class ChildSetup(msgspec.Struct, frozen=True):
-    """What a test process needs to know when it starts.
+    """The settings that a test process receives at startup.
 
     `paths` are the files that contain `tests`. `basetemp` is a new folder for `tmp_path`.
     """
@@ -118,7 +118,7 @@ def _last_entry(excinfo: pytest.ExceptionInfo[BaseException]) -> Any:  # noqa: A
 
 
 def silence(config: pytest.Config) -> None:
-    """Discard output, and render no tracebacks: both take longer than most tests."""
+    """Discard output, and disable tracebacks: both take longer than most tests."""
     config.option.tbstyle = "no"
     capture: Any = config.pluginmanager.getplugin("capturemanager")
     if capture is not None:
@@ -128,13 +128,14 @@ def silence(config: pytest.Config) -> None:
     devnull = os.open(os.devnull, os.O_RDWR)
     for descriptor in (0, 1, 2):
         os.dup2(devnull, descriptor)
-    sys.stdout = sys.stderr = open(os.devnull, "w")  # noqa: SIM115, PTH123 - for as long as the process lives
+    sys.stdout = open(os.devnull, "w")  # noqa: SIM115, PTH123 - for as long as the process lives
+    sys.stderr = sys.stdout
 
 
 def _finish(session: pytest.Session) -> None:
-    """Let the project's own plugins clean up.
+    """Run the cleanup hooks of the project's own plugins.
 
-    Installed ones would write their reports a second time.
+    Installed and built-in plugins are skipped, because they would write their reports again.
     """
     manager = session.config.pluginmanager
     installed = {plugin for plugin, _ in manager.list_plugin_distinfo()}

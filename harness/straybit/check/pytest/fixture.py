@@ -157,7 +157,7 @@ class Flipping:
             raise InvalidTrial(f"INVALID: {self._explain_miss(on_link)}")
 
     def _of_kind(self, messages: list[CapturedMessage]) -> list[CapturedMessage]:
-        """Return the messages that have the direction and the kind of the flip."""
+        """Return the messages whose direction and kind match the flip."""
         wanted = (self.direction, self.aim["message"])
         return [message for message in messages if (message.direction, message.kind) == wanted]
 
@@ -199,21 +199,21 @@ def _default_kind(wire: str, direction: Direction) -> str:
 
 
 def _describe(receipt: Receipt, message: CapturedMessage | None) -> str:
-    """Return what was flipped, such as `body of POST /carts, bit 81: apple -> arple`."""
+    """Describe the flip, such as `body of POST /carts, bit 81: apple -> arple`."""
     change = changed_value(message, receipt.field or "", receipt.field_bit or 0)
     if change is None:  # only the start of a large message is recorded
         change = change_of(receipt)
     assert change is not None, "only a control changes nothing"
     reply = "the reply to " if receipt.direction is Direction.DOWN else ""
-    about = receipt.identity or receipt.message
+    message_name = receipt.identity or receipt.message
     return (
-        f"{receipt.field} of {reply}{about}, bit {receipt.field_bit}: "
+        f"{receipt.field} of {reply}{message_name}, bit {receipt.field_bit}: "
         f"{change.before} -> {change.after}"
     )
 
 
 def _describe_sent(messages: list[CapturedMessage]) -> str:
-    """Return what was sent instead."""
+    """Describe the messages that were sent instead of the targeted one."""
     names = list(dict.fromkeys(message.identity for message in messages))
     if not names:
         return (

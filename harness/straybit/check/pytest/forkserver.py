@@ -28,7 +28,7 @@ _WAIT = b"-"
 
 
 class PytestForkServer:
-    """The waiting copy, as seen by pytest's own process. It has one test process at a time."""
+    """Client of the fork server, used by pytest's own process. Runs one test process at a time."""
 
     def __init__(self, control: socket.socket, pid: int) -> None:
         self._control = control
@@ -45,7 +45,7 @@ class PytestForkServer:
         return ours, self._receive_pid()
 
     def wait(self) -> None:
-        """Wait until the test process has exited. Until then, no other process gets its pid."""
+        """Wait until the test process has exited. Until then, its pid cannot be reused."""
         self._control.sendall(_WAIT)
         self._receive_pid()
 
@@ -69,7 +69,7 @@ class PytestForkServer:
 def pipe() -> tuple[Connection, Connection]:
     """Return both ends of a connection between processes.
 
-    Unlike that of `multiprocessing`, it also works in gevent.
+    Unlike `multiprocessing.Pipe`, this also works under gevent.
     """
     ends = socket.socketpair()
     for end in ends:
@@ -85,9 +85,10 @@ def fork() -> int:
 
 
 def start(enter: Callable[[], None]) -> PytestForkServer | Connection:
-    """Copy this process, and call `enter` in the copy.
+    """Fork the server, and call `enter` in the server's process.
 
-    Return the server here, and in each test process a connection to this one.
+    In the calling process, return the server.
+    In each test process, return a connection to the calling process.
     """
     ours, theirs = socket.socketpair()
     pid = fork()
@@ -102,7 +103,7 @@ def start(enter: Callable[[], None]) -> PytestForkServer | Connection:
 
 
 def _serve(control: socket.socket) -> Connection:
-    """Fork a test process for each request, and return only there.
+    """Fork a test process for each request, and return only in that test process.
 
     Exit together with pytest's own process.
     """
@@ -119,7 +120,7 @@ def _serve(control: socket.socket) -> Connection:
             os.close(descriptors[0])
             control.sendall(_PID.pack(pid))
             if not control.recv(len(_WAIT)):
-                # pytest's own process was killed, and the test might wait for ever.
+                # pytest's own process was killed, and the test might wait forever.
                 os.killpg(pid, signal.SIGKILL)
                 break
             os.waitpid(pid, 0)

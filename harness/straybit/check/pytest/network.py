@@ -28,7 +28,7 @@ class RedirectedNetwork:
     `through` names environment variables that contain a server's address, which is replaced by the
     address of a link. This is for clients that are not written in Python, and for other processes.
 
-    Raises ValueError if a variable has no address, and ProxyError if the proxy does not start.
+    Raises ValueError if a variable contains no address, and ProxyError if the proxy does not start.
     """
 
     def __init__(self, allowlist: HostAllowlist, through: Iterable[str] = ()) -> None:
@@ -79,7 +79,7 @@ class RedirectedNetwork:
     # -- connections -------------------------------------------------------------------------------
 
     def route(self, host: str, port: int) -> Address | None:
-        """Return where a connection to `host`:`port` must go; None to leave it alone.
+        """Return where a connection to `host`:`port` must go, or None to not redirect it.
 
         Raises ConnectionRefusedError.
         """

@@ -1,4 +1,4 @@
-"""Why `pytest --straybit-check` had nothing to flip, and what the user can do about it."""
+"""Messages that explain why `pytest --straybit-check` had nothing to flip, with advice."""
 
 from __future__ import annotations
 
@@ -41,7 +41,7 @@ def explain_no_tests(network: RedirectedNetwork, session: pytest.Session) -> str
 
 
 def explain_forbidden(network: RedirectedNetwork) -> str:
-    """Return how to allow the servers on which tests may not be repeated, if there are any."""
+    """Return advice on allowing the forbidden servers, or an empty string if there are none."""
     servers = list(network.forbidden)
     if not servers:
         return ""

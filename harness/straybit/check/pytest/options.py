@@ -87,7 +87,7 @@ def list_setting(config: pytest.Config, name: str) -> tuple[str, ...]:
 def is_on(config: pytest.Config, name: str) -> bool:
     """Return whether a flag is set on the command line or in the configuration file.
 
-    Raises UsageError if the file has another value than true or false.
+    Raises UsageError if the value in the file is neither true nor false.
     """
     if getattr(config.known_args_namespace, dest(name), False):
         return True
@@ -119,7 +119,7 @@ def _configured(config: pytest.Config, name: str) -> object:
 
 
 def on_command_line(config: pytest.Config, *names: str) -> tuple[str, ...]:
-    """Return those of these options that are on the command line, to pass them to a command."""
+    """Return `--straybit-NAME=VALUE` for each of `names` that is set on the command line."""
     options = []
     for name in names:
         value = getattr(config.known_args_namespace, dest(name), None)
@@ -131,7 +131,7 @@ def on_command_line(config: pytest.Config, *names: str) -> tuple[str, ...]:
 def report_folder(config: pytest.Config) -> Path:
     """Return the folder for the run's report.
 
-    Checks and runs with clusters have different ones by default.
+    The default folder of a check differs from that of a run with a cluster.
     """
     if folder := setting(config, "report"):
         return config.rootpath / folder

@@ -100,7 +100,7 @@ class CheckPlugin:
         self._is_interrupted = True
 
     def pytest_internalerror(self, excinfo: pytest.ExceptionInfo[BaseException]) -> None:
-        """Record the error that ended the check."""
+        """Record the error that aborted the check."""
         self._outcomes.append(ProcessResult(trouble=f"internal error: {excinfo.exconly()}"))
 
     @pytest.hookimpl(optionalhook=True)
@@ -136,7 +136,7 @@ class CheckPlugin:
             session.exitstatus = pytest.ExitCode.TESTS_FAILED
 
     def pytest_terminal_summary(self, terminalreporter: pytest.TerminalReporter) -> None:
-        """Print the table, the worst findings and the gates, or why there are none."""
+        """Print the table, the worst findings and the gates, or the reason for no verdict."""
         if self._recorded is None:
             return
         terminalreporter.section("straybit: would anyone notice a flipped bit?")
@@ -163,7 +163,7 @@ class CheckPlugin:
         if result is None or not result.has_delivered_flips:
             return Gates(trouble=self._idle_reason() or explain_no_flips(result))
         if self._is_interrupted or self._settings.repeat is not None:
-            return Gates()  # a part of a check says nothing about a limit
+            return Gates()  # limits do not apply to a partial check
         return judge_gates(
             result,
             fail_under=self._settings.fail_under,
@@ -172,7 +172,7 @@ class CheckPlugin:
         )
 
     def _idle_reason(self) -> str:
-        """Return why there was nothing to flip. A process that had tests to repeat knows best."""
+        """Return why there was nothing to flip. Prefer a process that had tests to repeat."""
         best_first = sorted(self._outcomes, key=lambda outcome: outcome.result is None)
         return next((outcome.idle_reason for outcome in best_first if outcome.idle_reason), "")
 

@@ -1,4 +1,4 @@
-"""What `pytest --straybit-check` prints while it runs."""
+"""Progress output of `pytest --straybit-check`."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from straybit.quoting.gate import quote
 
 
 class Progress:
-    """Prints through pytest's terminal reporter. An xdist worker has none, and is quiet."""
+    """Prints through pytest's terminal reporter. Prints nothing in an xdist worker."""
 
     def __init__(self, config: pytest.Config) -> None:
         self._config = config
@@ -26,7 +26,7 @@ class Progress:
             self._terminal.write_line(quote(f"straybit: {text}"))
 
     def announce_tests(self, count: int, time_s: float) -> None:
-        """Say what is about to take so long."""
+        """Print the number of tests to repeat and the time limit."""
         if self._terminal is not None:
             self._terminal.ensure_newline()
             if self._config.get_terminal_writer().width_of_current_line:  # the dots of pytest -q
@@ -35,7 +35,7 @@ class Progress:
         self.say(f"repeating {tests} the network, {time_s:g} s at most (--straybit-time)")
 
     def announce_targets(self, targets: Sequence[Candidate]) -> None:
-        """Say which messages were found, and what flips in them may damage."""
+        """Print the number of messages found, and warn that flips may damage their servers."""
         if not targets:
             return
         links = sorted({(target.sent.link, target.sent.wire) for target in targets})

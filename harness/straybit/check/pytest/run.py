@@ -40,7 +40,7 @@ from straybit_faults.flip import Flip
 
 
 class NetworkTest(NamedTuple):
-    """A test that sent something in its ordinary run, and what servers answered to it."""
+    """The duration and server answers of a test that used the network in its ordinary run."""
 
     took_s: float
     answers: Answers
@@ -50,7 +50,7 @@ class ProcessResult(msgspec.Struct):
     """What the check found in one process.
 
     `trouble` is why there is no verdict.
-    `idle_reason` is why there was nothing to flip. It counts only if no process had anything.
+    `idle_reason` is why there was nothing to flip. It is ignored if any process delivered a flip.
     """
 
     result: CheckResult | None = None
@@ -59,7 +59,7 @@ class ProcessResult(msgspec.Struct):
 
 
 class SuiteCheck:
-    """Repeats the `tests` of a session. `outcome` has what it found, also if it broke off."""
+    """Repeats the `tests` of a session. `outcome` has the result, even after an error."""
 
     def __init__(
         self,
@@ -110,8 +110,8 @@ class SuiteCheck:
         try:
             recorded = self._record(check, runner, chosen)
             if recorded < len(durations):
-                why = f"there was no time to repeat them; {MORE_TIME}"
-                check.skipped.append(Skipped(f"{len(durations) - recorded} slow tests", why))
+                reason = f"there was no time to repeat them; {MORE_TIME}"
+                check.skipped.append(Skipped(f"{len(durations) - recorded} slow tests", reason))
             self._flip(check)
         except OutOfTimeError:
             if not check.repetitions:
@@ -128,11 +128,11 @@ class SuiteCheck:
     # -- baseline runs -----------------------------------------------------------------------------
 
     def _record(self, check: CheckSession, runner: TestRunner, tests: Sequence[str]) -> int:
-        """Do the baseline runs of as many tests as there is time for, and return that number."""
+        """Record as many tests as time allows, and return the number of tests started."""
         self._progress.announce_tests(len(tests), self._settings.time_s)
         started: list[str] = []
         check.record(self._tests_in_time(runner, tests, started))
-        # Logins are recognised by comparing tests, and the command that repeats a flip has one.
+        # Detecting logins needs several tests, but --straybit-repeat runs only one.
         if self._settings.repeat is None:
             answers = {name: test.answers for name, test in self._tests.items()}
             check.driver.recordings = without_logins(check.recordings, answers)
@@ -207,7 +207,7 @@ class SuiteCheck:
             self._journal.add(repetition)
 
     def _time_for_flips_s(self) -> float:
-        """Return the time that is left, less what is needed at the end to confirm findings."""
+        """Return the remaining time, minus the reserve for confirming findings."""
         reserve_s = CONFIRMING_SHARE * self._settings.time_s
         return max(0.0, self._deadline - time.monotonic() - reserve_s)
 

@@ -27,7 +27,7 @@ from straybit_faults.flip import Flip, FlipIdError
 MAX_FLIPS_OPTION = 10_000_000
 
 _NEEDED_TO_REPEAT = ("through", "state", "may-damage")
-"""Options without which a repeated flip may end differently."""
+"""Options that are needed to reproduce the result of a flip."""
 
 _YES_OR_NO = {"yes": True, "true": True, "no": False, "false": False, "": False}
 
@@ -35,9 +35,9 @@ _YES_OR_NO = {"yes": True, "true": True, "no": False, "false": False, "": False}
 class CheckSettings:
     """The options that the user chose. Raises ValueError with a one-line message if one is invalid.
 
-    `links` are the servers on whose links to flip; none means all.
+    `links` limits flips to the links of these servers. If it is empty, all links are used.
     `fail_under` is a share from 0 to 1.
-    `repeat` is the one flip to repeat, instead of drawn ones. `control` changes no bit.
+    `repeat` is a single flip to run instead of random ones. If `control` is true, no bit changes.
     `repeat_options` are the options that the command for repeating a flip needs.
     `baseline` is the content of `baseline_file`, if that exists.
     """
@@ -46,7 +46,7 @@ class CheckSettings:
         self.warnings: list[str] = []
         self.seed = config.stash[SEED]
         self.flips = _flips_for_this_process(config, _parse_flips(setting(config, "flips")))
-        with _naming_option("time"):
+        with _prefix_errors_with_option("time"):
             self.time_s = parse_duration(setting(config, "time"), allow_zero=True)
         self.links = tuple(map(_parse_server, list_setting(config, "link")))
         self.fail_under = self._parse_limit(setting(config, "fail-under"))
@@ -66,7 +66,7 @@ class CheckSettings:
     def _parse_limit(self, text: str) -> float | None:
         if not text:
             return None
-        with _naming_option("fail-under"):
+        with _prefix_errors_with_option("fail-under"):
             share, warning = parse_share(text, bare_fraction="share")
         if warning:
             # Not a Python warning: many projects turn those into errors.
@@ -75,7 +75,7 @@ class CheckSettings:
 
 
 @contextmanager
-def _naming_option(name: str) -> Iterator[None]:
+def _prefix_errors_with_option(name: str) -> Iterator[None]:
     """Put the name of an option in front of a parser's error."""
     try:
         yield
@@ -122,7 +122,7 @@ def _parse_flip(text: str) -> Flip | None:
 
 
 def _prepare_folder(path: Path) -> None:
-    """Create the report's folder now, so that no result is lost at the end, and clear it."""
+    """Create and clear the report's folder, so that an unusable path fails before the check."""
     try:
         remove_files(path)
     except OSError as error:

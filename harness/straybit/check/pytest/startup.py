@@ -25,7 +25,7 @@ _CHILD: pytest.StashKey[ChildPlugin] = pytest.StashKey()
 def start_check(config: pytest.Config) -> None:
     """Redirect all connections through a proxy, and start the fork server.
 
-    This returns again in each test process. Raises UsageError.
+    Like `os.fork`, this function also returns in each test process. Raises UsageError.
     """
     is_worker = "PYTEST_XDIST_WORKER" in os.environ
     if not is_worker and getattr(config.known_args_namespace, "numprocesses", None):

@@ -25,9 +25,9 @@ MAX_MESSAGE_CHARS = 160
 
 
 class TestSteps:
-    """The tests of a session, one at a time, in this process."""
+    """Runs the tests of a session in this process, one step at a time."""
 
-    __test__ = False  # the name only looks like a class of tests
+    __test__ = False  # stop pytest from collecting this class
 
     def __init__(self, session: pytest.Session) -> None:
         self.session = session
@@ -52,11 +52,11 @@ class TestSteps:
         )
 
     def seen(self) -> CallTrace:
-        """Return what happened in this process since `watch`."""
+        """Return the call trace since `watch`."""
         return self.insight.seen()
 
     def prepare(self, nodeid: str) -> Failure | bool:
-        """Set up the test, and return whether its state can be read."""
+        """Set up the test. Return a Failure, or on success whether its state can be read."""
         self.item = self.items[nodeid]
         if not getattr(self.item, "_request", True):
             self.item._initrequest()  # as pytest does for an item that runs again
@@ -68,7 +68,7 @@ class TestSteps:
     def _find_state(self) -> Failure | bool:
         """Set up the fixture `straybit_state`, and return whether it names a source.
 
-        This comes before the test, since the fixtures that it depends on may empty a database.
+        Do this before the test runs, because the fixture's dependencies may empty a database.
         """
         try:
             location = self._fixture("straybit_state")
@@ -96,7 +96,7 @@ class TestSteps:
             signal.signal(INTERRUPT, previous_handler or signal.SIG_DFL)
 
     def state(self) -> StoredFacts | Failure | None:
-        """Return what the test left behind, or None if it has no source of state."""
+        """Return the data that the test stored, or None if it has no source of state."""
         try:
             with direct():
                 return None if self.source is None else dict(self.source())

@@ -1,4 +1,7 @@
-"""How a check divides its time between tests, and between recording and flipping; pure."""
+"""How a check divides its time between tests, and between recording and flipping.
+
+This module does no I/O.
+"""
 
 from __future__ import annotations
 
@@ -11,7 +14,7 @@ RECORDING_SHARE = 0.5
 """Share of the time for recording tests, if they take as long as usual."""
 
 FLIPPING_SHARE = 0.4
-"""Share of the time that is kept for flips in any case."""
+"""Share of the time that is always reserved for flips."""
 
 PER_TEST_SHARE = 0.15
 """Share of the time that recording one test may take, on top of ten times its usual duration."""

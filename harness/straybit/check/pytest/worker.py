@@ -28,10 +28,10 @@ FORK_SERVER: pytest.StashKey[PytestForkServer] = pytest.StashKey()
 """The key under which pytest's own process keeps the fork server."""
 
 INTERRUPT_AFTER_S = 0.25
-"""Time that a hung test gets to fail once its connections are closed. Then it is interrupted."""
+"""Grace period between closing a hung test's connections and interrupting it."""
 
 KILL_AFTER_S = 5.0
-"""Time that an interrupted test gets to end. Then its process is killed."""
+"""Grace period between interrupting a test and killing its process."""
 
 FIXTURE_TIMEOUT_S = 600.0
 """Time limit for fixtures, whose normal duration is not known."""
@@ -54,12 +54,12 @@ class TestRunner:
     After `deadline` (CLOCK_MONOTONIC seconds), the current step raises OutOfTimeError.
 
     Usually the other process loads the tests by itself. That may fail, for example because
-    pytest's own process occupies a port. It is then a copy of pytest's process, and shares the
-    open connections of that.
+    pytest's own process occupies a port. In that case, pytest's process is forked instead.
+    The child inherits its open connections.
     """
 
-    __test__ = False  # the name only looks like a class of tests
-    is_impartial = False
+    __test__ = False  # stop pytest from collecting this class
+    is_impartial = False  # tests know the expected values; see `Runner.is_impartial`
 
     def __init__(self, session: pytest.Session, tests: Iterable[str], deadline: float) -> None:
         self.session = session
@@ -68,22 +68,30 @@ class TestRunner:
         self._child: _Process | None = None
         self._can_load = True
         self._has_state = False
-        self._watch_call: StepCall = ("watch", (None, False, False))
+        self._watch_call: StepCall
+        self.watch(None, ignores_flip=False, traces_calls=False)
         self._trace: CallTrace | None = None
 
     def prepare(self, subject: str) -> Failure | None:
-        """Set up the test's fixtures. In a new process, run the test once before that."""
+        """Set up the fixtures of the test with node id `subject`. Return a Failure if that fails.
+
+        In a new process, first run the test once to warm up caches.
+        """
+        # The answer is a Failure, or a bool that says whether the test has state to read.
         (answer,) = self._request(("prepare", (subject,)))
         self._has_state = answer is True
         return answer if isinstance(answer, Failure) else None
 
     def call(self, limit_s: float, cut: Callable[[], None]) -> Failure | None:
-        """Run the test function."""
+        """Run the test function, and return None if it passes.
+
+        After `limit_s` seconds, call `cut` to close the test's connections.
+        """
         _, failure = self._request(self._watch_call, ("call", ()), limit_s=limit_s, cut=cut)
         return cast("Failure | None", failure)
 
     def state(self) -> StoredFacts | None:
-        """Return what the fixture `straybit_state` finds. Raises StateError if it fails."""
+        """Return the data read by the fixture `straybit_state`. Raises StateError on failure."""
         if not self._has_state or self._child is None:
             return None
         (answer,) = self._request(("state", ()))
@@ -92,11 +100,11 @@ class TestRunner:
         return cast("StoredFacts | None", answer)
 
     def watch(self, damage: FlippedBytes | None, *, ignores_flip: bool, traces_calls: bool) -> None:
-        """Watch a damaged value from the next `call` on; see `observation.Inside`."""
+        """Watch a damaged value from the next `call` on; see `ProcessTracer.watch`."""
         self._watch_call = ("watch", (damage, ignores_flip, traces_calls))
 
     def seen(self) -> CallTrace | None:
-        """Return what happened from `watch` to `finish`, or None if the process has exited."""
+        """Return the call trace from `watch` to `finish`, or None if the process has exited."""
         return None if self._child is None else self._trace
 
     def finish(self, limit_s: float, cut: Callable[[], None]) -> Failure | None:
@@ -108,7 +116,7 @@ class TestRunner:
         return cast("Failure | None", failure)
 
     def renew(self) -> None:
-        """Make the child tear down its fixtures and exit. The next test starts a new one."""
+        """Make the child tear down its fixtures and exit. The next test starts a new child."""
         if self._child is None:
             return
         timeout_s = TEARDOWN_TIMEOUT_S if self._time_left_s() else KILL_AFTER_S
@@ -128,8 +136,8 @@ class TestRunner:
     ) -> Sequence[object]:
         """Run these steps in the test process, and return the answer to each.
 
-        They are sent together, because on a busy machine each switch between processes takes as
-        long as a test.
+        The steps are sent as one batch, because on a busy machine a round trip can take as long as
+        the test itself.
         """
         if self._child is None:
             self._child = self._start()
@@ -142,28 +150,30 @@ class TestRunner:
                     os.kill(child.pid, INTERRUPT)
             if child.connection.poll(KILL_AFTER_S):
                 answers: Sequence[object] = child.connection.recv()
-                self._require_time()
+                self._check_deadline()
                 return answers
             reason = f"still running after {limit_s:.0f} s"
         except (EOFError, OSError):
             reason = "the test process exited"
         self._kill_child()
-        self._require_time()
-        return [Failure(what=reason, notices=True)] * len(steps)
+        self._check_deadline()
+        failure = Failure(what=reason, notices=True)
+        return [failure] * len(steps)
 
     def _time_left_s(self) -> float:
         return max(0.0, self.deadline - time.monotonic())
 
-    def _require_time(self) -> None:
+    def _check_deadline(self) -> None:
         if time.monotonic() > self.deadline:
             raise OutOfTimeError
 
     # -- processes ---------------------------------------------------------------------------------
 
     def _start(self) -> _Process:
-        """Start a process that loads the tests by itself, or else a copy of this one."""
+        """Start a process that loads the tests by itself. Fall back to forking this process."""
         if self._can_load:
-            child = self._child = self._start_fresh()
+            child = self._start_fresh()
+            self._child = child  # `_kill_child` needs the attribute
             with suppress(EOFError, OSError):
                 if not child.connection.poll(self._time_left_s()):
                     self._kill_child()
@@ -173,7 +183,7 @@ class TestRunner:
                     return child
             self._kill_child()
             self._can_load = False
-        return self._start_copy()
+        return self._fork_self()
 
     def _start_fresh(self) -> _Process:
         config = self.session.config
@@ -187,7 +197,7 @@ class TestRunner:
         )
         return _Process(connection, pid, server.wait)
 
-    def _start_copy(self) -> _Process:
+    def _fork_self(self) -> _Process:
         ours, theirs = forkserver.pipe()
         pid = forkserver.fork()
         if pid:
@@ -209,7 +219,7 @@ class TestRunner:
         assert self._child is not None
         child = self._child
         self._child = None
-        for kill in (os.killpg, os.kill):  # it may not have a group yet
+        for kill in (os.killpg, os.kill):  # the child may not have called setsid() yet
             with suppress(ProcessLookupError, PermissionError):
                 kill(child.pid, signal.SIGKILL)
         with suppress(OSError):

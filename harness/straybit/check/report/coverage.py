@@ -1,4 +1,7 @@
-"""Integrity coverage: the share of values that are protected, by kind of message; pure."""
+"""Integrity coverage: the share of values that are protected, by kind of message.
+
+This module does no I/O.
+"""
 
 from __future__ import annotations
 
@@ -60,7 +63,7 @@ class MessageCoverage(msgspec.Struct, frozen=True):
     def counts(self) -> FlipCounts:
         """The number of flips with each result."""
         results = Counter(repetition.ending for repetition in self.repetitions)
-        by_check = sum(flip.evidence.by_check for flip in self._ending_in(FlipResult.NOTICED))
+        by_check = sum(flip.evidence.by_check for flip in self._with_result(FlipResult.NOTICED))
         return FlipCounts(
             flips=self.flips,
             by_check=by_check,
@@ -73,9 +76,9 @@ class MessageCoverage(msgspec.Struct, frozen=True):
 
     @property
     def shown_counts(self) -> tuple[int, int, int, int, int, int, int, int]:
-        """The counts in tables for people, where a pass with a wrong value counts as wrong."""
+        """The counts for human-readable tables. A pass with a wrong value counts as wrong."""
         counts = self.counts
-        wrong_but_passed = sum(map(is_finding, self._ending_in(FlipResult.PASSED)))
+        wrong_but_passed = sum(map(is_finding, self._with_result(FlipResult.PASSED)))
         return (
             counts.flips,
             counts.by_check,
@@ -106,7 +109,7 @@ class MessageCoverage(msgspec.Struct, frozen=True):
         """The share for a table, or a dash if no value was judged."""
         return f"{self.percent}%" if self.values else "-"
 
-    def _ending_in(self, result: FlipResult) -> list[Repetition]:
+    def _with_result(self, result: FlipResult) -> list[Repetition]:
         return [repetition for repetition in self.repetitions if repetition.ending is result]
 
 

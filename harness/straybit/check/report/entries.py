@@ -1,4 +1,4 @@
-"""What a check writes into its journal for its own pages, as `Detail` records."""
+"""Journal entries from which a check builds its reports, stored as `Detail` records."""
 
 from __future__ import annotations
 
@@ -44,7 +44,7 @@ class FlipEntry(Entry, frozen=True, tag="flip"):
 
 
 class UnconfirmedEntry(Entry, frozen=True, tag="unconfirmed"):
-    """An earlier flip that had another result when it was repeated."""
+    """An earlier flip that had a different result when it was repeated."""
 
     id: str
 

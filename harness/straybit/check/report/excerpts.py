@@ -35,7 +35,7 @@ class Excerpt(NamedTuple):
 
 def excerpt_of(message: CapturedMessage) -> Excerpt:
     """Return the beginning of a message."""
-    # A secret that the cut would split has to be seen whole to be recognised.
+    # Read past the cutoff, so that a secret that spans the cutoff is still recognised.
     data = message.data[: MAX_EXCERPT_BYTES + CONTEXT_BYTES]
     hidden = _secret_offsets(data) | _credential_offsets(message)
     text = ""
@@ -45,7 +45,7 @@ def excerpt_of(message: CapturedMessage) -> Excerpt:
             positions[offset] = len(text)
             text += _character_for(byte)
         elif offset - 1 not in hidden:
-            text += MASK  # as the journal's gate would write it, so that no position moves
+            text += MASK  # mask now, so that the journal's gate does not shift positions
     return Excerpt(text, positions, is_cut=len(message.data) > MAX_EXCERPT_BYTES)
 
 
@@ -55,7 +55,7 @@ def split_at_line_ends(text: str) -> tuple[str, ...]:
 
 
 def offset_of(flip: PlannedFlip, message: CapturedMessage) -> int | None:
-    """Return the offset of the flipped byte in a message; None if it has no such bit."""
+    """Return the offset of the flipped byte in a message; None if the bit is out of range."""
     field = message.field(flip.field)
     if field is None or flip.bit >= 8 * message.size_of(field):
         return None

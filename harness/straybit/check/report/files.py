@@ -33,7 +33,7 @@ def rewrite(folder: Path) -> RunResult:
 
 
 def write_reports(folder: Path) -> RecordedCheck:
-    """Write the four files from the folder's journal, and return what it holds. Raises OSError."""
+    """Write the four files from the folder's journal, and return the check. Raises OSError."""
     check = read_check(folder)
     result_json = msgspec.json.format(msgspec.json.encode(check.run), indent=2)
     _replace_file(folder / "result.json", result_json)
@@ -52,7 +52,7 @@ def write_files(
     *,
     is_interrupted: bool = False,
 ) -> RecordedCheck:
-    """Write the journal and the four files of a check that is over, such as that of xdist.
+    """Write the journal and the four files of a finished check, such as one merged from xdist.
 
     `trouble` is why there is no verdict. Raises OSError.
     """
@@ -63,7 +63,7 @@ def write_files(
 
 
 def _replace_file(path: Path, content: bytes) -> None:
-    """Replace a file in one step, so that nobody reads half a report."""
+    """Replace a file in one step, so that readers never see a partial report."""
     partial = path.with_name(f"{path.name}.part")
     partial.write_bytes(content)
     partial.replace(path)

@@ -1,4 +1,7 @@
-"""The worst findings of a check in plain words, and what would help; pure."""
+"""The worst findings of a check in plain words, and what would help.
+
+This module does no I/O.
+"""
 
 from __future__ import annotations
 
@@ -15,7 +18,7 @@ MAX_SUMMARY_FINDINGS = 3
 """Number of findings in the summary; the page has all."""
 
 BEST_EXAMPLE_LENGTH = 5
-"""In characters: 19.99 says more than 0, or than a whole text."""
+"""Preferred length of an example value, in characters: 19.99 is clearer than 0 or a long text."""
 
 _SEVERITY = {FlipResult.STORED: 0, FlipResult.RETURNED: 1, FlipResult.HUNG: 3, FlipResult.PASSED: 4}
 """Lower is worse."""
@@ -41,7 +44,7 @@ def is_finding(repetition: Repetition) -> bool:
 def worst(
     repetitions: Iterable[Repetition], count: int = MAX_SUMMARY_FINDINGS
 ) -> tuple[Repetition, ...]:
-    """Return the worst findings, each in another value; readable values come first."""
+    """Return the worst findings, at most one per value; readable values come first."""
     by_value: dict[ValueKey, Repetition] = {}
     for finding in sorted(filter(is_finding, repetitions), key=_rank):
         by_value.setdefault(finding.planned.value_key, finding)
@@ -75,7 +78,7 @@ def sentence(finding: Repetition) -> str:
 
 
 def remedies(findings: Sequence[Repetition]) -> tuple[str, ...]:
-    """Return what would have caught these findings."""
+    """Return advice on the checks that would have caught these findings."""
     return tuple(dict.fromkeys(about_wire(finding.planned.wire).remedy for finding in findings))
 
 

@@ -1,4 +1,7 @@
-"""What a check cannot detect, and what it left out; pure."""
+"""Notes on the blind spots of a check, and on what it skipped.
+
+This module does no I/O.
+"""
 
 from __future__ import annotations
 
@@ -32,16 +35,16 @@ def notes_before_flips(result: CheckResult) -> Iterator[str]:
 def _about_protocols(result: CheckResult) -> Iterator[str]:
     messages = [target.sent for target in result.targets]
     wires = {message.wire for message in messages}
-    ways_without_tls = set()
+    tls_workarounds = set()
     for message in messages:
         protocol = about_wire(message.wire)
         if message.kind in protocol.opaque:
-            ways_without_tls.add(protocol.readable)
+            tls_workarounds.add(protocol.readable)
 
-    if ways_without_tls:
+    if tls_workarounds:
         yield (
             "Flips in TLS connections only test TLS, which notices all of them. "
-            f"To test what lies behind it, {' or '.join(sorted(ways_without_tls))}."
+            f"To test what lies behind it, {' or '.join(sorted(tls_workarounds))}."
         )
     if UNKNOWN in wires:
         yield (

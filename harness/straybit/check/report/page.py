@@ -1,4 +1,7 @@
-"""report.html of a check: the findings, and the messages with their dangerous bits; pure."""
+"""report.html of a check: the findings, and the messages with their dangerous bits.
+
+This module does no I/O.
+"""
 
 from __future__ import annotations
 
@@ -61,7 +64,7 @@ def check_html(check: RecordedCheck) -> str:
 def _confirmed_findings(
     repetitions: Sequence[Repetition], worst: Sequence[Repetition]
 ) -> list[Repetition]:
-    """Return the findings that were repeated. Of those whose test passed, only the worst are."""
+    """Return the confirmed findings. If its test passed, a finding must also be in `worst`."""
     findings = filter(is_finding, repetitions)
     return [
         finding

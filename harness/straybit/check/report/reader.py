@@ -1,4 +1,4 @@
-"""Read the journal of a check back: everything that its reports show."""
+"""Read the data for a check's reports from its journal."""
 
 from __future__ import annotations
 
@@ -41,7 +41,7 @@ _VALUE_COLUMNS = ("message", "value", "verdict", "flips", "noticed by")
 
 @dataclass(frozen=True, kw_only=True)
 class RecordedCheck:
-    """A check as its journal has it. `run` is the content of result.json."""
+    """A check as recorded in its journal. `run` is the content of result.json."""
 
     run: RunResult
     flips: tuple[FlipEntry, ...]
@@ -68,7 +68,7 @@ class RecordedCheck:
 def read_check(folder: Path) -> RecordedCheck:
     """Read the journal in `folder`. Raises OSError.
 
-    Of a journal that is damaged or has no end, return what is intact, without a verdict.
+    If the journal is damaged or truncated, return the intact part without a verdict.
     """
     records, entries, damage = _read_intact(folder / JOURNAL)
     trials = {record.id: record for record in records if isinstance(record, Trial)}
@@ -102,7 +102,7 @@ def read_check(folder: Path) -> RecordedCheck:
 
 
 def _read_intact(path: Path) -> tuple[list[JournalRecord], list[AnyEntry], str]:
-    """Return the common records, the check's own entries, and what is wrong with the journal."""
+    """Return the common records, the check's own entries, and an error message, if any."""
     records: list[JournalRecord] = []
     entries: list[AnyEntry] = []
     try:

@@ -1,4 +1,7 @@
-"""summary.md of a check, for a CI's web page; pure."""
+"""summary.md of a check, for a CI's web page.
+
+This module does no I/O.
+"""
 
 from __future__ import annotations
 

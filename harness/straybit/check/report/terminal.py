@@ -22,7 +22,7 @@ COLUMN_WIDTH = 6
 COLUMNS = ("flips", "check", "luck", "wrong", "hung", "pass", "cover")
 
 MAX_ROWS = 30
-"""Number of kinds of messages in the table, those with the lowest coverage; the report has all."""
+"""Maximum number of table rows. The kinds of messages with the lowest coverage are shown."""
 
 MAX_NAMED_MESSAGES = 8
 """Number of messages whose unprotected values are named."""

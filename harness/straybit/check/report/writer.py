@@ -1,4 +1,4 @@
-"""Write the journal of a check while it runs, so that a run that breaks off keeps its results."""
+"""Write the journal of a check while it runs, so that an aborted run keeps its results."""
 
 from __future__ import annotations
 
@@ -44,7 +44,7 @@ RECEIPT_CONTEXT_BYTES = 32
 
 
 class CheckJournal:
-    """The journal of one check, in a folder that has none yet.
+    """The journal of one check, in a folder that has no journal yet.
 
     Call `start_flips` after the baseline runs, `add` after each flip, and always `close`.
     `began` is the start of the check on the monotonic clock. All methods raise OSError.
@@ -71,7 +71,8 @@ class CheckJournal:
         flip = repetition.planned
         message = self._messages.get(flip.message_key)
         offset = None if message is None else offset_of(flip, message)
-        message_number = position = None
+        message_number = None
+        position = None
         secret_distance = CONTEXT_BYTES
         if message is not None and offset is not None:
             message_number, positions = self._write_excerpt(flip.message_key, message)
@@ -164,7 +165,7 @@ def _flip_id(index: int) -> str:
 
 
 def _without_secrets(repetition: Repetition, secret_distance: int) -> Repetition:
-    """Remove what would reveal a secret that is this many bytes away from the flip.
+    """Mask the details that would reveal a secret `secret_distance` bytes from the flip.
 
     The gate cannot do this alone: a changed value and a receipt do not say what the value is for.
     """

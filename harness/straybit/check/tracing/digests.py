@@ -32,7 +32,7 @@ CONTEXT_BYTES = 64
 MIN_MATCH_BYTES = 9
 """Number of equal bytes that rules out a match by chance.
 
-Fewer will do if they are a whole word, such as a price.
+Fewer bytes suffice if they form a whole word, such as a price.
 """
 
 MAX_MATCHES = 100
@@ -106,14 +106,14 @@ def damage_in(data: bytes, byte: int, bit: int) -> FlippedBytes:
 
 
 def word_around(data: bytes, at: int) -> re.Match[bytes] | None:
-    """Return the word that has the byte at `at`, such as a price."""
+    """Return the word that contains the byte at `at`, such as a price."""
     return next((word for word in _WORD.finditer(data) if word.start() <= at < word.end()), None)
 
 
 def find_damage(data: memoryview, context: bytes, at: int) -> int:
     """Return the offset in `data` of the byte `context[at]`, recognised by the bytes around it.
 
-    Return -1 if it is not there. Of several partial matches, the longest wins.
+    Return -1 if the byte is not found. Of several partial matches, the longest wins.
     """
     best_length = 0
     best_offset = -1
@@ -170,7 +170,7 @@ def _find_by_neighbours(data: bytes, context: bytes, at: int) -> set[int]:
 def _find_by_spans(
     data: bytes, context: bytes, at: int, spans: Iterable[tuple[int, int]]
 ) -> set[int]:
-    """Return the offsets of `context[at]` in `data` where one of these spans of `context` is."""
+    """Return the offsets of `context[at]` in `data`, one for each match of one of `spans`."""
     offsets = set()
     for start, stop in spans:
         for match in _find_all(data, context[start:stop]):
@@ -203,7 +203,7 @@ def _equal_span(data: bytes, offset: int, context: bytes, at: int) -> tuple[int,
 
 
 def _has_word(data: bytes, offset: int, context: bytes, at: int, left: int, right: int) -> bool:
-    """Return whether the equal span has the whole word around `at`, as a word of its own."""
+    """Return whether the equal span covers the word around `at`, and `data` does not extend it."""
     word = word_around(context, at)
     if word is None or left > word.start() - at or right < word.end() - at:
         return False
@@ -224,7 +224,7 @@ def _chunks_with_byte(data: memoryview, offset: int, byte: int) -> Iterator[byte
 
 
 class DigestOf(IntEnum):
-    """What a checksum was computed of: the original value, the damaged one, or other data."""
+    """The input of a checksum: the original value, the damaged one, or other data."""
 
     OTHER = 0
     ORIGINAL = 1
@@ -274,7 +274,7 @@ class ChecksumWatch:
         self._made: dict[DigestOf, dict[bytes, None]] = {origin: {} for origin in DigestOf}
 
     def digests(self) -> Digests:
-        """Return what happened since `begin`."""
+        """Return the checksums recorded since `begin`."""
         return Digests(
             made=frozenset().union(*self._made.values()),
             of_original=frozenset(self._made[DigestOf.ORIGINAL]),
@@ -283,7 +283,7 @@ class ChecksumWatch:
         )
 
     def read(self, data: Any) -> tuple[Iterable[Any], DigestOf]:  # noqa: ANN401 - any buffer
-        """Return the chunks that a checksum function gets instead of `data`, and their origin."""
+        """Return the chunks to checksum in place of `data`, and their origin."""
         damage = self._damage
         if damage is None:
             return (data,), DigestOf.OTHER
@@ -314,7 +314,7 @@ class ChecksumWatch:
         return DigestOf.OTHER
 
     def origin_of(self, digest: bytes) -> DigestOf:
-        """Return what a recorded checksum was computed of."""
+        """Return the kind of input that produced a recorded checksum."""
         origins = [origin for origin, digests in self._made.items() if digest in digests]
         return max(origins, default=DigestOf.OTHER)
 
@@ -352,7 +352,7 @@ class _Builtin:
 
 
 class _Hash:
-    """A hash object of hashlib whose input passes the watch."""
+    """A wrapper of a hashlib object that routes its input through `WATCH`."""
 
     def __init__(self, real: Any, origin: DigestOf = DigestOf.OTHER) -> None:  # noqa: ANN401 - C types without a name
         self._real = real

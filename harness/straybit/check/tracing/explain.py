@@ -1,24 +1,26 @@
-"""Find out whether an integrity check noticed a damaged value, or something else by luck; pure.
+"""Find out whether a damaged value was noticed by an integrity check or by luck.
 
-The message, class and file of an exception don't tell: a business rule may refuse a wrong price,
+The message, class and file of an exception prove nothing: a business rule may reject a wrong price,
 and a web framework may turn the exception of a check into an ordinary reply. Instead, the same
 flip is repeated while the test's process computes checksums as if the bit were intact (see
 `digests`). If the test then ends differently, a checksum made the difference.
 
 That checksum counts as a check only if the product compared it with something that it received:
 
-- The checksum of the intact data must have travelled. One that is only logged, or that selects a
-  shard, has not.
-- The checksum of the damaged data must not have travelled. A program that passes it on has
+- The checksum of the intact data must appear in a message. This excludes checksums that are only
+  logged, or that select a shard.
+- The checksum of the damaged data must not appear in a message. A program that sends it has
   accepted the damage.
-- The test must not be the only one that computes it, in order to assert something.
+- Product code must compute the checksum. It is not enough that the test does so for an assertion.
 
-A server's checksum functions are out of reach. If it refuses a request that has a checksum, the
+A server's checksum functions cannot be wrapped. If it rejects a request that has a checksum, the
 flip is repeated while the sender computes that checksum as if its data had the flipped bit. If
 the server then answers differently, it verifies the checksum.
 
 If no check noticed the damage, the test may have received the wrong value, and failed only
 because it knows the right one.
+
+This module does no I/O.
 """
 
 from __future__ import annotations
@@ -47,7 +49,7 @@ TLS = "TLS"
 
 
 class ChecksumOverride(Enum):
-    """Whose checksum is made to fit a flip.
+    """The side whose checksum is overridden so that it matches despite the flip.
 
     The receiver's is computed as if the bit were intact, the sender's as if it were flipped.
     """
@@ -66,7 +68,7 @@ class TracedFlip(msgspec.Struct, frozen=True):
 
 
 class Explanation(msgspec.Struct, frozen=True, kw_only=True):
-    """Who noticed a flip; see `FlipEvidence`.
+    """The cause of a flip's detection; see `FlipEvidence`.
 
     `is_certain` means that the same flip had the same effect twice.
     """
@@ -84,7 +86,7 @@ def explain(
     listed: int,
     baseline_exceptions: Callable[[], Collection[str]],
 ) -> Attempts[TracedFlip, SubjectRun, Explanation]:
-    """Find out who noticed a flip that had an effect, or that a checksum function saw.
+    """Find out what detected a flip. The flip must have had an effect or reached a checksum.
 
     `listed` is the number of listed exceptions in baseline runs.
     `baseline_exceptions` returns all exceptions that a baseline run raises.
@@ -138,11 +140,12 @@ def _differs(first: SubjectRun, overridden: SubjectRun) -> bool:
 def _only_the_override_mattered(
     first: SubjectRun, overridden: SubjectRun, second: SubjectRun
 ) -> bool:
-    """Return whether a checksum decided the error's text, or kept the value from the test.
+    """Return whether the override changed the error's text, or let the value reach the test.
 
     Both can also vary by chance, so `second`, without the override, must be like `first`.
     """
-    changed_the_messages = overridden.seen.texts != first.seen.texts == second.seen.texts
+    is_text_stable = first.seen.texts == second.seen.texts
+    changed_the_messages = is_text_stable and overridden.seen.texts != first.seen.texts
     let_the_value_through = overridden.seen.reached and not second.seen.reached
     return _is_compared(first, overridden) and (changed_the_messages or let_the_value_through)
 
@@ -167,7 +170,7 @@ def explain_from_outside(
         has_compared = not is_impartial and _quotes_both_values(failure.what, change)
         is_wrong = has_compared or not (failure.notices or failure.silent)
 
-    # If the command reports success with a wrong result, error replies noticed nothing:
+    # If the command reports success with a wrong result, error replies do not count as detection:
     # an error page that is saved as a file is damage, too.
     wire = () if is_accepted and not evidence.hung else evidence.wire
     return msgspec.structs.replace(
@@ -256,7 +259,7 @@ def _carries(messages: Iterable[CapturedMessage], digests: Collection[bytes]) ->
 def _explain_without_check(
     run: SubjectRun, baseline_exceptions: Callable[[], Collection[str]], *, is_certain: bool
 ) -> Explanation:
-    """Decide from a traced run whether luck noticed the flip, or the test got the wrong value."""
+    """Decide from a traced run whether the flip was noticed by luck or reached the test."""
     new_exceptions = [error for error in run.seen.raised if error not in baseline_exceptions()]
     class_names = [error.partition(" ")[0] for error in new_exceptions]
     raised = tuple(dict.fromkeys(class_names))

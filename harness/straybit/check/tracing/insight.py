@@ -49,9 +49,9 @@ _MEMORY_ADDRESS = re.compile(r"0x[0-9a-f]{6,}")
 
 
 class TestCode(msgspec.Struct, frozen=True):
-    """How to recognise the frames of a test: by its file and the name of its function."""
+    """The file and function name that identify the frames of a test."""
 
-    __test__ = False  # the name only looks like a class of tests
+    __test__ = False  # stop pytest from collecting this class
 
     file: str
     function: str
@@ -65,11 +65,11 @@ class TestCode(msgspec.Struct, frozen=True):
         return cls(str(item.path), function)
 
     def has(self, code: CodeType) -> bool:
-        """Return whether that code is in the test's file."""
+        """Return whether `code` is in the test's file."""
         return code.co_filename.startswith(self.file)
 
     def is_function(self, code: CodeType) -> bool:
-        """Return whether that is the test function, or a comprehension in it."""
+        """Return whether `code` is the test function, or a comprehension in it."""
         if not self.has(code):
             return False
         enclosing_function = code.co_qualname.partition(".<locals>.<")[0]
@@ -113,13 +113,13 @@ class _CallTracer:
         self, frame: FrameType, error_type: type[BaseException], traceback: TracebackType | None
     ) -> None:
         if traceback is not None and traceback.tb_next is not None:
-            return  # it only passes through this frame
+            return  # the exception was raised in a deeper frame
         if issubclass(error_type, _CONTROL_FLOW) or len(self.raised) >= MAX_ERRORS:
             return
         if self._code.has(frame.f_code):
             return  # the test raised it
         if _is_test_tool(frame) or _is_rewritten_assertion(frame, error_type):
-            return  # something asserted for the test
+            return  # an assertion helper raised it
         if self._is_called_by_test(frame):
             location = f"{frame.f_code.co_filename}:{frame.f_lineno}"
             self.raised[f"{error_type.__name__} {location}"] = None
@@ -222,7 +222,7 @@ class CallTracer:
         return self._trace
 
     def seen(self) -> CallTrace:
-        """Return what happened since `begin`."""
+        """Return the call trace since `begin`."""
         leaves: list[BaseException] = []
         errors: list[BaseException] = []
         for reported in self.reported:
@@ -246,10 +246,10 @@ def _damage_pattern(damage: FlippedBytes) -> re.Pattern[str]:
     match = word_around(damage.after, damage.at)
     word = damage.after[damage.at : damage.at + 1] if match is None else match[0]
     text = word.decode(errors="backslashreplace")
-    spellings = {text}
+    variants = {text}
     with suppress(ValueError):
-        spellings.add(str(float(text)))  # 19.90 may have been parsed as 19.9
-    alternatives = "|".join(map(re.escape, spellings))
+        variants.add(str(float(text)))  # 19.90 may have been parsed as 19.9
+    alternatives = "|".join(map(re.escape, variants))
     return re.compile(rf"(?<![\w.])(?:{alternatives})(?!\w)")
 
 
@@ -275,7 +275,7 @@ def _safe_text(value: object, convert: Callable[[object], str] = str) -> str:
 
 
 def _leaves(error: BaseException) -> Iterator[BaseException]:
-    """Yield the exceptions in a group, or the error itself if it is no group.
+    """Yield the exceptions in a group, or the error itself if it is not a group.
 
     asyncio, Hypothesis and doctests raise groups.
     """
@@ -320,7 +320,7 @@ def _is_raised_by_test(error: BaseException, code: TestCode) -> bool:
     if isinstance(error, doctest.DocTestFailure):
         return True
     frames = [frame for frame, _ in walk_tb(error.__traceback__) if not _is_test_tool(frame)]
-    if not frames:  # pytest itself complains, for example about a test that should have failed
+    if not frames:  # pytest itself raised it, for example for a test that should have failed
         return True
     if not code.has(frames[-1].f_code):
         return _is_rewritten_assertion(frames[-1], type(error))
@@ -339,9 +339,9 @@ def _is_rewritten_module(frame: FrameType) -> bool:
 
 
 def _is_test_tool(frame: FrameType) -> bool:
-    """Return whether the frame belongs to a tool that asserts for the test.
+    """Return whether the frame belongs to an assertion helper, such as pytest or unittest.
 
-    Such tools are recognised by the marks that hide them in tracebacks.
+    These helpers are recognised by the marks that hide them in tracebacks.
     """
     is_pytest = str(frame.f_globals.get("__name__", "")).startswith("_pytest.")
     return (
