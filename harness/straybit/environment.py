@@ -26,9 +26,9 @@ class Exit(msgspec.Struct, frozen=True):
     """The exit of a service at the monotonic time `t`.
 
     `status` is its exit code, or minus the number of the signal that killed it.
-    `host` gives the cause if it was not the service itself, such as a lack of memory.
-    Such an exit proves nothing about a flip.
-    `words` is the last line of its log, if that is known.
+    `host` describes an external cause, such as a lack of memory; it is empty for a crash.
+    An exit with an external cause proves nothing about a flip.
+    `words` is the last line of the service's log, if known.
     """
 
     t: float
@@ -46,11 +46,11 @@ class Watch(AbstractContextManager["Watch"], Protocol):
 
     @property
     def excuse(self) -> str:
-        """Why the machine may have caused a delay, in words; empty if it cannot have."""
+        """A description of a stall or load that could explain a delay; empty if there was none."""
 
     @property
     def overload(self) -> str:
-        """Why the machine may be too small for the system, in words; empty if it is not."""
+        """A description of sustained CPU overload; empty if there was none."""
 
 
 class Links(Protocol):
@@ -80,7 +80,7 @@ class Time(Protocol):
     ) -> bool:
         """Return whether `done` became true within `within_s` seconds.
 
-        It is called at least once.
+        `done` is called at least once.
         """
 
 
@@ -156,11 +156,11 @@ class Host(Backend, Protocol):
         """Start a service in the current folder and supervise it.
 
         Services with the same `server` share a machine.
-        `env` is added to its environment.
+        `env` is added to the service's environment.
         If straybit runs as root, the service runs as `user`, who then owns `folder`.
         This call, and `restart`, wait until `ready` neither raises an exception nor returns False.
         `stop` is the signal for an ordinary stop.
-        Lines of its output that match `errors` are notices.
+        Output lines that match the regular expression `errors` are reported as notices.
         """
 
     def log(self, service: str) -> str:
@@ -180,18 +180,18 @@ class Host(Backend, Protocol):
 
 
 class Managed:
-    """The part of a `System` that straybit sets itself, and that only its own systems override."""
+    """The base of `System`, managed by straybit. Only built-in systems override its members."""
 
     backend: Backend
     """The backend that the system runs on; set after `Target.start` has returned."""
     is_stepped = False
-    """Whether nothing happens between two calls, so that there is nothing to wait for."""
+    """Whether the system only advances when it is called, so that trials never need to wait."""
     found_as = ""
     """The system's name for `--target`, such as `shop:Shop`; set by the code that started it."""
     is_own = False
-    """Whether the system is part of straybit.
+    """Whether the system is built into straybit.
 
-    Any other system is called through a guard, one trial at a time.
+    User-defined systems are called through a `Guard`, one trial at a time.
     """
     trials: Callable[..., Any] | None = None
     """The function that creates trials for `trial`; set by the code that started the system."""
@@ -224,7 +224,7 @@ class Managed:
     def why_blind(self, check: str) -> str:
         """Return why a check or an algorithm cannot notice anything in this trial.
 
-        Return an empty string if it can.
+        Return an empty string if the check is able to detect the flips.
         """
         return ""
 

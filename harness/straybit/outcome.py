@@ -39,7 +39,7 @@ NOTICED and DEGRADED are shown separately.
 LUCK = frozenset({"parse", "client:parse"})
 """Detections by luck: no check caught the flip, but the bytes could not be parsed.
 
-Another bit might have passed.
+A flip of a different bit might have gone undetected.
 """
 
 

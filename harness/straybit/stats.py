@@ -44,7 +44,7 @@ def interval(events: int, trials: int) -> tuple[float, float]:
 
 
 class Durations(msgspec.Struct, frozen=True):
-    """How long something took, over several trials, in seconds."""
+    """Summary statistics of a duration over several trials, in seconds."""
 
     count: int
     p50: float

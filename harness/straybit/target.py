@@ -1,7 +1,7 @@
 """What straybit needs from a system under test.
 
 Write a `Target` that starts your system, and a `System` that answers questions about it.
-Only `steady` and `drive` are required. Every other method has a default that claims nothing:
+Only `steady` and `drive` are required. Every other method has a default that reports nothing:
 without `state` no trial can end SPREAD,
 and without `notices` only clients and errors in logs detect anything.
 docs/targets.md builds one step by step.
@@ -40,7 +40,7 @@ __all__ = [
 State = Mapping[str, Mapping[str, object] | None]
 """The facts that each service holds, by service and name of the fact.
 
-None if a running service does not answer.
+A running service that does not respond maps to None.
 """
 Step = tuple[str, ...] | None
 """The services that have just exchanged messages, if known."""
@@ -67,7 +67,7 @@ class Answer(msgspec.Struct, frozen=True, kw_only=True):
     such as "returned another price".
     `noticed_by` names the client's own check that rejected the answer.
     `lost` means that no answer came: the connection broke, or the client stopped waiting.
-    `hung` means that the client would have waited for ever, and had to be killed.
+    `hung` means that the client blocked indefinitely and had to be killed.
     `link` is the link that carried the answer, if not the one passed to `drive`.
     `at` is the time, by default now.
     """
@@ -126,7 +126,7 @@ class System(Managed):
     call_within_s = 30.0
     """How long one call of a method may take, in seconds.
 
-    If it takes longer, the trial has no verdict.
+    If a call takes longer, the trial has no verdict.
     """
     trial_budgets: Mapping[str, float] = {}
     """Budgets in seconds, such as `{"recovered": 20}`, for campaigns and `check_target`.
@@ -141,8 +141,8 @@ class System(Managed):
     application_replicas: Collection[str] | None = None
     """In an application, the services that copy data from another one.
 
-    All others then count as one server.
-    A wrong value that a web service writes to its database is stored; it has not spread.
+    If this is set, all other services count as one server.
+    So a wrong value that a web service writes to its database counts as stored, not as spread.
     """
 
     # -- required ----------------------------------------------------------------------------------
@@ -197,14 +197,14 @@ class System(Managed):
     def felt(self, receipt: Receipt) -> float | None:
         """Return when the receiver processed the changed message.
 
-        Return infinity if it has not done so, and None if the system cannot tell.
+        Return infinity if the message was not processed, and None if the system cannot tell.
         """
         return None
 
     def came(self, link: str) -> str:
         """Describe the messages that passed on `link` since `prepare`.
 
-        Used to explain why a flip found no message.
+        Used in the error message if no message matched a flip.
         """
         return ""
 

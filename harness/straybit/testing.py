@@ -63,7 +63,7 @@ class Stream:
         return [item for _, item in self.feed_at(data)]
 
     def feed_at(self, data: bytes) -> list[tuple[int, Message | Part]]:
-        """Return the same, each with its offset in the stream."""
+        """Like `feed`, but return each message or part with its offset in the stream."""
         return list(self._reader.feed(memoryview(data)))
 
 
@@ -140,7 +140,7 @@ def check_target(target: Target) -> None:
     - `state` stays the same, and `notices` returns nothing.
 
     Then flip one bit of the data in a reply, and one in a request, on a new system each time.
-    Warn if the target reports no effect: its trials would end MASKED, whatever the flip did.
+    Warn if the target reports no effect, because then every trial would be MASKED.
 
     Raises AssertionError with what is wrong, and TargetError if the system does not start.
     """
@@ -174,7 +174,7 @@ def _check_undisturbed(system: System) -> None:
 
 
 def _drive(system: System, link: str) -> list[Answer]:
-    """Return what clients got. Raises AssertionError if the link carried no traffic."""
+    """Return the clients' answers. Raises AssertionError if the link carried no traffic."""
     proxy = system.backend.proxy
     with proxy.observe(link):
         answers = [*Guard(system).drive(link)]
@@ -203,7 +203,7 @@ def _find_messages(wire: Wire, up: bytes, down: bytes) -> list[tuple[Direction, 
 
 
 def _read_events(wire: Wire, ups: Iterable[bytes], downs: Iterable[bytes]) -> list[object]:
-    """Return everything that is found in both directions, and why reading ended early."""
+    """Return the messages and parts in both directions, and the text of any read error."""
     connection = Connection(wire)
     events: list[object] = []
     for stream, pieces in ((connection.up, ups), (connection.down, downs)):

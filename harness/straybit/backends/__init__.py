@@ -21,7 +21,7 @@ class BackendError(RuntimeError):
 def clean_up_on_error(clean_up: Callable[[], object]) -> Iterator[None]:
     """Call `clean_up` if the block fails or is interrupted.
 
-    If that fails too, raise one BackendError for both.
+    If the cleanup fails too, raise one BackendError that describes both errors.
     """
     try:
         yield

@@ -25,7 +25,7 @@ class Clock:
     """Real time, with threads.
 
     A clock on virtual time overrides the methods from `now` to `watch_host`;
-    the others are built on these.
+    the remaining methods are implemented in terms of those.
     """
 
     def now(self) -> float:
@@ -45,7 +45,7 @@ class Clock:
         return threading.Event()
 
     def workers(self, size: int, name: str) -> load.WorkerPool:
-        """Return `size` workers; close them at the end."""
+        """Return a pool of `size` workers. The caller must close it."""
         return Workers(size, name)
 
     def watch_host(self, stall_s: float) -> HostWatch:
@@ -57,7 +57,7 @@ class Clock:
     ) -> bool:
         """Return whether `done()` became true within `within_s`.
 
-        It is called at least once, and then every `every_s` seconds.
+        `done` is called at least once, and then every `every_s` seconds.
         """
         deadline = self.now() + within_s
         retrying = tenacity.Retrying(

@@ -1,4 +1,4 @@
-"""Track which services are running, and how the others exited."""
+"""Track which services are running, and record their exits."""
 
 from __future__ import annotations
 
@@ -50,7 +50,7 @@ class ExitTracker:
 
     Events may arrive late, twice, in any order and on any thread.
     `harness` names services that are not under test:
-    their exit is the host's fault, and proves nothing about a flip.
+    their exits count as host problems, and prove nothing about a flip.
     """
 
     def __init__(self, harness: Iterable[str] = ()) -> None:
@@ -62,7 +62,7 @@ class ExitTracker:
         self._exits: list[Exit] = []
         self._closing = False
         self.lost = False
-        """Whether the engine is gone. Nothing is known about any service from then on."""
+        """Whether the engine is gone. If so, the state of every service is unknown."""
 
     # -- queries -----------------------------------------------------------------------------------
 
@@ -202,7 +202,7 @@ class ExitTracker:
             self.on_exit(state.exit)
 
     def cause(self, name: str, status: int) -> str:
-        """Return why an unexpected exit says nothing about a flip; empty for a real crash."""
+        """Return the external cause of an unexpected exit, or an empty string for a crash."""
         if name in self._harness:
             return "it is part of straybit, and exited unexpectedly"
         return describe_external_cause(status)

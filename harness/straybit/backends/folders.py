@@ -46,8 +46,8 @@ def data_folder(
 ) -> Path:
     """Return a folder for the services' data. Raises BackendError.
 
-    With `keep`, it is inside the cluster's folder;
-    otherwise, in the folder that DATA_VARIABLE names, or in memory.
+    If `keep` is true, the data folder is inside the cluster's folder.
+    Otherwise it is created under $STRAYBIT_DATA if that is set, or else on the RAM disk.
 
     Memory is preferred because the services sync every write. On a shared disk, a sync can take
     longer than their timeouts: in one measurement, all servers of both regions stalled for 1.0 s.

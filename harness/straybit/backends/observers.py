@@ -43,7 +43,7 @@ class Follower:
     """Reads what was appended to each service's NDJSON log since the last call.
 
     A file may be created later.
-    With `news`, existing content is skipped, except for the last `tail_bytes` of each file.
+    If `news` is true, existing content is skipped, except for the last `tail_bytes` of each file.
     Lines of one file stay in order; an incomplete line is left for later.
     `gaps` counts, for each service, how often its log had been truncated, or could not be read.
     """
@@ -97,7 +97,7 @@ class Follower:
 class Observers:
     """Reads the logs on demand, and accepts observations from other sources.
 
-    Usable from several threads.
+    Thread-safe.
     `gaps` counts the gaps in each log; see `Follower`.
     """
 

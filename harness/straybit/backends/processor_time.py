@@ -24,7 +24,7 @@ KERNEL_THREAD_PARENT = "kthreadd"
 Their work, such as writing to disk, is mostly done for the system under test.
 """
 MAX_AVERAGE_QUEUE_LENGTH = 2.0
-"""If more of our processes wait for a processor on average, neighbours count as other programs."""
+"""Run queue length above which neighbours count as other programs. See `ProcessorTime`."""
 
 
 class ProcessorTime(msgspec.Struct, frozen=True):
@@ -147,7 +147,7 @@ def _read(path: str) -> str:
 
 
 def _with_descendants(roots: set[int], parents: Mapping[int, int]) -> set[int]:
-    """Return those of `roots` that exist, and every process that descends from one."""
+    """Return the processes in `roots` that exist, and all their descendants."""
     family = roots & parents.keys()
     while True:
         children = {pid for pid, parent in parents.items() if parent in family}

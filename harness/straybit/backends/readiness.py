@@ -28,8 +28,8 @@ class Watched(Protocol):
 def await_proxy(
     proxy: ProxyServer, name: str, watched: Watched, *, budget_s: float, every_s: float = POLL_S
 ) -> None:
-    """Return when the proxy server answers. Raises BackendError."""
-    await_call(proxy.version, name, watched, budget_s, every_s, ProxyError)
+    """Wait until the proxy server responds. Raises BackendError."""
+    await_call(proxy.version, name, watched, budget_s=budget_s, every_s=every_s, error=ProxyError)
 
 
 def await_call(
@@ -40,13 +40,14 @@ def await_call(
     every_s: float,
     error: type[Exception],
 ) -> None:
-    """Return when `probe` no longer raises `error`.
+    """Call `probe` every `every_s` seconds until it no longer raises `error`.
 
     Raises BackendError if the service exits, or after `budget_s` seconds.
     """
 
     def should_stop(state: RetryCallState) -> bool:
-        return stop_after_delay(budget_s)(state) or watched.ended(name) is not None
+        stop_on_timeout = stop_after_delay(budget_s)
+        return stop_on_timeout(state) or watched.ended(name) is not None
 
     retrying = Retrying(
         retry=retry_if_exception_type(error),

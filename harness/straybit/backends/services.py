@@ -32,7 +32,7 @@ class Services(Protocol):
     def start(self, name: str) -> None:
         """Start a service that has exited, with the same ports and data.
 
-        It is running when this returns.
+        The service is running when this method returns.
         """
 
     def pid(self, name: str) -> int:

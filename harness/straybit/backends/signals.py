@@ -1,6 +1,6 @@
 """Requests to stop: Ctrl-C, SIGTERM, SIGHUP and the end of a time limit.
 
-All of them raise a KeyboardInterrupt in the main thread, so all of them clean up the same way.
+Each raises a KeyboardInterrupt in the main thread, so that cleanup is the same for all.
 """
 
 from __future__ import annotations
@@ -32,7 +32,7 @@ class Terminated(KeyboardInterrupt):
 
 
 class TimeLimitReached(KeyboardInterrupt):
-    """The time that the user allowed for a run is over."""
+    """The run has reached the time limit that the user set."""
 
     def __init__(self, limit_s: float) -> None:
         super().__init__(f"the run was stopped at its time limit of {limit_s:g} s")
@@ -77,7 +77,7 @@ class TimeLimit:
 
     @contextmanager
     def enforced(self) -> Iterator[None]:
-        """Raise TimeLimitReached in the block when the time is over. For the main thread only."""
+        """Raise TimeLimitReached in the block when the limit expires. Main thread only."""
         limit_s = self._limit_s
         if limit_s is None:
             yield

@@ -13,13 +13,13 @@ from straybit.compat.clusters import WatchAttributes
 TICK_S = 0.02
 """How often the watching thread wakes up."""
 MAX_STALL_FRACTION = 0.6
-"""The longest harmless stall, as a fraction of a timeout. A longer one may make it expire."""
+"""The longest harmless stall, as a fraction of a timeout. Longer stalls may cause timeouts."""
 SAMPLE_INTERVAL_S = 1.0
 """Interval for measuring the processor time that other programs take."""
 MAX_SHARE_OF_OTHER_PROGRAMS = 0.3
-"""If other programs take more of the processors, they may make a timeout expire."""
+"""Share of processor time above which other programs may cause timeouts."""
 MIN_IDLE_SHARE = 0.05
-"""If less of the processors is idle, they count as fully busy."""
+"""Idle share below which the processors count as fully busy."""
 OVERLOAD_AFTER_S = 3.0
 """How long the processors must be fully busy for the machine to count as overloaded."""
 
@@ -37,7 +37,7 @@ class HostWatch(WatchAttributes):
     Samples are `look_s` seconds apart.
     `full_s` is the longest time without idle processors.
     `sleep` waits up to the given seconds and returns whether to stop; `clock` returns seconds.
-    Both are for tests.
+    Tests replace `sleep` and `clock`.
     """
 
     def __init__(
@@ -49,7 +49,7 @@ class HostWatch(WatchAttributes):
         clock: Callable[[], float] = time.monotonic,
     ) -> None:
         self.stall_s = stall_s
-        self._look_s = look_s
+        self._sample_interval_s = look_s
         self._stop = threading.Event()
         self._sleep = sleep or self._stop.wait
         self._clock = clock
@@ -69,7 +69,7 @@ class HostWatch(WatchAttributes):
 
     @property
     def excuse(self) -> str:
-        """Why the machine may have caused a delay, in words; empty if it cannot have."""
+        """A description of a stall or load that could explain a delay; empty if there was none."""
         if self.late_s > self.stall_s:
             return describe_stall(self.late_s)
         if self.taken > MAX_SHARE_OF_OTHER_PROGRAMS:
@@ -78,7 +78,7 @@ class HostWatch(WatchAttributes):
 
     @property
     def overload(self) -> str:
-        """Why the machine may be too small for the system, in words; empty if it is not.
+        """A description of sustained CPU overload; empty if there was none.
 
         A system whose servers all share this machine can fail for that reason alone.
         """
@@ -88,11 +88,12 @@ class HostWatch(WatchAttributes):
 
     def _watch(self) -> None:
         previous = None
-        sampled_at = last_idle_at = self._clock()
+        sampled_at = self._clock()
+        last_idle_at = sampled_at
         self._due = sampled_at + TICK_S
         while not self._sleep(TICK_S):
             now = self._tick()
-            if now - sampled_at < self._look_s:
+            if now - sampled_at < self._sample_interval_s:
                 continue
             sample = measure_time(on_process=self._tick)
             self._tick()
@@ -108,7 +109,7 @@ class HostWatch(WatchAttributes):
         """Measure the delay since the last call, and return the time.
 
         Reading many processes takes long even without a stall,
-        so this is also called between two processes.
+        so `measure_time` also calls this method before it reads each process.
         """
         now = self._clock()
         self.late_s = max(self.late_s, now - self._due)

@@ -105,7 +105,7 @@ class Workers:
     def submit(self, work: Callable[[], object]) -> None:
         """Call `work` on a thread, as soon as one is free.
 
-        Its result and its errors are ignored.
+        The return value and any exception are ignored.
         """
         with DeferredSignals():
             self._pool.submit(work)

@@ -10,7 +10,7 @@ import msgspec
 from straybit.target import Answer, Backend, System
 
 _KnownDamage = dict[tuple[str, str], bool]
-"""Maps a request and the damage in its answer to whether the trial wrote that resource itself."""
+"""Maps (request, damage) to whether the trial that found it had also written the resource."""
 
 _KNOWN_DAMAGE: WeakKeyDictionary[Backend, _KnownDamage] = WeakKeyDictionary()
 """The damage that clients have found so far in each running system."""

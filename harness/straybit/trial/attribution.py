@@ -1,4 +1,4 @@
-"""Decide which notice belongs to which flipped message. Pure.
+"""Decide which notice belongs to which flipped message.
 
 A defence names the message that it rejected:
 a gossip frame by the CRC32C of its bytes, a request by its target.
@@ -11,6 +11,8 @@ Two kinds of flips cannot be matched by name:
 These are matched by elimination. A checksum rejects only changed bytes, and the proxy keeps
 a receipt for every change. So if a notice matches no receipt, it belongs to a flip
 that went to the same service and has no notice yet.
+
+This module does no I/O.
 """
 
 from __future__ import annotations

@@ -55,7 +55,7 @@ def _expand_bare_durations(changes: Iterable[str]) -> Iterator[str]:
 def wait_for(budgets: Mapping[str, float], name: str) -> float:
     """Return how long to wait for a phase.
 
-    A tight budget does not shorten this, so that its time can be measured.
+    The wait is never shorter than the default budget, so that an overrun can still be measured.
     """
     return max(budgets[name], BUDGETS[name])
 

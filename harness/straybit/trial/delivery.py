@@ -1,4 +1,4 @@
-"""How far the flips of one trial got: sent by the proxy, acknowledged, or read by the receiver."""
+"""Track whether each flip of a trial was sent, acknowledged, and read by its receiver."""
 
 from __future__ import annotations
 
@@ -75,7 +75,7 @@ class Delivery:
     def _without_ack_of_front_proxy(self, receipt: Receipt) -> Receipt:
         """Remove an acknowledgement that came from a second proxy in front of the caller.
 
-        It does not prove that the reply reached the caller.
+        That acknowledgement does not prove that the reply reached the caller.
         """
         if not self._system.backend.fronted or receipt.direction == Direction.UP:
             return receipt

@@ -5,7 +5,7 @@ from __future__ import annotations
 
 def format_duration(seconds: float) -> str:
     """Return a duration with at most three digits: `2.1 ms`, `0.52 s`, `8.4 s`, `5 h 40 min`."""
-    # The odd limits are where rounding would add a digit.
+    # Switch formats at 0.00995 and 9.95, where rounding would add a digit.
     if seconds < 0.00995:
         return f"{seconds * 1000:.2g} ms"
     if seconds < 0.1:

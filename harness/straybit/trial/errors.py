@@ -21,7 +21,7 @@ class TrialFailed(_TrialError, AssertionError):
 class InvalidTrial(_TrialError):
     """The trial proves nothing: the flip was not delivered, or the system was not steady before it.
 
-    It is an error and not a failure, so `pytest.raises(TrialFailed)` does not accept it.
+    This is an error and not a failure, so `pytest.raises(TrialFailed)` does not accept it.
     """
 
 

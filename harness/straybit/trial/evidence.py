@@ -17,11 +17,11 @@ from straybit.trial.flips import ToxicRequest
 from straybit.trial.spread import Damage, Spread
 
 _UNNOTICED_FLIPS: WeakKeyDictionary[Backend, list[str]] = WeakKeyDictionary()
-"""The flips that went unnoticed so far in each running system of a user."""
+"""The flips that have gone unnoticed so far, for each running user-defined system."""
 
 
 class _Start(msgspec.Struct, frozen=True):
-    """The situation when a trial began."""
+    """A snapshot taken when a trial begins."""
 
     at: float = math.inf
     exit_count: int = 0
@@ -29,7 +29,7 @@ class _Start(msgspec.Struct, frozen=True):
 
 
 class _End(msgspec.Struct, frozen=True):
-    """The situation when a trial ended."""
+    """A snapshot taken when a trial ends."""
 
     at: float
     host_problems: tuple[str, ...]
@@ -207,8 +207,8 @@ class Collector:
     def _gather_notices(self) -> tuple[list[Notice], set[str]]:
         """Return the notices of the system and its clients, and the names of changed messages.
 
-        The trial has its clients to itself, and a user's system runs one trial at a time.
-        Their notices therefore count for this trial whatever message they name,
+        Clients are not shared between trials, and a user-defined system runs one trial at a time.
+        So notices from either source count for this trial, whichever message they name,
         unless another flip has changed that message in the meantime.
         """
         if self._end is None:
@@ -246,7 +246,7 @@ class Collector:
     # -- damage ------------------------------------------------------------------------------------
 
     def compare_state(self, step: Step = None) -> tuple[Damage, ...]:
-        """Return what is wrong now, and remember it for the verdict."""
+        """Compare the state with the baseline. Record the current damage, and return it."""
         return self.spread.look(self._system.state(), step, at=self._backend.clock.now())
 
     def crashed(self) -> tuple[str, ...]:

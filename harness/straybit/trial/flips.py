@@ -27,7 +27,7 @@ from straybit_faults.wire import Direction
 from straybit_faults.wires import find_wire
 
 MAX_LINKS_LISTED = 12
-"""An error message lists the known links only if there are no more than this."""
+"""Maximum number of known links to list in an error message."""
 
 
 class ToxicRequest(msgspec.Struct, frozen=True):
@@ -78,7 +78,8 @@ def BitFlip(  # noqa: N802 - a fault reads as a noun
     The trial checks whether the link, message and field exist.
     """
     if value is not None:
-        if not (isinstance(value, str) and value) or message or field or identity or repair:
+        is_text = isinstance(value, str) and value != ""
+        if not is_text or message or field or identity or repair:
             raise FlipIdError(
                 'value must be a text, such as "19.99", without message, field, identity and repair'
             )
@@ -103,7 +104,7 @@ def _aim_at_value(value: str, bit: int | None, ordinal: int) -> ToxicAim:
 
 
 def _plausible_bit(value: str) -> int:
-    """Return a bit that turns the first digit into another digit, or letter into another letter.
+    """Return a bit whose flip changes the first digit or letter into another digit or letter.
 
     A digit never becomes 0, because `09.99` is not valid JSON.
     """
@@ -118,8 +119,8 @@ def _plausible_bit(value: str) -> int:
 def Toxic(type: str, link: str, *, direction: str = "up", **attributes: object) -> Flip:  # noqa: N802 - as above
     """Apply a toxic of any type to `link`, as in `Toxic("latency", "lb-1:storage-2", latency=200)`.
 
-    It acts for as long as the trial's `with` block runs.
-    A toxic that changes messages must be aimed at one,
+    The toxic is active for as long as the trial's `with` block runs.
+    A toxic that changes messages must select a message,
     by `message=` and `ordinal=`, or by `connection=` and `offset=`.
     `direction` is `up` for requests and `down` for replies. Raises FlipIdError as `BitFlip` does.
     """

@@ -30,7 +30,7 @@ _SYSTEMS_IN_USE: WeakSet[System] = WeakSet()
 def call_guarded(owner: str, method: str, call: Callable[[], T], limit_s: float) -> T:
     """Return the result of `call`.
 
-    Raises TargetError if it raises or takes over `limit_s` seconds.
+    Raises TargetError if the call fails or takes longer than `limit_s` seconds.
     """
     results: list[T] = []
     errors: list[BaseException] = []
@@ -57,7 +57,7 @@ def call_guarded(owner: str, method: str, call: Callable[[], T], limit_s: float)
 
 
 class Guard(System):
-    """Calls `system` for one trial.
+    """Wraps `system` for one trial, adding timeouts and checks of return values.
 
     Trials cannot share a system, because `notices` returns each notice only once.
     """

@@ -167,7 +167,7 @@ class Phases:
     def _timeout_s(self, budget: str) -> float:
         """Return how long to wait for the phase that this budget limits.
 
-        Waiting beyond the budget is only known to be useful in the reference cluster.
+        Only the reference cluster waits beyond the budget, so that overruns can be measured.
         """
         if self._system.is_own:
             return wait_for(self.budgets, budget)
@@ -182,7 +182,7 @@ class Phases:
             return
         for _ in range(self._system.drives_after):
             for link in self._collector.delivery.links:
-                self.look()  # first, because more traffic can also undo damage
+                self.look()  # compare first, because more traffic may overwrite the damage
                 self._collector.answers.drive(link)
         self.wait_felt(self._timeout_s("detected"))
         self.go_on()
@@ -203,7 +203,7 @@ class Phases:
             self._collector.compare_state(step)
 
     def look(self) -> tuple[Damage, ...]:
-        """Return what is wrong in the system now, and remember it for the verdict."""
+        """Compare the state with the baseline. Record the current damage, and return it."""
         return self._collector.compare_state()
 
     def wait_delivered(self, within_s: float) -> bool:
@@ -240,7 +240,7 @@ class Phases:
     def noticed_after(self, by: str | None = None) -> tuple[float | None, ...]:
         """Return, for each sent flip, the seconds until the check `by` (default: any) noticed it.
 
-        A flip that was not noticed has None instead.
+        The entry is None for a flip that was not noticed.
         """
         return self._collector.noticed_after(by) or (None,)
 
@@ -249,7 +249,7 @@ class Phases:
     def revert(self) -> None:
         """Remove every toxic; safe to call twice.
 
-        If some cannot be removed, raises the last ProxyError.
+        If any toxic cannot be removed, raises the last ProxyError.
         """
         try:
             self._toxics.disarm(self._collector.delivery.unsent)
@@ -364,9 +364,9 @@ class Phases:
         state = self._state
         collector = self._collector
         if self._had_visible_effect() and not state.sticky:
-            return  # the effect is known, and nothing of it remains
+            return  # the flip's effect was already observed, and left no damage
 
-        # A restarted service forgets how many log lines it lost, and which messages it read.
+        # Collect lost log lines and read messages now, because a restart erases both.
         self.doubt("; ".join(collector.host_problems()))
         collector.all_read()
 
@@ -386,7 +386,7 @@ class Phases:
 
     def _had_visible_effect(self) -> bool:
         collector = self._collector
-        # A log line is no rejection: a service may log an error and use the message anyway.
+        # A log line is not a rejection: a service may log an error and use the message anyway.
         was_rejected = any(detection.by != "log" for detection in collector.detections())
         return bool(
             was_rejected

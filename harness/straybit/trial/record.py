@@ -20,7 +20,7 @@ NO_STATE = "the system has no state() to compare"
 
 
 class TrialState(msgspec.Struct, kw_only=True):
-    """What the phases of a trial have established. Times are monotonic seconds."""
+    """The results of a trial's phases so far. Times are monotonic seconds."""
 
     budgets: Mapping[str, float]
     start: float = 0.0

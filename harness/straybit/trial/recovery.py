@@ -14,10 +14,10 @@ from straybit.trial.errors import InvalidTrial, TrialFailed, UnknownCheckError
 from straybit.trial.steady import EVERY_S, NotSteadyError, await_steady
 
 HealthCheck = Callable[[], Iterable[str]]
-"""Returns a line for each thing that is wrong."""
+"""A function that returns one line for each problem."""
 
-BREAKS_WITHIN_S = 10.0
-"""How long to wait for a fault to show.
+PROBLEM_TIMEOUT_S = 10.0
+"""How long to wait for a fault to cause a visible problem.
 
 Gossip notices a silent peer only after several heartbeats.
 """
@@ -62,9 +62,9 @@ def expect_recovery(
     budget_s: float,
     on_measured: Callable[[Recovery], None],
 ) -> Iterator[None]:
-    """Time the repair in the `with` block, until `probe` steadily finds nothing wrong.
+    """Measure the time from the start of the `with` block until `probe` is steadily healthy.
 
-    The time ends when the first of the good probes has finished,
+    The measurement stops at the end of the first probe in the healthy series,
     because only then is the system known to work.
     Raises InvalidTrial if nothing is wrong before the block,
     or if the machine may have caused the delay.
@@ -102,9 +102,9 @@ def expect_recovery(
 
 
 def _await_problem(backend: Backend, probe: HealthCheck) -> str:
-    """Return the first thing that is wrong.
+    """Wait until `probe` reports a problem, and return the first one.
 
-    Raises InvalidTrial if nothing is, since any budget would then be met.
+    Raises InvalidTrial if no problem appears, since any budget would then be met.
     """
     problems: list[str] = []
 
@@ -112,9 +112,9 @@ def _await_problem(backend: Backend, probe: HealthCheck) -> str:
         problems.extend(probe())
         return bool(problems)
 
-    if not backend.clock.wait_until(is_broken, BREAKS_WITHIN_S, every_s=EVERY_S):
+    if not backend.clock.wait_until(is_broken, PROBLEM_TIMEOUT_S, every_s=EVERY_S):
         raise InvalidTrial(
-            f"INVALID: nothing went wrong within {BREAKS_WITHIN_S:g} s, "
+            f"INVALID: nothing went wrong within {PROBLEM_TIMEOUT_S:g} s, "
             "so there is no recovery to measure; "
             "apply the fault before `expect_recovery`, and repair it inside the block"
         )

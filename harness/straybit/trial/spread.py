@@ -1,9 +1,11 @@
-"""Trace which services hold a wrong value, where they got it, and for how long. Pure.
+"""Trace which services hold a wrong value, where they got it, and for how long.
 
 The state of the system is compared with its baseline repeatedly.
 If this happens after every exchange, the path of a value is exact:
 a service with a new wrong value got it from the service that it has just talked to.
 Otherwise, the source is taken to be the nearest service that held the value.
+
+This module does no I/O.
 """
 
 from __future__ import annotations
@@ -68,7 +70,7 @@ class Spread:
         self.silent = tuple(service for service in baseline if _is_silent(service, baseline))
         """The services whose values are unknown, because they do not answer or are behind."""
         self.lagging: tuple[str, ...] = ()
-        """Those of the `silent` services that are behind."""
+        """The subset of `silent` that responds but is behind."""
         self.hops: dict[str, dict[str, int]] = {}
         """For each wrong fact, how many hops each server that holds it is from a receiver."""
 
@@ -137,7 +139,7 @@ class Spread:
 
         `participants` are the services that have just exchanged messages.
         A wrong value that changes into another wrong value is not new.
-        It is new if the server held the right value in between.
+        A wrong value counts as new again if the server held the right value in between.
         """
         holders_by_fact: dict[str, set[str]] = {}
         for damage in self.current_damage:

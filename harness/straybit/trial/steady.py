@@ -54,15 +54,16 @@ def await_steady(
     every_s: float = EVERY_S,
     for_s: float = 0.0,
 ) -> Steady:
-    """Probe until `probes` or more in a row find nothing wrong for `for_s` seconds.
+    """Wait for a series of at least `probes` good probes that lasts at least `for_s` seconds.
 
     The probes start `every_s` seconds apart.
-    Raises NotSteadyError at the first probe that finds something wrong and ends after `budget_s`.
+    Raises NotSteadyError if a probe reports a problem after `budget_s` seconds have passed.
     A series of good probes that began in time is completed,
     so slow probes do not make a healthy system look broken.
     """
     deadline = clock.now() + budget_s
-    since = first_ended = 0.0
+    since = 0.0
+    first_ended = 0.0
     good_in_a_row = 0
     came_back = False
     while True:
@@ -94,7 +95,7 @@ def await_no_problems(
 ) -> tuple[str, ...]:
     """Probe until nothing is wrong, time is up, or `give_up` returns something true.
 
-    Return what is still wrong.
+    Return the remaining problems.
     """
     problems: tuple[str, ...] = ()
 

@@ -27,14 +27,14 @@ class TrialToxics:
     def arm(self) -> None:
         """Add every toxic to the proxy. Raises ProxyError; call `disarm` in that case, too."""
         for name, toxic in self.by_name.items():
-            # Listed first, because the proxy may add the toxic and then answer too late.
+            # Record the name first: the proxy may add the toxic even if the request times out.
             self._armed.append(name)
             toxic.arm(self._backend.proxy, name)
 
     def disarm(self, unsent: Collection[str]) -> None:
-        """Remove every toxic; safe to call twice. `unsent` names those that matched no message.
+        """Remove every toxic; safe to call twice. `unsent` names the toxics that never matched.
 
-        If some cannot be removed, removes the others and raises the last ProxyError.
+        If a removal fails, continues with the other toxics, then raises the last ProxyError.
         """
         last_error: ProxyError | None = None
         for name in self._armed:

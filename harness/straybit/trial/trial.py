@@ -29,7 +29,7 @@ class Trial(Phases):
 
     In a test, create it with `cluster.trial(flip)`.
     With `drive=False`, the caller sends the traffic.
-    With `aftershock`, the trial ends by looking for latent damage.
+    If `aftershock` is true, the trial ends by looking for latent damage.
     `start` is the zero point of the times in the record,
     by default the time at which the flips are armed.
     With `raises=False`, a dangerous outcome does not raise an exception.
@@ -169,7 +169,7 @@ class Trial(Phases):
     def expect_contained(self) -> None:
         """Check that only the receiver ever held a wrong value, and that no client received one.
 
-        Raises TrialFailed if others did, or if a service that is down or silent may hide damage.
+        Raises TrialFailed if the damage spread, or if an unreachable service may hide damage.
         Raises InvalidTrial if the system has no `state` to compare.
         """
         record = self._require_ended()
@@ -236,7 +236,7 @@ class Trial(Phases):
             self._check_outcome(self.record)
 
     def _with_expected(self, record: records.Trial) -> records.Trial:
-        """Set `expected` in the record: to its outcome if that was expected, else to another."""
+        """Return the record with `expected` set to an expected outcome, ideally the actual one."""
         if not self._expected:
             return record
         expected = record.outcome if record.outcome in self._expected else min(self._expected)
@@ -292,7 +292,7 @@ class Trial(Phases):
             raise InvalidTrial(self._with_context(f"INVALID: {reason}"), self._state.replay)
 
     def _fail_time_limit(self, message: str, *, merely_late: bool) -> NoReturn:
-        """Report a missed time limit: as InvalidTrial if the machine may be to blame.
+        """Raise TrialFailed for a timeout, or InvalidTrial if the machine may be to blame.
 
         `merely_late` means that the awaited event did happen.
         """

@@ -1,4 +1,4 @@
-"""Decide whether a trial proves anything, and whether the machine is to blame if it does not."""
+"""Decide whether a trial proves anything, and if not, whether the machine is to blame."""
 
 from __future__ import annotations
 
@@ -85,7 +85,7 @@ class Validity:
 
         A service that exited by itself has crashed, however busy the machine was.
         In the reference cluster, damage always counts, because a slow machine cannot cause it.
-        In other systems it can: servers may mark each other as failed, and change values.
+        In other systems, a stall can make servers mark each other as failed, which changes state.
         """
         if self.collector.crashed() or self.system.is_stepped:
             return ""

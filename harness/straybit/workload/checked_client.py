@@ -22,7 +22,7 @@ class Stored(msgspec.Struct, frozen=True):
 class LedgerClient:
     """Writes and reads objects of `bucket` through `s3`, and checks them against `ledger`.
 
-    Thread-safe if both are.
+    Thread-safe if `s3` and `ledger` are.
     """
 
     def __init__(self, s3: S3, ledger: Ledger, *, bucket: str = BUCKET) -> None:
@@ -31,7 +31,7 @@ class LedgerClient:
         self._bucket = bucket
 
     def create_bucket(self) -> Reply:
-        """Create the bucket; it is no error if it exists."""
+        """Create the bucket if it does not exist."""
         return self._s3.create_bucket(self._bucket)
 
     def put(self, key: str, body: bytes) -> Reply:
@@ -53,9 +53,10 @@ class LedgerClient:
         if reply.ok:
             verdict = self._ledger.check(key, reply.body)
         elif reply.status == 404:
-            verdict = self._ledger.check(key, None)
+            verdict = self._ledger.check(key, outcome=None)  # the object is missing
         else:
-            verdict = self._ledger.check(key, OSError(reply.code))
+            read_error = OSError(reply.code)
+            verdict = self._ledger.check(key, read_error)
         return Stored(key, verdict, reply)
 
     def close(self) -> None:

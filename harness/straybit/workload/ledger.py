@@ -1,4 +1,4 @@
-"""The ledger of writes: the digests of the values that each key may have. Pure except for a lock.
+"""The ledger of writes: the digests of the values that each key may have.
 
 Theory of operation.
 Every write has a start and, once it is acknowledged, an end; both are numbers from one counter.
@@ -7,7 +7,9 @@ and was acknowledged before the read started. If two writes overlapped, either m
 The value of a refused write is never valid.
 An unanswered write may take effect now, later, or never.
 The ledger stores digests, not bytes.
-A payload depends only on seed, key, number and size, and can be made again.
+A payload depends only on seed, key, number and size, and can be regenerated.
+
+This module does no I/O.
 """
 
 from __future__ import annotations
@@ -45,7 +47,7 @@ class ValueDigest(msgspec.Struct, frozen=True):
 class Write(msgspec.Struct, frozen=True):
     """A write that has started, or a delete if `value` is None.
 
-    Pass it to `ack` or `refuse` once that is certain.
+    Pass it to `ack` or `refuse` once its result is known.
     """
 
     key: str

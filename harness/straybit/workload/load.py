@@ -15,9 +15,9 @@ T = TypeVar("T")
 U = TypeVar("U")
 
 CLIENTS_PER_REQUEST = 4
-"""How many clients to have for each request that a region starts within one deadline.
+"""Clients per request that a region starts within one request timeout.
 
-More would only queue.
+Additional clients would only wait in a queue.
 """
 MIN_CLIENTS = 4
 
@@ -72,7 +72,7 @@ class Scheduler(Protocol):
     """The part of a cluster's clock that a load uses."""
 
     def now(self) -> float:
-        """Return seconds of a monotonic clock."""
+        """Return the monotonic time in seconds."""
 
     def event(self) -> Signal:
         """Return a new event."""
@@ -85,7 +85,7 @@ class Load:
     """Sends requests at a constant rate per region, without waiting for earlier ones to finish.
 
     Use it as a context manager.
-    `request(region, number)` performs one request within `deadline_s` and returns its success.
+    `request(region, number)` performs one request within `deadline_s` and returns True on success.
     `rates` has the requests per second by region.
     `now` returns the time of the run in seconds; `started_s` is when the load was created.
     Requests that cannot start because every client is busy count as failed,

@@ -1,12 +1,12 @@
 """Unmodified boto3 clients, configured to send the checksums of 2008 or of today.
 
-What can be noticed depends on what a client sends (observed with botocore 1.44):
+Detection depends on the checksums that a client sends (observed with botocore 1.44):
 over plain HTTP, today's defaults send a CRC32 and sign the SHA-256 of the body;
 a client of early 2008 sent neither, and sent a Content-MD5 only if the caller supplied one.
 A mode sends the same checksums with every supported version of botocore.
 Retries are off, because a retry hides the fault.
 HTTP_PROXY is ignored: every endpoint is a link's listener on this machine,
-which such a proxy cannot reach.
+which an external HTTP proxy cannot reach.
 """
 
 from __future__ import annotations
@@ -33,12 +33,12 @@ PLACEHOLDER_KEYS = ("straybit", "straybit")
 PARSE = "client:parse"
 """`noticed_by` of a reply that the client could not parse.
 
-That is luck: another flipped bit would have passed.
+This is detection by luck: a flip of a different bit could have gone unnoticed.
 """
 
 
 class Mode(msgspec.Struct, frozen=True):
-    """A kind of client. `checksum` is what protects the body on its way; empty if nothing does."""
+    """A kind of client. `checksum` names the headers that protect the body, if any."""
 
     name: str
     era: str
@@ -115,7 +115,7 @@ def checksum_name(checksum: str | None) -> str:
 class Reply(msgspec.Struct, frozen=True):
     """A client's result: `ok`, or an HTTP status (0: no reply) and a code.
 
-    `noticed_by` names its own check, if any.
+    `noticed_by` names the client-side check that rejected the reply, if any.
     """
 
     ok: bool
@@ -141,13 +141,13 @@ class Reply(msgspec.Struct, frozen=True):
 
 
 class S3:
-    """One boto3 client in one mode against one endpoint; safe to use from several threads.
+    """One boto3 client in one mode against one endpoint; thread-safe.
 
     `deadline_s` limits both the wait for a connection and each wait for data.
     `keys` are the access key and the secret key.
-    Its methods raise no exception for errors of the server or the network.
-    `answer` replaces the network where there is none;
-    its exceptions count as errors of the network.
+    Server and network errors are returned as a `Reply`, not raised.
+    If `answer` is given, it handles each request instead of the network;
+    its exceptions count as network errors.
     """
 
     def __init__(
@@ -169,7 +169,7 @@ class S3:
             self._client.meta.events.register("before-send.s3", stand_in)
 
     def create_bucket(self, bucket: str) -> Reply:
-        """Create a bucket; it is no error if it exists."""
+        """Create a bucket if it does not exist."""
         return self._call(lambda: self._client.create_bucket(Bucket=bucket))
 
     def put(self, bucket: str, key: str, body: bytes | str) -> Reply:
@@ -199,7 +199,7 @@ class S3:
         return self._call(call)
 
     def delete(self, bucket: str, key: str) -> Reply:
-        """DELETE an object; it is no error if there is none."""
+        """DELETE an object. Deleting a missing object succeeds."""
         return self._call(lambda: self._client.delete_object(Bucket=bucket, Key=key))
 
     def close(self) -> None:
@@ -215,17 +215,18 @@ class S3:
             response = call()
         except ClientError as error:
             status = error.response["ResponseMetadata"]["HTTPStatusCode"]
-            return Reply(False, status, error.response.get("Error", {}).get("Code", ""))
+            code = error.response.get("Error", {}).get("Code", "")
+            return Reply(ok=False, status=status, code=code)
         except FlexibleChecksumError:
-            return Reply(False, 200, noticed_by="client:checksum")
+            return Reply(ok=False, status=200, noticed_by="client:checksum")
         except (BotoCoreError, HTTPError) as error:
-            return Reply(False, 0, type(error).__name__)
+            return Reply(ok=False, status=0, code=type(error).__name__)
         except (ResponseParserError, ValueError, LookupError, AttributeError, TypeError) as error:
             # invalid XML, an invalid date or number in a header,
             # or a status that botocore cannot handle (300, 600)
-            return Reply(False, 0, type(error).__name__, noticed_by=PARSE)
+            return Reply(ok=False, status=0, code=type(error).__name__, noticed_by=PARSE)
         etag = response.get("ETag", "").strip('"')
-        return Reply(True, 200, etag=etag, body=response.get("read", b""))
+        return Reply(ok=True, status=200, etag=etag, body=response.get("read", b""))
 
 
 def _boto3_client(

@@ -281,7 +281,7 @@ def test_an_empty_network_that_the_engine_keeps_is_only_a_warning(client, caplog
     guardian.close()
     (line,) = caplog.messages
     assert line.endswith(
-        "has active endpoints; restart the engine, and `straybit sweep` removes it"
+        "has active endpoints; to remove the network, restart Docker and run `straybit sweep`"
     )
 
 

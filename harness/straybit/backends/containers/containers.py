@@ -18,9 +18,9 @@ from straybit.backends.containers.engine import Engine, EngineError
 from straybit.backends.exit_tracker import ExitTracker
 
 GRACE_S = 3
-"""Time from SIGTERM to SIGKILL."""
+"""Grace period between SIGTERM and SIGKILL."""
 KILL_TIMEOUT_S = 10.0
-"""Time from SIGKILL until the engine must report that the container is gone."""
+"""How long to wait after SIGKILL for the engine to report the container's exit."""
 EXIT_POLL_INTERVAL_S = 1.0
 EVENTS_CLOSE_TIMEOUT_S = 2.0
 """Time limit for the stream of events to end."""
@@ -40,7 +40,7 @@ def service_of(name: str) -> str:
 
 
 class Containers(ExitTracker):
-    """Controls the containers with `label`. Usable from several threads.
+    """Controls the containers with `label`. Thread-safe.
 
     If the engine dies, every service counts as having exited, and the host is blamed.
     """
@@ -95,7 +95,8 @@ class Containers(ExitTracker):
             "type": "container",
             "event": ["die", "oom", "start", "kill"],
         }
-        # Start in the past, because the engine answers just before it subscribes to its events.
+        # The engine replies just before the subscription takes effect.
+        # Request past events too, so that none is missed.
         since = int(time.time()) - 1
         self._events = self._engine.ask(
             lambda api: api.events(since=since, filters=filters, decode=True),
@@ -163,7 +164,7 @@ class Containers(ExitTracker):
     def _killed_for_memory(self, name: str) -> bool:
         """Return whether the container was killed for lack of memory.
 
-        The engine may report that after the exit.
+        The engine's `oom` event may arrive after the exit, so inspect the container instead.
         """
         try:
             return bool(self.inspect(name)["State"].get("OOMKilled"))
@@ -200,7 +201,7 @@ class Containers(ExitTracker):
     def execute(self, name: str, words: Sequence[str], *, check: bool = True) -> str:
         """Run a command in a container and return its output.
 
-        With `check`, raises EngineError if it fails.
+        If `check` is true, raises EngineError when the command fails.
         """
         failure = f"{words[-1]!r} failed in {name}"
         if name not in self._containers:
@@ -230,7 +231,7 @@ class Containers(ExitTracker):
     def kill(self, name: str) -> None:
         """See Services.kill."""
         self._signal(name, "SIGKILL")
-        self._await_exit(name)
+        self._wait_for_exit(name)
 
     def pause(self, name: str) -> None:
         """See Services.pause."""
@@ -256,7 +257,7 @@ class Containers(ExitTracker):
             return
         id = self._prepare_stop(name)
         self._engine.ask(lambda api: api.stop(id, timeout=GRACE_S), f"{name} cannot be stopped")
-        self._await_exit(name)
+        self._wait_for_exit(name)
 
     def start(self, name: str) -> None:
         """See Services.start."""
@@ -280,13 +281,13 @@ class Containers(ExitTracker):
         }
 
     def pid(self, name: str) -> int:
-        """See Services.pid. The id belongs to the engine's machine."""
+        """See Services.pid. This is a process id on the engine's host."""
         return int(self.inspect(name)["State"]["Pid"])
 
     def _signal(self, name: str, signal_name: str) -> None:
         """Send a signal that stops a container.
 
-        The caller waits for the exit, and so notices if this has failed.
+        Errors are ignored: the caller waits for the exit, and times out if the signal was not sent.
         """
         id = self._prepare_stop(name)
         with suppress(EngineError):  # it may have exited already
@@ -299,7 +300,7 @@ class Containers(ExitTracker):
             self.unpause(name)
         return self._containers[name]
 
-    def _await_exit(self, name: str) -> None:
+    def _wait_for_exit(self, name: str) -> None:
         """Wait for a container to exit. Poll it, too, in case the engine's event is lost."""
         deadline = time.monotonic() + KILL_TIMEOUT_S
         while time.monotonic() < deadline:
@@ -310,7 +311,7 @@ class Containers(ExitTracker):
             raise BackendError(f"{name} did not exit within {KILL_TIMEOUT_S:g} s")
 
     def inspect(self, name: str) -> dict[str, Any]:
-        """Return all that the engine knows about a container."""
+        """Return a container's details, as `docker inspect` does."""
         id = self._containers[name]
         return self._engine.ask(
             lambda api: api.inspect_container(id), f"{name} cannot be inspected"

@@ -25,11 +25,11 @@ from straybit.backends.threads import DeferredSignals
 OLDEST_COMPOSE = "2.24"
 """The first version that has inline `configs`, and leaves `networks` unchanged in a merge."""
 API_TIMEOUT_S = 20
-"""Time limit for an answer.
+"""Timeout for one API request.
 
 The engine serialises much of its work, and twenty containers may be waiting.
 """
-COMPOSE_S = 120.0
+COMPOSE_TIMEOUT_S = 120.0
 """The default time limit for one run of the docker client."""
 VERSION_TIMEOUT_S = 20.0
 DEFAULT_HOST = "unix:///var/run/docker.sock"
@@ -76,7 +76,7 @@ T = TypeVar("T")
 
 
 class EngineError(BackendError):
-    """The engine or compose is missing, refused, or did not answer; `reason` is its own message."""
+    """The engine or compose is missing, failed, or timed out. `reason` is the original message."""
 
     def __init__(self, message: str, reason: str = "") -> None:
         super().__init__(message)
@@ -86,7 +86,7 @@ class EngineError(BackendError):
 class EngineAddress(msgspec.Struct, frozen=True):
     """The address of an engine and its TLS settings.
 
-    `env` has the variables that point a docker client to the engine; None means to unset one.
+    `env` has the variables that point a docker client to the engine. None unsets a variable.
     """
 
     host: str
@@ -102,7 +102,7 @@ class Engine:
         self.host = host
 
     def ask(self, call: Callable[[docker.APIClient], T], what: str) -> T:
-        """Call `call` with the SDK's client. `what` is the beginning of the error if it fails."""
+        """Call `call` with the SDK's client. `what` is the prefix of any error message."""
         try:
             return call(self.api)
         except docker.errors.NotFound as error:
@@ -155,11 +155,11 @@ def find_engine(*, any_clock: bool = False) -> Engine:
 
 
 def explain_other_clock(info: Mapping[str, Any]) -> str:
-    """Return why times in an engine's containers cannot be compared with ours, given its `info`.
+    """Describe a clock mismatch between this process and the engine that `info` describes.
 
-    Return an empty string if they can.
+    Return an empty string if both use the same clock.
     Every kernel counts its monotonic clock from its own boot.
-    An engine that does not name its kernel is accepted.
+    An engine that does not report its kernel version is accepted.
     """
     engine_kernel = str(info.get("KernelVersion") or "")
     own_kernel = os.uname().release
@@ -278,7 +278,10 @@ def compose_version() -> str:
 
 
 def is_older(version: str, oldest: str) -> bool:
-    """Compare two versions by their major and minor number. One without numbers is not older."""
+    """Return whether `version` is older than `oldest`, by major and minor number.
+
+    Return False if `version` contains no numbers.
+    """
     numbers = _major_and_minor(version)
     return bool(numbers) and numbers < _major_and_minor(oldest)
 
@@ -291,7 +294,7 @@ def ask_docker(
     arguments: Sequence[str],
     *,
     env: Mapping[str, str] = {},
-    budget_s: float = COMPOSE_S,
+    budget_s: float = COMPOSE_TIMEOUT_S,
     what: str = "",
 ) -> str:
     """Run the docker client on the engine that `find_engine` finds; return its output.
@@ -336,7 +339,7 @@ def _run_client(argv: Sequence[str], env: dict[str, str], budget_s: float, what:
 
 
 def _kill(client: subprocess.Popen[str]) -> None:
-    """Kill the client and its plugin, which would keep creating containers, and close its pipes."""
+    """Kill the client's process group, so that compose stops creating containers too."""
     # macOS raises PermissionError if every process of the group has exited.
     with client, suppress(ProcessLookupError, PermissionError):
         os.killpg(client.pid, signal.SIGKILL)

@@ -31,7 +31,7 @@ class LogFollower:
         self._thread: threading.Thread | None = None
 
     def follow(self, on_end: Callable[[str], None]) -> None:
-        """Follow the output since the container's latest start, once the earlier output has ended.
+        """Start following the output. After a restart, the previous stream is drained first.
 
         Call `on_end(reason)` when the output ends, whether that is expected or not.
         """
@@ -44,7 +44,7 @@ class LogFollower:
         self._thread.start()
 
     def close(self, within_s: float) -> None:
-        """Return when the output has ended, or after `within_s`."""
+        """Wait up to `within_s` seconds for the output to end."""
         if self._thread is not None:
             self._thread.join(within_s)
 

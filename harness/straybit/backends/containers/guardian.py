@@ -1,7 +1,7 @@
 """A helper process that changes containers, and undoes the changes when its parent exits.
 
-It survives Ctrl-C and `kill -9` of its parent, and cleans up when its standard input is closed.
-The reference cluster and users' applications both run through it.
+The helper survives Ctrl-C and `kill -9` of its parent, and cleans up when stdin is closed.
+It starts the containers of both the reference cluster and users' applications.
 """
 
 from __future__ import annotations
@@ -17,16 +17,21 @@ from tempfile import TemporaryDirectory
 
 import msgspec
 
-from straybit.backends.containers.engine import COMPOSE_S, EngineError, ask_docker, find_engine
+from straybit.backends.containers.engine import (
+    COMPOSE_TIMEOUT_S,
+    EngineError,
+    ask_docker,
+    find_engine,
+)
 from straybit.backends.containers.leftovers import IN_USE, find_leftovers, remove
 
 _LOG = logging.getLogger(__name__)
 
 
 class DockerCall(msgspec.Struct, frozen=True, tag=True):
-    """A call of the docker client, with more variables in `env`.
+    """A docker CLI command. `env` holds extra environment variables.
 
-    With `may_fail`, its failure is ignored.
+    If `may_fail` is true, errors are ignored.
     """
 
     arguments: tuple[str, ...]
@@ -35,18 +40,20 @@ class DockerCall(msgspec.Struct, frozen=True, tag=True):
 
 
 class ComposeCall(DockerCall, frozen=True, kw_only=True):
-    """A call of `docker compose`.
+    """A `docker compose` command.
 
-    `options` name the project and its files; `added` is the text of one more file.
+    `options` select the project and its files.
+    `added` is the content of a compose override file.
+    `budget_s` is the command's timeout.
     """
 
     options: tuple[str, ...]
     added: str = ""
-    budget_s: float = COMPOSE_S
+    budget_s: float = COMPOSE_TIMEOUT_S
 
 
 class Removal(msgspec.Struct, frozen=True, tag=True):
-    """The removal of all containers, networks and volumes of a run, as by `straybit sweep`."""
+    """Remove a run's containers, networks and volumes, as `straybit sweep` does."""
 
     run: str
 
@@ -66,17 +73,17 @@ _ERRORS_DECODER = msgspec.json.Decoder(list[str])
 
 
 class Guardian:
-    """Performs actions; `close` undoes them, the last one first. Methods raise EngineError.
+    """Performs actions; `close` undoes them in reverse order. Methods raise EngineError.
 
-    The file descriptors in `holds` stay open, and so keep their locks, until everything is undone.
+    The helper keeps `lock_fds` open, and so holds their locks, until everything is undone.
     """
 
-    def __init__(self, holds: Sequence[int] = ()) -> None:
+    def __init__(self, lock_fds: Sequence[int] = ()) -> None:
         self._process = subprocess.Popen(
             [sys.executable, "-P", "-m", __name__],
             stdin=subprocess.PIPE,
             stdout=subprocess.PIPE,
-            pass_fds=holds,
+            pass_fds=lock_fds,
             start_new_session=True,  # so that Ctrl-C does not reach it
         )
 
@@ -99,12 +106,14 @@ class Guardian:
 def _raise_errors(answer: bytes) -> None:
     """Raise the errors in an answer. A network that is still in use only causes a warning."""
     if not answer:
-        raise EngineError("the process that changes containers has exited")
+        raise EngineError("the container helper process exited unexpectedly")
     errors = _ERRORS_DECODER.decode(answer)
     if any(IN_USE not in error for error in errors):
         raise EngineError("; ".join(errors))
     for error in errors:
-        _LOG.warning("straybit: %s; restart the engine, and `straybit sweep` removes it", error)
+        _LOG.warning(
+            "straybit: %s; to remove the network, restart Docker and run `straybit sweep`", error
+        )
 
 
 def _perform(action: Action) -> Sequence[str]:
@@ -140,8 +149,8 @@ def _compose(call: ComposeCall) -> None:
             added_file.write_text(call.added)
             arguments.append(f"--file={added_file}")
         arguments += call.arguments
-        what = f"docker compose {call.arguments[0]} failed"
-        ask_docker(arguments, env=call.env, budget_s=call.budget_s, what=what)
+        error_prefix = f"docker compose {call.arguments[0]} failed"
+        ask_docker(arguments, env=call.env, budget_s=call.budget_s, what=error_prefix)
 
 
 def main() -> None:

@@ -1,4 +1,4 @@
-"""The names of a cluster's images, and a check of them before anything starts."""
+"""Name a cluster's images, and check that they are present before anything starts."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ def images() -> dict[str, str]:
 
 
 def image_problems(engine: Engine) -> dict[str, str]:
-    """Return what is wrong with each image: it is missing, or has another version.
+    """Return an error message for each image that is missing or has the wrong version.
 
     Raises EngineError.
     """
@@ -49,7 +49,7 @@ def image_problems(engine: Engine) -> dict[str, str]:
 
 
 def require_images(engine: Engine) -> None:
-    """Raise BackendError with one line when an image is missing or of another version."""
+    """Raise BackendError if an image is missing or has the wrong version."""
     if problems := image_problems(engine):
         raise BackendError("; ".join(problems.values()))
 

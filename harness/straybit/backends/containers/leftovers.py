@@ -15,7 +15,7 @@ from straybit.backends.containers.owner import OWNER, RUN, is_alive
 IN_USE = "has active endpoints"
 """Part of the engine's error message for a network that is in use.
 
-Engine 20.10 can miscount the users until it is restarted.
+Engine 20.10 can report this for an unused network until the engine is restarted.
 """
 
 
@@ -23,7 +23,7 @@ class Leftover(msgspec.Struct, frozen=True):
     """The names of the containers, networks and volumes of one run.
 
     `alive` says whether the process that owns them is running;
-    None if that cannot be known from here.
+    it is None if that cannot be determined.
     """
 
     run: str
@@ -35,7 +35,7 @@ class Leftover(msgspec.Struct, frozen=True):
 
 
 def find_leftovers(engine: Engine) -> tuple[Leftover, ...]:
-    """Return every run that has anything in the engine, sorted by name. Raises EngineError."""
+    """Return every run that has resources in the engine, sorted by name. Raises EngineError."""
     filters = {"label": RUN}
     containers = engine.containers(RUN)
     networks = engine.ask(lambda api: api.networks(filters=filters), "networks cannot be listed")
@@ -70,7 +70,7 @@ def _name(resource: dict[str, Any]) -> str:
 
 
 def remove(engine: Engine, leftover: Leftover) -> tuple[str, ...]:
-    """Remove everything of one run, and return an error for each resource that remains.
+    """Remove all resources of one run, and return an error for each resource that remains.
 
     Containers are removed one at a time:
     engine 20.10 may deadlock if many leave a network at once (moby 46661).

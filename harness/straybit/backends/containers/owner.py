@@ -1,4 +1,4 @@
-"""The process that owns a run's containers, distinguished from a later one with the same id."""
+"""Identify the process that owns a run's containers, even if its pid is later reused."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ PROC = Path("/proc")
 def this_owner(*, proc: Path = PROC) -> str:
     """Return `HOST/PID/START/BOOT/NAMESPACE` of this process.
 
-    Without `proc`, the last three are empty.
+    If the directory `proc` does not exist, the last three parts are empty.
     """
     pid = os.getpid()
     _, start = _state_and_start(pid, proc)
@@ -51,7 +51,7 @@ def is_alive(owner: str, *, proc: Path = PROC) -> bool | None:
 def _boot_and_namespace(proc: Path) -> str:
     """Return `BOOT/NAMESPACE` of this process.
 
-    In another PID namespace, the same ids stand for other processes.
+    A pid is only meaningful within one boot and one PID namespace.
     """
     boot = namespace = ""
     with suppress(OSError):
@@ -64,7 +64,7 @@ def _boot_and_namespace(proc: Path) -> str:
 def _state_and_start(pid: int, proc: Path) -> tuple[str, str]:
     """Return the state of a process, and its start in ticks since boot.
 
-    Return empty strings if `proc` does not have them.
+    Return empty strings if the process's `stat` file cannot be read.
     """
     try:
         fields = (proc / f"{pid}/stat").read_text().rpartition(")")[2].split()

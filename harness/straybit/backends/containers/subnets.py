@@ -10,7 +10,7 @@ from pathlib import Path
 from straybit.backends.containers.engine import Engine
 
 ATTEMPTS = 5
-"""Number of networks to choose: another process may take one before it is created."""
+"""Number of candidate subnets to return, since another process may claim one first."""
 
 ROUTES = Path("/proc/net/route")
 """The host's routing table.
@@ -22,7 +22,7 @@ Networks that the host already reaches, such as a VPN, must stay reachable.
 def free_subnets(engine: Engine, *, table: Path = ROUTES) -> list[str]:
     """Return the prefixes of free /24 networks, such as `10.209.7`.
 
-    Those that do not overlap the host's routes in `table` come first.
+    Networks that do not overlap the host's routes in `table` come first.
     """
     in_use = _engine_subnets(engine)
     numbers = random.SystemRandom().sample(range(16 * 256), ATTEMPTS * 4)

@@ -40,7 +40,7 @@ _decode_proxy = msgspec.json.Decoder(ProxyInfo).decode
 
 
 class ToxiproxyServer(ProxyServer):
-    """A real Toxiproxy. Every request goes through toxiproxy-python. Usable from several threads.
+    """A real Toxiproxy. Every request goes through toxiproxy-python. Thread-safe.
 
     The inherited methods use the library's low-level `APIConsumer`, because its other calls
     fall short: its list of proxies omits their toxics, it cannot update a toxic or an upstream,
@@ -133,7 +133,7 @@ class ToxiproxyServer(ProxyServer):
     def _proxy(self, name: str) -> Any:  # noqa: ANN401 - the library has no types
         """Return the library's object for a proxy.
 
-        Its methods only use the name; `get_proxy` would fetch all links.
+        The object's methods only use the name, so avoid `get_proxy`, which fetches every link.
         """
         return self._proxy_class(name=quote_name(name), upstream=None, listen=None, enabled=None)
 
@@ -177,7 +177,7 @@ class _Requests:
     """The three functions of `requests` that the library calls, with a time limit.
 
     They raise HTTPError for a failure that the library would ignore.
-    With `is_direct`, HTTP_PROXY does not apply.
+    If `is_direct` is true, HTTP_PROXY is ignored.
     """
 
     def __init__(self, timeout_s: float, *, is_direct: bool) -> None:
@@ -202,7 +202,7 @@ class _Requests:
 def _load_copy(name: str, **replaced: object) -> ModuleType:
     """Return a new copy of a module, with some of its globals replaced.
 
-    It is not added to `sys.modules`.
+    The copy is not added to `sys.modules`.
     """
     spec = find_spec(name)
     if spec is None or spec.loader is None:

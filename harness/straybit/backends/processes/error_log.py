@@ -26,8 +26,8 @@ class _LogFile:
 class ErrorLog:
     """Follows the output of services, and reports each kind of error once per trial.
 
-    Two kinds of errors say nothing about a flip, and are skipped: those that a service already
-    wrote before the first trial, and those that follow when a service is stopped on purpose.
+    Two kinds of errors are unrelated to the flip and are skipped: those logged before the
+    first trial, and those logged after a service is stopped on purpose.
     """
 
     def __init__(self) -> None:
@@ -92,7 +92,7 @@ class ErrorLog:
         for service, log in self._files.items():
             with log.path.open("rb") as file:
                 file.seek(log.offset)
-                # A line without its end is still being written.
+                # Stop at a line without a newline: it is still being written.
                 while (line := file.readline()).endswith(b"\n"):
                     log.offset += len(line)
                     text = line.decode(errors="replace").strip()

@@ -4,15 +4,15 @@ Theory of operation.
 A new interpreter imports the programs once, so that each fork takes only milliseconds.
 After that, it only answers calls from its end of a socket pair, with one JSON document per line.
 It has no threads and no event loop, so a fork never copies a lock that is held.
-Its file descriptors are plain numbers.
-An inherited file object could close a number that the child has reused.
+File descriptors are kept as plain integers, not as file objects:
+in a child, an inherited file object could close a descriptor that has been reused.
 
 To reserve a port, the fork server binds a socket with SO_REUSEADDR and never listens on it.
 Connections to the port are then refused until a service listens there, as if the machine were dead.
-The kernel gives the port to no other socket, whether that connects without binding or binds port 0.
+The kernel never assigns a reserved port to an outgoing connection or to a bind to port 0.
 A service that also uses SO_REUSEADDR can bind the port, listen, be killed, and listen again.
 
-It tolerates these events:
+The fork server handles these events:
 
 - The harness dies, even by SIGKILL. The socket then closes, or the parent's id changes.
   Every child gets SIGTERM and, after a grace period, SIGKILL. Temporary folders are removed.
@@ -44,9 +44,14 @@ from typing import Any, NoReturn
 import msgspec
 
 GRACE_S = 1.0
-"""Time from SIGTERM to SIGKILL after the harness has died."""
-PARENT_CHECK_S = 1.0
+"""Grace period between SIGTERM and SIGKILL when the harness has died."""
+PARENT_CHECK_INTERVAL_S = 1.0
 """How often to check the parent's id, in case a fork of the harness keeps the socket open."""
+
+READY_ID = 0
+"""The id of the first reply, which reports whether the fork server has started."""
+
+_PR_SET_PDEATHSIG = 1  # see prctl(2)
 
 
 class Call(msgspec.Struct, frozen=True):
@@ -63,7 +68,7 @@ class Call(msgspec.Struct, frozen=True):
 class ForkReply(msgspec.Struct, frozen=True, tag=True):
     """The result of a call, or why it failed.
 
-    The first reply, to call 0, means that the fork server is ready.
+    The first reply has the id `READY_ID`, and reports whether the fork server has started.
     """
 
     id: int
@@ -113,7 +118,7 @@ class ForkLoop:
         poll.register(self.control, select.POLLIN)
         poll.register(self.wakeup_read, select.POLLIN)
         while os.getppid() == self.parent:
-            ready = {fd for fd, _ in poll.poll(PARENT_CHECK_S * 1000)}
+            ready = {fd for fd, _ in poll.poll(PARENT_CHECK_INTERVAL_S * 1000)}
             if self.wakeup_read in ready:
                 self._reap()
             if self.control in ready and not self._handle_calls():
@@ -202,7 +207,8 @@ class ForkLoop:
         for line in lines:
             call = _CALL_DECODER.decode(line)
             try:
-                reply = ForkReply(call.id, getattr(self, call.method)(*call.args))
+                method = getattr(self, call.method)
+                reply = ForkReply(call.id, method(*call.args))
             except (OSError, ValueError) as error:
                 reply = ForkReply(call.id, error=str(error))
             self.send(reply)
@@ -235,14 +241,15 @@ def _run_child(target: str, args: list[Any], log_fd: int, parent: int) -> NoRetu
     status = 1
     try:
         _leave_fork_server(log_fd, parent)
-        pkgutil.resolve_name(target)(*args)
+        entry_point = pkgutil.resolve_name(target)
+        entry_point(*args)
         status = 0
     except SystemExit as request:
         if isinstance(request.code, int):
             status = request.code
         elif request.code is None:
             status = 0
-    except BaseException:  # nothing above could handle it: print the error, then exit
+    except BaseException:  # the child must never unwind into the fork server's loop
         traceback.print_exc()
     finally:
         with contextlib.suppress(OSError, ValueError):
@@ -258,14 +265,14 @@ def _leave_fork_server(log_fd: int, parent: int) -> None:
         signal.signal(number, signal.SIG_DFL)
     os.dup2(log_fd, 1)
     os.dup2(log_fd, 2)
-    _close_all_but_standard()
+    _close_inherited_fds()
     if sys.platform == "linux":
-        ctypes.CDLL(None).prctl(1, signal.SIGKILL)  # PR_SET_PDEATHSIG, prctl(2)
+        ctypes.CDLL(None).prctl(_PR_SET_PDEATHSIG, signal.SIGKILL)
     if os.getppid() != parent:  # the parent died before the line above
         os._exit(1)
 
 
-def _close_all_but_standard() -> None:
+def _close_inherited_fds() -> None:
     folder = Path("/proc/self/fd")
     if not folder.is_dir():
         os.closerange(3, os.sysconf("SC_OPEN_MAX"))
@@ -283,12 +290,12 @@ def main(control: int, parent: int, grace_s: float, programs: list[str]) -> None
         for name in programs:
             importlib.import_module(name)
     except Exception as error:  # report any import error to the harness in one line
-        loop.send(ForkReply(0, error=f"cannot import {name}: {error!r}"))
+        loop.send(ForkReply(READY_ID, error=f"cannot import {name}: {error!r}"))
         return
     gc.collect()
     # Without this, a garbage collection in a child would copy the shared memory pages.
     gc.freeze()
-    loop.send(ForkReply(0))
+    loop.send(ForkReply(READY_ID))
     try:
         loop.run()
     finally:

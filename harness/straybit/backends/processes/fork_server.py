@@ -1,4 +1,4 @@
-"""The client of the fork server: reserve ports, fork services, send signals, receive exits."""
+"""The fork server's client, which reserves ports, and starts, signals and monitors services."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ from typing import Any
 import msgspec
 
 from straybit.backends import BackendError, clean_up_on_error
-from straybit.backends.processes.fork_loop import GRACE_S, Call, Exited, ForkReply
+from straybit.backends.processes.fork_loop import GRACE_S, READY_ID, Call, Exited, ForkReply
 
 START_TIMEOUT_S = 60.0
 """Time limit for a new interpreter to import everything from a cold disk."""
@@ -29,9 +29,9 @@ EXIT_TIMEOUT_S = 5.0
 """Time limit for the fork server to stop its children and exit."""
 
 _LOG = logging.getLogger(__name__)
-_MESSAGES = msgspec.json.Decoder(ForkReply | Exited)
+_MESSAGE_DECODER = msgspec.json.Decoder(ForkReply | Exited)
 _SERVER_EXITED = ForkReply(-1, error="the fork server has exited")
-"""The last reply. Each thread that receives it puts it back for the next one."""
+"""Sentinel queued when the server exits. It is requeued so that later calls fail too."""
 
 
 class ForkServerError(BackendError):
@@ -39,17 +39,17 @@ class ForkServerError(BackendError):
 
 
 class ForkServer:
-    """A process that imports the modules `programs` once and then forks others from them.
+    """A process that preloads the modules in `programs`, then forks child processes on request.
 
-    Usable from any thread.
-    When it stops, its children get `grace_s` from SIGTERM to SIGKILL.
+    Thread-safe.
+    On shutdown, the server sends its children SIGTERM, then SIGKILL after `grace_s` seconds.
     """
 
     def __init__(self, programs: Sequence[str] = (), *, grace_s: float = GRACE_S) -> None:
         self._ids = itertools.count(1)
         self._call_lock = threading.Lock()
         self._replies: SimpleQueue[ForkReply] = SimpleQueue()
-        self._listeners: dict[int, Callable[[Exited], None]] = {}
+        self._exit_callbacks: dict[int, Callable[[Exited], None]] = {}
         self._socket, server_socket = socket.socketpair()
         with server_socket:
             arguments = [str(server_socket.fileno()), str(os.getpid()), str(grace_s), *programs]
@@ -67,7 +67,7 @@ class ForkServer:
         self._reader.start()
         with clean_up_on_error(self.close):
             try:
-                self._await_reply(0, START_TIMEOUT_S)
+                self._wait_for_reply(READY_ID, START_TIMEOUT_S)
             except ForkServerError as error:
                 raise ForkServerError(f"the fork server did not start: {error}") from None
 
@@ -102,7 +102,7 @@ class ForkServer:
         Raises ForkServerError.
         """
         id = next(self._ids)
-        self._listeners[id] = on_exit
+        self._exit_callbacks[id] = on_exit
         return int(self._call("fork", id, target, msgspec.to_builtins(args), str(errors)))
 
     def signal(self, pid: int, number: signal.Signals) -> None:
@@ -132,9 +132,9 @@ class ForkServer:
                 self._socket.sendall(msgspec.json.encode(call) + b"\n")
             except OSError as error:
                 raise ForkServerError(f"the fork server is gone: {error}") from None
-            return self._await_reply(call.id, CALL_TIMEOUT_S)
+            return self._wait_for_reply(call.id, CALL_TIMEOUT_S)
 
-    def _await_reply(self, id: int, timeout_s: float) -> Any:  # noqa: ANN401 - as above
+    def _wait_for_reply(self, id: int, timeout_s: float) -> Any:  # noqa: ANN401 - as above
         """Return the result of a call.
 
         Skip replies to earlier calls, which were interrupted or timed out.
@@ -159,19 +159,20 @@ class ForkServer:
             self._socket.makefile("rb") as lines,
         ):
             for line in lines:
-                message = _MESSAGES.decode(line)
+                message = _MESSAGE_DECODER.decode(line)
                 if isinstance(message, ForkReply):
                     self._replies.put(message)
                 else:
                     self._report_exit(message)
         self._replies.put(_SERVER_EXITED)
         # The children die with the fork server, which can no longer report their exits.
-        for id in list(self._listeners):
+        for id in list(self._exit_callbacks):
             self._report_exit(Exited(id, -signal.SIGKILL, time.monotonic()))
 
     def _report_exit(self, exit: Exited) -> None:
         try:
-            self._listeners.pop(exit.id)(exit)
+            callback = self._exit_callbacks.pop(exit.id)
+            callback(exit)
         except Exception:  # must not stop this thread, which receives every reply
             _LOG.exception("a listener failed to handle the exit of a process")
 
@@ -179,7 +180,7 @@ class ForkServer:
 class LazyForkServer:
     """A fork server for `programs` that starts on first use, and again after it has exited.
 
-    Usable from any thread.
+    Thread-safe.
     """
 
     def __init__(self, programs: Sequence[str]) -> None:

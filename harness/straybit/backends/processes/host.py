@@ -37,7 +37,7 @@ class ProcessHost(Processes):
     """The backend on which a target's services run.
 
     `wires` are the target's own protocols, as MODULE:ATTR.
-    The first of its `ports` is that of the proxy's API.
+    `ports` is the number of ports to reserve. The proxy's API listens on the first one.
     Every service is stopped when this process exits, even if it is killed.
     Raises BackendError if the proxy does not start.
     """
@@ -85,7 +85,7 @@ class ProcessHost(Processes):
     def port(self) -> int:
         """See Host.
 
-        No port is returned twice, although the kernel may offer it again until a service listens.
+        The kernel may offer a port again until a service listens on it, so skip repeated ports.
         """
         while True:
             with socket.socket() as sock:
@@ -137,7 +137,12 @@ class ProcessHost(Processes):
 
         def wait_until_ready() -> None:
             await_call(
-                check_ready, service, self, START_TIMEOUT_S, READY_POLL_INTERVAL_S, Exception
+                check_ready,
+                service,
+                self,
+                budget_s=START_TIMEOUT_S,
+                every_s=READY_POLL_INTERVAL_S,
+                error=Exception,
             )
 
         self.fork(

@@ -18,9 +18,9 @@ from straybit.backends.services import PROXY
 
 HOST = "127.0.0.1"
 GRACE_S = 2.0
-"""Time from SIGTERM to SIGKILL."""
+"""Grace period between SIGTERM and SIGKILL."""
 KILL_TIMEOUT_S = 5.0
-"""Time limit from SIGKILL to the exit, which takes longer only if a disk hangs."""
+"""How long to wait for a process to exit after SIGKILL. Only a hung disk delays the exit."""
 
 
 class _Program(NamedTuple):
@@ -32,12 +32,13 @@ class _Program(NamedTuple):
 
 
 class Processes(ExitTracker):
-    """Controls the services of one system, as `Services` describes. Usable from several threads.
+    """Controls the services of one system, as `Services` describes. Thread-safe.
 
     `home` is the folder of the system, by default a temporary one, with its logs in `logs`.
-    `data` is the folder for its data, and `ports` are reserved for it.
-    With `keep`, no folder is removed if the harness dies. Raises BackendError.
-    A service gets `grace_s` from SIGTERM to SIGKILL, and then `gone_s` to exit.
+    `data` is the folder for the services' data, and `ports` lists the reserved ports.
+    If `keep` is true, the folders are kept even if the harness dies. Raises BackendError.
+    To stop a service, send SIGTERM, then SIGKILL after `grace_s` seconds.
+    The service must then exit within `gone_s` seconds.
     """
 
     def __init__(
@@ -56,7 +57,7 @@ class Processes(ExitTracker):
         self._grace_s = grace_s
         self._gone_s = gone_s
         self._pids: dict[str, int] = {}
-        self._services: dict[int, str] = {}  # by process id, also of earlier starts
+        self._services: dict[int, str] = {}  # by process id, including exited processes
         self._stop_signals: dict[str, signal.Signals] = {}
         self._programs: dict[str, _Program] = {}
         self._temporary: list[Path] = []

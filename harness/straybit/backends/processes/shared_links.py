@@ -1,15 +1,15 @@
 """Links that several callers share.
 
-They are needed where each member of a cluster announces one address to all others.
+Shared links are needed where each member of a cluster announces one address to all others.
 
 Theory of operation.
 The link `any:etcd-2` is the proxy in front of `etcd-2`.
 A flip can also name two links that have no proxy of their own:
-`etcd-1:etcd-2` means the connections of that proxy that the process of `etcd-1` has opened,
+`etcd-1:etcd-2` means the connections that `etcd-1` opened through `any:etcd-2`,
 and `any:any` means all shared links in both directions,
 since leaders move and either side may dial.
-Such a flip becomes a group of toxics that count messages together, so only one of them acts.
-Its receipt names the caller and the callee of the connection that was really hit.
+A flip on either link becomes a group of toxics. They share a message counter, so only one fires.
+The receipt names the caller and the callee of the connection that was actually hit.
 """
 
 from __future__ import annotations
@@ -42,9 +42,9 @@ class SharingProxy(ProxyServer):
         self._wires = wires
         self._services = services
         self._groups: dict[str, list[tuple[str, str]]] = {}
-        """The proxy and the name of each toxic, by the name of its group."""
+        """Maps the name of each group to its toxics, as (proxy, toxic name) pairs."""
         self._members: dict[str, tuple[str, str]] = {}
-        """The link as the flip names it and the group, by the name of each toxic in a group."""
+        """Maps the name of each grouped toxic to the flip's link and the group's name."""
 
     def shared_with(self, caller: str) -> dict[str, str]:
         """Return the wire of each link of `caller` that has no proxy of its own."""

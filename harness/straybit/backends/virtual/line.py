@@ -1,4 +1,4 @@
-"""One direction of an in-memory connection, as the toxics of its link see it."""
+"""One direction of an in-memory connection, with the interface that toxics use."""
 
 from __future__ import annotations
 
@@ -28,13 +28,13 @@ class SendingEnd(Protocol):
         """Send the end of the stream to the other end."""
 
     def reset(self) -> None:
-        """Break the connection at both ends."""
+        """Reset the connection at both ends."""
 
 
 class VirtualLine:
     """Implements `ToxicLine` and `EditorStream`.
 
-    Its timers belong to no process, since proxies outlive them.
+    Timers run outside any simulated process, so they still fire after a service is killed.
     `random` returns numbers in [0, 1).
     """
 
@@ -60,7 +60,7 @@ class VirtualLine:
         self._receipts: list[Receipt] = []
 
     def arm(self, toxics: Iterable[Armed[Any]]) -> None:
-        """Replace the toxics that do not edit messages."""
+        """Replace the stream-level toxics. Toxics that edit messages are armed on `editor`."""
         self._stages, self.first = renew_chain(self, self._stages, toxics, self.editor)
 
     def drop(self) -> None:
@@ -74,7 +74,8 @@ class VirtualLine:
 
     def push(self, data: bytes | bytearray | memoryview) -> None:
         """Forward bytes, together with the receipts of their changes."""
-        receipts, self._receipts = self._receipts, []
+        receipts = self._receipts
+        self._receipts = []
         for receipt in receipts:
             receipt.sent = self.now()
         self.accepted += len(data)
@@ -87,26 +88,26 @@ class VirtualLine:
             self._sender.peer.send_end()
 
     def add(self, offset: int, receipt: Receipt) -> None:
-        """See EditorStream. The receipt belongs to the bytes of the next `push`."""
+        """See EditorStream. The receipt is sent with the bytes of the next `push`."""
         self._receipts.append(receipt)
 
     # Methods that toxics call
 
     def now(self) -> float:
-        """Return virtual seconds."""
+        """Return the virtual time in seconds."""
         return self._loop.time()
 
     def at(self, when: float, callback: Callable[[], None]) -> ScheduledCall:
-        """Call back at `when`."""
+        """Schedule `callback` for the virtual time `when`."""
         return self._loop.call_at(when, callback, context=Context())
 
     def later(self, callback: Callable[[], None]) -> None:
-        """Call back soon."""
+        """Schedule `callback` to run without advancing the clock."""
         self._loop.call_soon(callback, context=Context())
 
     def resume(self) -> None:
-        """Do nothing: the sender is never made to wait."""
+        """Do nothing: in-memory connections have no backpressure."""
 
     def reset(self) -> None:
-        """Break the connection."""
+        """Reset the connection."""
         self._sender.reset()

@@ -1,13 +1,13 @@
 """An event loop on virtual time, and the processes that run on it.
 
 Theory of operation.
-Time passes only when nothing is left to do at the present moment; then it jumps to the next call.
+The clock advances only when no call is ready to run. It then jumps to the next scheduled call.
 Calls due at the same time are made in the order in which they were scheduled,
 and nothing else affects the order.
 So two runs of a program on this loop do the same things in the same order.
 
 Each start of a service is a `Process`.
-Whatever it schedules belongs to it, because tasks and callbacks inherit their context.
+Tasks and callbacks inherit their context, so they belong to the process that scheduled them.
 The calls of a paused process wait until it resumes, and those of a killed process are dropped.
 """
 
@@ -110,7 +110,7 @@ class VirtualLoop(asyncio.AbstractEventLoop):
     # Time
 
     def time(self) -> float:
-        """Return virtual seconds."""
+        """Return the virtual time in seconds."""
         return self._now
 
     def call_soon(  # type: ignore[override]  # see ScheduledCall
@@ -157,7 +157,7 @@ class VirtualLoop(asyncio.AbstractEventLoop):
         raise DeadlockError("every task waits for something, and nothing is left to happen")
 
     def run_until(self, deadline: float) -> bool:
-        """Make the calls that are due up to `deadline`, and return whether none is left.
+        """Run the calls that are due by `deadline`. Return True if no calls remain scheduled.
 
         The clock stops at the last call that was made.
         """
@@ -199,7 +199,7 @@ class VirtualLoop(asyncio.AbstractEventLoop):
     def kill(self, process: Process) -> None:
         """Kill a process.
 
-        Its tasks are kept, since throwing them away would run their `finally` blocks.
+        Keep references to its tasks, because garbage collection would run their `finally` blocks.
         """
         process.ended = True
         process.held.clear()

@@ -50,8 +50,8 @@ class Noise(msgspec.Struct, frozen=True, kw_only=True):
 FAIR = Noise(jitter_s=0.002)
 """The noise of loopback on one machine.
 
-Without jitter, two nodes that ask a third at the same moment would stay in step for ever,
-and never have anything new to tell each other.
+Without jitter, two nodes that gossip with a third at the same moment would stay in lockstep,
+and would never have new state to exchange.
 """
 
 
@@ -147,7 +147,7 @@ class VirtualListener:
 
 
 class VirtualConnection:
-    """Two ends, and the toxics between them."""
+    """A connection: its two transports, and the toxics between them."""
 
     def __init__(self, network: VirtualNetwork, link: VirtualLink, wire: str) -> None:
         self.network = network
@@ -166,7 +166,7 @@ class VirtualConnection:
             self.arm()
 
     def arm(self) -> None:
-        """Put the link's toxics into both directions."""
+        """Apply the link's toxics to both directions."""
         wire = find_wire(self._wire)
         self._conversation = self._conversation or wire.open()
         for end, direction in ((self.caller_end, Direction.UP), (self.callee_end, Direction.DOWN)):
@@ -177,7 +177,7 @@ class VirtualConnection:
             self.network.proxies.arm(self.link, end.line, wire, self._conversation)
 
     def reset(self) -> None:
-        """Break the connection at both ends."""
+        """Reset the connection at both ends."""
         self.forget()
         for end in (self.caller_end, self.callee_end):
             end.fail_with_reset()
@@ -192,7 +192,7 @@ class VirtualConnection:
 
 
 class Segment(msgspec.Struct, gc=False):
-    """Bytes that were sent at one moment; `ended` if the sender closed then."""
+    """Bytes sent at one instant. `ended` is true if the end of the stream follows them."""
 
     sent: float
     data: bytearray = msgspec.field(default_factory=bytearray)
@@ -298,7 +298,7 @@ class VirtualTransport(asyncio.Transport):
     def _current_segment(self) -> Segment | None:
         """Return the segment that is sent now, or None if it is lost.
 
-        After a loss, all later ones are lost too.
+        After a loss, all later segments are lost too.
         """
         connection = self.connection
         now = self._loop.time()

@@ -89,7 +89,7 @@ class VirtualProxies(ProxyServer):
             raise ProxyError(f"toxic {info.name} on {proxy}: {error}") from None
         link = self.links.setdefault(proxy, VirtualLink(proxy))
         if info.name in link.toxics:
-            raise ProxyError(f"toxic {info.name} on {proxy} is there already")
+            raise ProxyError(f"toxic {info.name} on {proxy} already exists")
         armed_class = Matcher if isinstance(checked, Content) else Armed
         armed = armed_class(
             proxy, info.name, kind, DIRECTIONS[stream], checked, since=link.number, flip=flip

@@ -84,7 +84,7 @@ class Tasks:
             )
 
     def _resume(self, task: greenlet) -> None:
-        """Resume a task. It sees no running loop, so it can run one of its own."""
+        """Resume a task. Hide the running loop from it, so that it can start its own."""
         asyncio._set_running_loop(None)
         try:
             task.switch()
