@@ -36,7 +36,7 @@ class BaselineValue(msgspec.Struct, frozen=True, order=True):
         return is_same_verb and direction == self.direction and name == self.value
 
 
-class Baseline(msgspec.Struct, frozen=True):
+class _BaselineFile(msgspec.Struct, frozen=True):
     """The content of the file."""
 
     values: tuple[BaselineValue, ...]
@@ -50,7 +50,7 @@ class Comparison(msgspec.Struct, frozen=True):
     missing: tuple[BaselineValue, ...]
 
 
-_BASELINE_DECODER = msgspec.json.Decoder(Baseline)
+_BASELINE_DECODER = msgspec.json.Decoder(_BaselineFile)
 
 BaselineReader = Callable[[Sequence[Candidate]], tuple[BaselineValue, ...]]
 """Returns the values of a baseline.
@@ -117,7 +117,7 @@ def write_baseline(path: Path, values: Iterable[JudgedValue]) -> int:
         if value.verdict is Protection.PROTECTED:
             noticed_by[value.planned.kind, value.planned.direction, value.name] = value.noticed_by
     if noticed_by:
-        content = msgspec.json.encode(mask_data(Baseline(_sorted_values(noticed_by))))
+        content = msgspec.json.encode(mask_data(_BaselineFile(_sorted_values(noticed_by))))
         path.parent.mkdir(parents=True, exist_ok=True)
         path.write_bytes(msgspec.json.format(content, indent=1) + b"\n")
     return len(noticed_by)

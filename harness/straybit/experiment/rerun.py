@@ -66,7 +66,7 @@ ServiceStates = Mapping[str, Counter[str]]
 """The lines that describe the data of each service."""
 
 
-class Services(Protocol):
+class ApplicationServices(Protocol):
     """The services of an application that keep running between the runs of a subject."""
 
     def revive(self) -> None:
@@ -125,7 +125,7 @@ class RerunDriver(Generic[F]):
         self,
         runner: Runner,
         network: ProxiedNetwork[F],
-        services: Services | None = None,
+        services: ApplicationServices | None = None,
         *,
         drains: bool = False,
     ) -> None:

@@ -10,17 +10,17 @@ from straybit.journal.records import Detail
 DETAIL_OF = "check"
 
 
-class Entry(msgspec.Struct, frozen=True, omit_defaults=True, tag_field="type"):
+class CheckEntry(msgspec.Struct, frozen=True, omit_defaults=True, tag_field="type"):
     """The content of a `Detail`."""
 
 
-class NotesEntry(Entry, frozen=True, tag="notes"):
+class NotesEntry(CheckEntry, frozen=True, tag="notes"):
     """The notes below the result. They replace those of any earlier entry."""
 
     notes: tuple[str, ...] = ()
 
 
-class MessageEntry(Entry, frozen=True, tag="message"):
+class MessageEntry(CheckEntry, frozen=True, tag="message"):
     """The beginning of a message in which a bit was flipped, as the page shows it.
 
     Line ends are parts of their own, so that masking a header cannot swallow the next line.
@@ -31,7 +31,7 @@ class MessageEntry(Entry, frozen=True, tag="message"):
     is_cut: bool = False
 
 
-class FlipEntry(Entry, frozen=True, tag="flip"):
+class FlipEntry(CheckEntry, frozen=True, tag="flip"):
     """One flip. `id` is that of its `Trial`, which has the receipt and the command to repeat it.
 
     `message` is the number of a `MessageEntry`, and `position` the flipped character in it.
@@ -43,7 +43,7 @@ class FlipEntry(Entry, frozen=True, tag="flip"):
     position: int | None = None
 
 
-class UnconfirmedEntry(Entry, frozen=True, tag="unconfirmed"):
+class UnconfirmedEntry(CheckEntry, frozen=True, tag="unconfirmed"):
     """An earlier flip that had a different result when it was repeated."""
 
     id: str
@@ -52,7 +52,7 @@ class UnconfirmedEntry(Entry, frozen=True, tag="unconfirmed"):
 AnyEntry = NotesEntry | MessageEntry | FlipEntry | UnconfirmedEntry
 
 
-def to_detail(entry: Entry) -> Detail:
+def to_detail(entry: CheckEntry) -> Detail:
     """Return the journal record for an entry."""
     # Not converted to built-in types first: the gate would take enums for text, and may mask them.
     return Detail(of=DETAIL_OF, data={"entry": entry})

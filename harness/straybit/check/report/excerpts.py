@@ -22,7 +22,7 @@ CONTEXT_BYTES = 256
 _LINE_ENDS = {ord("\r"): "␍", ord("\n"): "␊"}
 
 
-class Excerpt(NamedTuple):
+class MessageExcerpt(NamedTuple):
     """The beginning of a message, with `***` for each secret and one character for other bytes.
 
     `positions` maps the offsets of the bytes that are shown to their places in `text`.
@@ -33,7 +33,7 @@ class Excerpt(NamedTuple):
     is_cut: bool
 
 
-def excerpt_of(message: CapturedMessage) -> Excerpt:
+def excerpt_of(message: CapturedMessage) -> MessageExcerpt:
     """Return the beginning of a message."""
     # Read past the cutoff, so that a secret that spans the cutoff is still recognised.
     data = message.data[: MAX_EXCERPT_BYTES + CONTEXT_BYTES]
@@ -46,7 +46,7 @@ def excerpt_of(message: CapturedMessage) -> Excerpt:
             text += _character_for(byte)
         elif offset - 1 not in hidden:
             text += MASK  # mask now, so that the journal's gate does not shift positions
-    return Excerpt(text, positions, is_cut=len(message.data) > MAX_EXCERPT_BYTES)
+    return MessageExcerpt(text, positions, is_cut=len(message.data) > MAX_EXCERPT_BYTES)
 
 
 def split_at_line_ends(text: str) -> tuple[str, ...]:

@@ -10,7 +10,7 @@ import msgspec
 from straybit.capture.messages import CapturedMessage
 from straybit.check.judge import FlipResult, outcome_of
 from straybit.check.report.entries import (
-    Entry,
+    CheckEntry,
     FlipEntry,
     MessageEntry,
     NotesEntry,
@@ -121,7 +121,7 @@ class CheckJournal:
         self._result = result
         self._messages = {target.key: target.sent for target in result.targets}
 
-    def _write_entry(self, entry: Entry) -> None:
+    def _write_entry(self, entry: CheckEntry) -> None:
         self._journal.write(to_detail(entry))
 
     def _log(self, subject: str, what: str, **fields: str) -> None:
