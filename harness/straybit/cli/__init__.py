@@ -49,7 +49,7 @@ SECTIONS = {
 }
 """The sections of `straybit --help`. All other commands are listed under "Tools"."""
 _NO_ARGUMENTS = getattr(click.exceptions, "NoArgsIsHelpError", ())
-"""What a group raises if no command is given.
+"""The exception that a click group raises if no command is given.
 
 Before version 8.2, click prints the help itself and exits with 0.
 """
@@ -96,7 +96,7 @@ def cli() -> None:
     Exit codes: 0 if every expectation was met, 1 if one was not, 2 if there is no verdict
     (an invalid trial, wrong usage, or something missing on this machine), 130 after Ctrl-C.
     """
-    # The command has been imported. Searching its modules for garbage would slow down the exit.
+    # Exclude the modules imported so far from garbage collection, which would slow the exit.
     gc.freeze()
 
 

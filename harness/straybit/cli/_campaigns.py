@@ -1,4 +1,4 @@
-"""What the commands for stepped trials share: options, journals, and finding a trial."""
+"""Helpers for the commands that run stepped trials: options, journals and trial lookup."""
 
 from __future__ import annotations
 
@@ -33,7 +33,7 @@ MAX_NODES = 1000
 def stepped_options(command: Callable[..., None]) -> Callable[..., None]:
     """Add the options that describe the cluster of stepped trials.
 
-    The command gets them as `setup`.
+    They are passed to the command as one argument, `setup`.
     """
 
     @together(
@@ -138,7 +138,7 @@ def compare_outcomes(name: str, then: Outcome, now: Outcome, say: Callable[[str]
 
 
 def _find_in_campaigns(trial_id: str, folder: Path | None) -> tuple[TrialSpec, Trial | None, str]:
-    """Return the trial's spec, its record if it was played, and its backend. Raises StoreError."""
+    """Return the trial's spec, its record if it was run, and its backend. Raises StoreError."""
     for candidate in list_folders(DATABASE, folder):
         try:
             store = read_campaign(candidate)

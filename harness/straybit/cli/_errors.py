@@ -26,7 +26,7 @@ _USER_ERRORS = (
 
 @contextmanager
 def one_line(*others: type[Exception]) -> Iterator[None]:
-    """Turn known errors, and these `others`, into a usage error of one line, with exit code 2."""
+    """Convert known errors, and those in `others`, to a one-line usage error (exit code 2)."""
     errors: tuple[type[Exception], ...] = (*_USER_ERRORS, *others)
     try:
         yield

@@ -38,7 +38,7 @@ def report_error(error: BaseException, stop_requests: Sequence[KeyboardInterrupt
 
 
 def exit_code_after(interrupt: KeyboardInterrupt | None) -> int:
-    """Return 128 plus the number of the signal, or the code for no verdict if there was none."""
+    """Return 128 plus the signal number, or NO_VERDICT if no signal stopped the command."""
     if interrupt is None or isinstance(interrupt, TimeLimitReached):
         return NO_VERDICT
     if isinstance(interrupt, Terminated):
@@ -103,7 +103,7 @@ def _find_cleanup_failure(error: BaseException) -> BaseException | None:
 
 
 def _find_leftovers(error: BaseException) -> str:
-    """Return what a backend could not stop, in words, or an empty string."""
+    """Return a description of the resources that a backend left behind, or an empty string."""
     for cause in chain(error):
         if isinstance(cause, BackendError) and cause.left:
             return cause.left

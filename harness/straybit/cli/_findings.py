@@ -29,7 +29,7 @@ from straybit.report.write import load_result
 REPEATABLE_COMMANDS = ("replay", "run", "demo", "check", "follow")
 """The commands of straybit that a journal may name for repeating a trial."""
 _REPEAT = "repeat"
-"""The name of a folder with a repeated trial, or the first word of that name."""
+"""Folders of repeated trials have this name, or start with it."""
 
 
 class Finding(NamedTuple):
@@ -40,7 +40,7 @@ class Finding(NamedTuple):
 
 
 class NotFoundError(LookupError):
-    """No journal has the trial. The message says where it was looked for."""
+    """No journal has the trial. The message says which folders were searched."""
 
 
 def find_trial(trial_id: str, folder: Path | None) -> Finding:
@@ -59,7 +59,7 @@ def _search(folder: Path | None, wanted: str, matches: Callable[[Trial], bool]) 
 
     problem = f"no run in {folder or 'straybit-out'} has {wanted}; its result.json lists them"
     # A repeated trial is numbered from 1 again, and must not hide the first trial of the original.
-    for run_folder in sorted(list_folders(JOURNAL, folder), key=_holds_a_repeat):
+    for run_folder in sorted(list_folders(JOURNAL, folder), key=_is_repeat_folder):
         result = load_result(run_folder)
         findings = [finding for finding in _findings_of(result) if matches(finding.trial)]
         if findings:
@@ -88,7 +88,7 @@ def _worst_first(outcome: Outcome) -> tuple[bool, int]:
     return outcome is Outcome.INVALID, outcome.rank
 
 
-def _holds_a_repeat(folder: Path) -> bool:
+def _is_repeat_folder(folder: Path) -> bool:
     return folder.name.partition("-")[0] == _REPEAT
 
 
@@ -101,7 +101,7 @@ def repeat_finding(
 ) -> int:
     """Print and run the command that repeats a trial, and compare the outcomes.
 
-    Return 0 if the outcome is the same, 1 if it is not, and 2 if there is no valid one.
+    Return 0 if the outcomes are equal, 1 if they differ, and 2 if the repeat is INVALID.
     Raises click.UsageError if the command is not one that straybit runs.
     """
     command_line = replay_command(finding.run, finding.trial)
@@ -130,7 +130,7 @@ def repeat_finding(
 
 
 def _runnable_words(command_line: str, trial_id: str) -> list[str]:
-    """Return the words of a command from a journal. Raises click.UsageError if it may not run."""
+    """Split a journal's command into words. Raises click.UsageError if it is not allowed."""
     try:
         words = split_command(command_line)
     except ValueError:
@@ -164,7 +164,7 @@ def _journal_times(folder: Path) -> dict[Path, int]:
 
 
 def _load_new_result(folder: Path, earlier_journals: dict[Path, int]) -> RunResult:
-    """Return the result of the repeat. A journal from before it must not be taken for that."""
+    """Return the result of the repeat, ignoring journals that the repeat did not write."""
     for path, changed_at in _journal_times(folder).items():
         if earlier_journals.get(path) != changed_at:
             return load_result(path.parent)

@@ -110,7 +110,7 @@ def replay_stepped(
 ) -> int:
     """Run a campaign's trial, or flips, step by step as a campaign does. Return the exit code.
 
-    An empty `backend` means the campaign's own, or `sim`.
+    If `backend` is empty, use the campaign's backend, or `sim` for flip ids.
     """
     with one_line():
         spec, original, original_backend = find_spec(ids, campaign, setup)

@@ -71,7 +71,7 @@ class _Duration(click.ParamType):  # type: ignore[type-arg]  # not generic in cl
 class Percentage(click.ParamType):  # type: ignore[type-arg]  # not generic in click 8.1
     """A percentage such as `60%`; the value is a share from 0 to 1.
 
-    An ambiguous number, such as 0.9, is read as `bare_fraction` says, and prints a warning.
+    An ambiguous number, such as 0.9, is read according to `bare_fraction`, with a warning.
     """
 
     name = "percent"
@@ -161,7 +161,7 @@ def emit(value: object) -> None:
 
 
 def emit_or_print(value: object, lines: Iterable[str], *, as_json: bool) -> None:
-    """Print the result of a command: `value` as JSON, or `lines` for people."""
+    """Print the result of a command: `value` as JSON, or the human-readable `lines`."""
     if as_json:
         emit(value)
         return
@@ -172,7 +172,7 @@ def emit_or_print(value: object, lines: Iterable[str], *, as_json: bool) -> None
 def fresh_folder(out: Path | None, name: str) -> Path:
     """Create and return the folder of a run.
 
-    Raises click.BadParameter if that fails, or it already has a run.
+    Raises click.BadParameter if the folder cannot be created, or already contains a run.
     """
     folder = out or Path("straybit-out") / name
     with bad_parameter("--out"):

@@ -9,7 +9,7 @@ import sys
 from collections.abc import Sequence
 from contextlib import suppress
 
-STOP_WITHIN_S = 15.0
+STOP_TIMEOUT_S = 15.0
 """How long an interrupted pytest may take to clean up before it is killed."""
 _STDERR_FD = 2
 
@@ -17,7 +17,7 @@ _STDERR_FD = 2
 def run_pytest(arguments: Sequence[str], *, to_stderr: bool) -> None:
     """Run the pytest of this installation, and wait for it.
 
-    With `to_stderr`, its output goes to standard error.
+    If `to_stderr` is true, pytest's output goes to standard error.
     """
     # In its own session, pytest gets an interrupt only from us, and not from the terminal too.
     with subprocess.Popen(
@@ -34,11 +34,11 @@ def run_pytest(arguments: Sequence[str], *, to_stderr: bool) -> None:
 
 
 def _stop(process: subprocess.Popen[bytes]) -> None:
-    """Interrupt the process group as Ctrl-C would, and kill whatever is left after a while."""
+    """Interrupt the process group as Ctrl-C would, and kill it after the grace period."""
     try:
         with suppress(ProcessLookupError, subprocess.TimeoutExpired):
             os.killpg(process.pid, signal.SIGINT)
-            process.wait(STOP_WITHIN_S)
+            process.wait(STOP_TIMEOUT_S)
     finally:
         with suppress(ProcessLookupError, PermissionError):
             os.killpg(process.pid, signal.SIGKILL)

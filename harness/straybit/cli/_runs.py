@@ -26,7 +26,8 @@ def record_run(
 ) -> Iterator[Journal]:
     """Begin the journal in `folder`, and end it after the block.
 
-    An error in the block is recorded under `what`, and is not raised. Nor is TimeLimitReached.
+    Errors in the block, including TimeLimitReached, are recorded instead of raised.
+    `what` names the activity in the recorded error.
     """
     with Journal(folder / JOURNAL, clock=now) as journal:
         journal.write(describe_run(command=command_line(), id=folder.name, **head))
@@ -39,7 +40,7 @@ def record_run(
 
 @contextmanager
 def reports_on_error(folder: Path) -> Iterator[None]:
-    """Report what was finished if the block raises an error or is interrupted."""
+    """Write reports of the partial run if the block raises an error or is interrupted."""
     try:
         yield
     except BaseException:

@@ -19,7 +19,7 @@ from straybit.report.terminal import print_result
 
 
 def busy(what: str) -> AbstractContextManager[object]:
-    """Show on a terminal that `what` is under way; elsewhere, print nothing."""
+    """Show a spinner labelled `what` during the block, if standard error is a terminal."""
     console = Console(stderr=True)
     if not console.is_terminal:
         return nullcontext()
@@ -27,7 +27,7 @@ def busy(what: str) -> AbstractContextManager[object]:
 
 
 class Screen:
-    """Prints text for people: to standard output, or to standard error if the output is JSON."""
+    """Prints human-readable text to standard output, or to standard error in JSON mode."""
 
     def __init__(self, *, as_json: bool) -> None:
         self.as_json = as_json

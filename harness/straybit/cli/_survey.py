@@ -127,7 +127,7 @@ def _prepare_s3(options: _Options, repeat: Flip | None) -> Iterator[_Check]:
 
 
 def _run(check: _Check, options: _Options) -> int:
-    """Play the trials, write the files and print the result. Return the exit code."""
+    """Run the trials, write the files and print the result. Return the exit code."""
     name = options.words[0]
     folder = fresh_folder(options.out if is_given("out") else None, run_id(name, options.seed))
     settings = ", ".join(f"{key}={value}" for key, value in options.settings)
@@ -142,15 +142,15 @@ def _run(check: _Check, options: _Options) -> int:
             defended=settings or "no extra settings",
             not_tested=tuple(check.notes),
         ) as journal:
-            _play(check, options, journal)
+            _run_trials(check, options, journal)
     finally:  # also after Ctrl-C
         result = write_reports(folder)
         _print_result(check, result, folder, as_json=options.as_json)
     return exit_code(result.verdict)
 
 
-def _play(check: _Check, options: _Options, journal: Journal) -> None:
-    """Write each trial to the journal, and then the conclusions, even if the run breaks off."""
+def _run_trials(check: _Check, options: _Options, journal: Journal) -> None:
+    """Write each trial to the journal, and then the conclusions, even if the run is aborted."""
     probes = []
     for number, flip in enumerate(check.flips, 1):
         planned = PlannedTrial(f"t{number:03}", (flip,), replay=_repeat_command(options, flip))
@@ -208,7 +208,7 @@ def _print_result(check: _Check, result: RunResult, folder: Path, *, as_json: bo
         _say(line, err=as_json)
 
     label = "no verdict" if result.verdict is Verdict.NO_VERDICT else "incomplete"
-    # Controls fail together on a busy machine, and one line says enough about that.
+    # Controls fail together on a busy machine, so print only one line per kind of reason.
     reasons = {reason.partition(" (")[0]: reason for reason in result.reasons}
     for reason in reasons.values():
         _say(f"straybit: {label}: {reason}", err=True)

@@ -98,8 +98,9 @@ def command(
     with one_line():
         specs = choose_trials(size, nodes=nodes, seed=seed, served="sim" not in backends)
     folder = fresh_folder(out, run_id("agree", seed, *backends))
-    passes = dict(_name_passes([*backends, *[backends[-1]] * (times - 1)]))
-    played: dict[str, dict[str, Trial]] = {name: {} for name in passes}
+    extra_passes = [backends[-1]] * (times - 1)
+    passes = dict(_name_passes([*backends, *extra_passes]))
+    by_pass: dict[str, dict[str, Trial]] = {name: {} for name in passes}
 
     with one_line():
         try:
@@ -113,10 +114,10 @@ def command(
             ) as journal:
                 try:
                     with busy(f"trying {size} flips on {', '.join(backends)}"):
-                        for name in _play_passes(passes, specs, played, folder, lanes, time_s):
-                            click.echo(f"{name}: {len(played[name])} trials done", err=as_json)
+                        for name in _run_passes(passes, specs, by_pass, folder, lanes, time_s):
+                            click.echo(f"{name}: {len(by_pass[name])} trials done", err=as_json)
                 finally:
-                    comparison = gate.mask_data(agreement(specs, played))
+                    comparison = gate.mask_data(agreement(specs, by_pass))
                     for record in (*tabulate(comparison), *conclude(comparison, at_least)):
                         journal.write(record)
                     _report(comparison, folder, as_json=as_json)
@@ -135,17 +136,18 @@ def _name_passes(backends: Sequence[str]) -> Iterator[tuple[str, str]]:
         yield name, backend
 
 
-def _play_passes(
+def _run_passes(
     passes: dict[str, str],
     specs: Sequence[TrialSpec],
-    played: dict[str, dict[str, Trial]],
+    by_pass: dict[str, dict[str, Trial]],
     folder: Path,
     lanes: int,
     time_s: float | None,
 ) -> Iterator[str]:
-    """Play each pass, add its trials to `played`, and yield its name.
+    """Run each pass, add its trials to `by_pass`, and yield its name.
 
-    The passes share the time that is left equally. Each plays only what the one before finished.
+    The remaining time is divided equally between the remaining passes.
+    Each pass runs only the trials that the previous pass finished.
     """
     began = time.monotonic()
     for index, (name, backend) in enumerate(passes.items()):
@@ -155,12 +157,12 @@ def _play_passes(
         if time_s is not None:
             left_s = time_s - (time.monotonic() - began)
             limits = ExperimentLimits(time_s=left_s / (len(passes) - index))
-        _play_pass(backend, specs, played[name], folder / name, lanes, limits)
-        specs = [spec for spec in specs if spec.id in played[name]]
+        _run_pass(backend, specs, by_pass[name], folder / name, lanes, limits)
+        specs = [spec for spec in specs if spec.id in by_pass[name]]
         yield name
 
 
-def _play_pass(
+def _run_pass(
     backend: str,
     specs: Sequence[TrialSpec],
     trials: dict[str, Trial],
@@ -168,7 +170,7 @@ def _play_pass(
     lanes: int,
     limits: ExperimentLimits,
 ) -> None:
-    """Play the specs on one backend, add them to `trials`, and write each attempt to a journal."""
+    """Run the specs on one backend, add them to `trials`, and write each attempt to a journal."""
     folder.mkdir()
     setup = specs[0].setup
     head = describe_run(

@@ -182,7 +182,7 @@ def command(
                 command=command_line(),
                 progress=progress,
             )
-        del store  # the files are made from the journals, and a large campaign fits in memory once
+        del store  # free the memory, because write_files loads the whole campaign again
         bit_map, result = write_files(folder)
 
     _print_map(bit_map, folder, tally, as_json=as_json)
@@ -213,7 +213,7 @@ def _record_on_target(
 def _make_folder(out: Path | None, plan: Plan) -> Path:
     """Create a folder for the campaign and return it.
 
-    Raises OSError, and StoreError if it has a campaign already.
+    Raises OSError, and StoreError if the folder already contains a campaign.
     """
     selector = plan.message.aimed
     name = f"campaign-{selector.link.replace(':', '+')}-{selector.kind}"
@@ -230,7 +230,7 @@ def _make_folder(out: Path | None, plan: Plan) -> Path:
 
 @contextmanager
 def _write_files_on_error(folder: Path, *, as_json: bool) -> Iterator[None]:
-    """Report the finished trials if the block breaks off, and raise its error again."""
+    """Report the finished trials if the block raises an error, then re-raise the error."""
     try:
         yield
     except BaseException:
@@ -261,7 +261,7 @@ def _show_progress(*, as_json: bool) -> Iterator[Callable[[Tally], None]]:
 
 
 def _print_map(bit_map: Map, folder: Path, tally: Tally | None, *, as_json: bool) -> None:
-    """Print the map, and how the session went. `tally` is None if it broke off."""
+    """Print the map, and the run's statistics. `tally` is None if the run was aborted."""
     lines = map_text(bit_map).rstrip().split("\n")
     if tally is None:
         lines.append(f"stopped early; continue with --resume {folder}")

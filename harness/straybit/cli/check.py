@@ -200,7 +200,7 @@ def command(
 
 
 def _arguments() -> tuple[str, ...]:
-    """Return the arguments behind `straybit check`, without passwords and without `--repeat`."""
+    """Return the arguments after `straybit check`, without passwords and without `--repeat`."""
     arguments = []
     remaining = iter(mask_command(sys.argv[2:]))
     for word in remaining:
@@ -256,7 +256,7 @@ def _run(
 def _progress(
     flips: int, record: Callable[[Repetition], None]
 ) -> Iterator[Callable[[Repetition], None]]:
-    """Show a progress bar on a terminal. Yield a function that records a flip and advances it."""
+    """Show a progress bar on a terminal. Yield a callback for each finished flip."""
     console = Console(stderr=True)
     columns = (BarColumn(), MofNCompleteColumn(), TextColumn("flips"), TimeRemainingColumn())
     with Progress(

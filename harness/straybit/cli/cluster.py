@@ -29,7 +29,7 @@ from straybit.targets.reference.standing.status import Status, read_status
 STANDING_BACKENDS = [name for name in BACKENDS if name != "sim"]
 """Backends whose clusters other processes can reach.
 
-Virtual time only advances while its own process waits.
+The simulator is excluded: its virtual time advances only inside its own process.
 """
 MAX_PRINTED_DISAGREEMENTS = 10
 """Maximum number of disagreements to print; `--json` has all of them."""
@@ -58,7 +58,7 @@ cluster_option = option(
 
 
 def open_cluster(folder: Path) -> AbstractContextManager[Cluster]:
-    """Connect to the cluster that `--cluster` stands for; see `find_cluster`."""
+    """Connect to the cluster that `--cluster` names; see `find_cluster`."""
     return find_cluster(folder, say=lambda text: click.echo(quote(text), err=True))
 
 
@@ -78,8 +78,10 @@ def command() -> None:
 def up(folder: Path, settings: Settings, as_json: bool) -> None:
     """Start the cluster, and print its addresses."""
     with busy("starting the cluster"):
-        card = start(settings, folder)
-    emit_or_print(_as_json(card, folder), _describe_cluster(card, folder), as_json=as_json)
+        cluster_file = start(settings, folder)
+    emit_or_print(
+        _as_json(cluster_file, folder), _describe_cluster(cluster_file, folder), as_json=as_json
+    )
 
 
 @command.command("down")
@@ -117,46 +119,46 @@ def _url(address: tuple[str, int]) -> str:
     return f"http://{host}:{port}"
 
 
-def _as_json(card: ClusterFile, folder: Path) -> dict[str, object]:
+def _as_json(cluster_file: ClusterFile, folder: Path) -> dict[str, object]:
     nodes = [
         {"name": service.name, "kind": str(service.kind), "region": service.region}
-        for service in card.wanted.topology.services()
+        for service in cluster_file.wanted.topology.services()
     ]
     return {
-        "endpoint": next(iter(card.endpoints.values()), ""),
-        "endpoints": card.endpoints,
-        "access_key": card.access_key,
-        "secret_key": card.secret_key,
+        "endpoint": next(iter(cluster_file.endpoints.values()), ""),
+        "endpoints": cluster_file.endpoints,
+        "access_key": cluster_file.access_key,
+        "secret_key": cluster_file.secret_key,
         "nodes": nodes,
-        "proxy": _url(card.proxy),
-        "network": _url(card.network or card.proxy),
-        "backend": card.wanted.backend,
-        "defences": sorted(card.wanted.defences),
+        "proxy": _url(cluster_file.proxy),
+        "network": _url(cluster_file.network or cluster_file.proxy),
+        "backend": cluster_file.wanted.backend,
+        "defences": sorted(cluster_file.wanted.defences),
         "folder": str(folder),
     }
 
 
-def _describe_cluster(card: ClusterFile, folder: Path) -> Iterator[str]:
+def _describe_cluster(cluster_file: ClusterFile, folder: Path) -> Iterator[str]:
     """Yield the lines that give the endpoint, the credentials, and commands to try."""
-    counts = Counter(str(service.kind) for service in card.wanted.topology.services())
+    counts = Counter(str(service.kind) for service in cluster_file.wanted.topology.services())
     services = ", ".join(f"{count} {kind}" for kind, count in counts.items())
-    endpoints = [*card.endpoints.values()]
+    endpoints = [*cluster_file.endpoints.values()]
     url = endpoints[0]
-    proxy = _url(card.proxy)
+    proxy = _url(cluster_file.proxy)
 
     yield f"The cluster is up: {services}, with a proxy on every link."
     yield f"  endpoint    {', '.join(endpoints)}"
-    yield f"  access key  {card.access_key}"
-    yield f"  secret key  {card.secret_key}"
+    yield f"  access key  {cluster_file.access_key}"
+    yield f"  secret key  {cluster_file.secret_key}"
     yield f"  proxy       {proxy}"
-    if card.network is not None:
-        yield f"  network     {_url(card.network)}, Toxiproxy, for network faults"
-    yield f"  defences    {', '.join(sorted(card.wanted.defences)) or 'none'}"
+    if cluster_file.network is not None:
+        yield f"  network     {_url(cluster_file.network)}, Toxiproxy, for network faults"
+    yield f"  defences    {', '.join(sorted(cluster_file.wanted.defences)) or 'none'}"
     yield f"  logs        {folder / 'logs'}"
     yield "Try:"
     yield (
-        f"  export AWS_ACCESS_KEY_ID={card.access_key} AWS_SECRET_ACCESS_KEY={card.secret_key} "
-        "AWS_REGION=us-east-1"
+        f"  export AWS_ACCESS_KEY_ID={cluster_file.access_key} "
+        f"AWS_SECRET_ACCESS_KEY={cluster_file.secret_key} AWS_REGION=us-east-1"
     )
     yield f"  aws --endpoint-url {url} s3 mb s3://photos"
     yield f"  aws --endpoint-url {url} s3 cp README.md s3://photos/"

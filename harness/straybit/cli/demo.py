@@ -36,12 +36,12 @@ from straybit.targets.reference.settings import Settings, sizes_of
 from straybit.trial.budgets import replay_options
 from straybit_nodes.defences import parse_defences
 
-WORKER_STOPS_WITHIN_S = 10.0
+WORKER_STOP_TIMEOUT_S = 10.0
 """How long an interrupted worker may take to write its report before it is killed."""
 
 
 class DemoRun(NamedTuple):
-    """One of the demo's runs, and what is printed before it begins."""
+    """One of the demo's runs, and the introduction that is printed before it."""
 
     scenario: str
     defences: str
@@ -49,12 +49,12 @@ class DemoRun(NamedTuple):
 
     @property
     def folder(self) -> str:
-        """The name of its folder."""
+        """The name of the run's folder."""
         return f"{self.scenario}-{self.defences}"
 
     @property
     def expect(self) -> Verdict:
-        """Its expected verdict: without defences it fails, as in 2008."""
+        """The expected verdict. A run without defences fails, as in 2008."""
         return Verdict.NOT_MET if self.defences == "none" else Verdict.MET
 
     def settings(self, demo: Settings) -> Settings:
@@ -198,7 +198,7 @@ def _start_in_parallel(
             for worker in workers:
                 worker.terminate()
             for worker in workers:
-                worker.join(WORKER_STOPS_WITHIN_S)
+                worker.join(WORKER_STOP_TIMEOUT_S)
                 worker.kill()
             raise
 

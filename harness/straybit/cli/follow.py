@@ -35,7 +35,7 @@ from straybit_faults.client import ProxyError
 
 DEFAULT_FOLDER = Path("straybit-out/follow")
 REPEAT_FOLDER = Path("straybit-out/follow-repeat")
-"""A repeated hop has a folder of its own, so that the report on the whole route stays."""
+"""A separate folder for a repeated hop, so that the report on the whole route is kept."""
 
 MAX_SUGGESTED_VALUES = 3
 
@@ -140,7 +140,7 @@ def command(
         try:
             with _recording(out, options, earlier) as recorder:
                 other_values = _follow(options, recorder, time_s)
-        finally:  # a run that breaks off still reports the hops that it finished
+        finally:  # an aborted run still reports the hops that it finished
             result = _write_files(out, baseline)
             _print_route(out, other_values, prints_json=prints_json)
     for expectation in result.expectations:
@@ -177,7 +177,7 @@ def _check_options(options: FollowOptions, baseline: Path | None) -> None:
 
 @contextmanager
 def _recording(folder: Path, options: FollowOptions, baseline: Route | None) -> Iterator[Recorder]:
-    """Keep the journal of the run, including the reason if the block breaks off."""
+    """Yield a recorder for the run's journal. Record any error that the block raises."""
     with Journal(folder / JOURNAL) as journal:
         recorder = Recorder(journal, options)
         try:
@@ -223,7 +223,7 @@ def _open_subject(options: FollowOptions) -> AbstractContextManager[ValueTracer]
 
 
 def _write_files(folder: Path, baseline: Path | None) -> RunResult:
-    """Write the reports. If way.json is the baseline, only a full answer may replace it."""
+    """Write the reports. If way.json is the baseline, replace it only after a complete run."""
     route_file = folder / ROUTE_FILE
     if not _is_same_file(route_file, baseline):
         return rewrite(folder)

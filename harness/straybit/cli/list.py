@@ -45,7 +45,7 @@ def _links() -> list[_Row]:
 
 
 def _wires() -> Iterator[tuple[str, Wire]]:
-    """Yield each wire with its name. One that cannot be loaded is named on standard error."""
+    """Yield each wire with its name. Report wires that fail to load on standard error."""
     for name in wire_names():
         try:
             yield name, find_wire(name)
@@ -86,7 +86,7 @@ def _faults() -> list[_Row]:
 
 
 _FIELDS_HEADER = ["FIELD", "MESSAGE", "WIRE", "CLASS", "BITS"]
-"""Only the list of fields has a header. The columns of the others explain themselves."""
+"""Only the list of fields has a header. The other lists are self-explanatory."""
 LISTS = {
     "scenarios": _scenarios,
     "defences": _defences,

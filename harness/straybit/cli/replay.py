@@ -185,7 +185,7 @@ def _look_up(ids: Sequence[str], run_folder: Path | None, topology: Topology) ->
 
 
 def _problem_on_cluster(flips: Sequence[Flip], topology: Topology) -> str:
-    """Return why the reference cluster cannot have these flips, or an empty string if it can."""
+    """Return why these flips do not fit the reference cluster, or an empty string if they do."""
     try:
         for flip in flips:
             check_flip(flip, topology)

@@ -77,7 +77,7 @@ def command(
 def _search(
     spec: TrialSpec, backend: str, time_s: float | None, journal: Journal, steps: list[ShrinkResult]
 ) -> None:
-    """Shrink a trial. Add each smaller one to the journal and to `steps`, and then the result."""
+    """Shrink a trial. Record each smaller trial, then the result, in the journal and `steps`."""
 
     def record(step: ShrinkResult) -> None:
         # Shrinking preserves the outcome on purpose, so a dangerous one is no failure here.

@@ -21,9 +21,9 @@ IDLE_S = 1.0
 
 @dataclass(frozen=True, kw_only=True)
 class Baseline:
-    """What the test does without a flip.
+    """The recorded behaviour of the test without a flip.
 
-    `idle` has what services send while no test runs; that is not flipped.
+    `idle` has the messages that services send while no test runs. They are not flipped.
     `contents` is what the messages of all runs but the first have in common.
     `states` has the output of each service's `state` command.
     """
@@ -44,7 +44,7 @@ class Baseline:
 
 
 def record_baseline(driver: FollowDriver, idle_s: float = IDLE_S) -> Baseline:
-    """Run the test without a flip. Raises TraceError if it fails, or if no proxy sees a message."""
+    """Record the baseline runs. Raises TraceError if the test fails or no proxy sees a message."""
     services = driver.services
     driver.network.exchange()  # discards the traffic of the application's start
     idle = _listen(driver, idle_s)
@@ -60,8 +60,10 @@ def record_baseline(driver: FollowDriver, idle_s: float = IDLE_S) -> Baseline:
             raise TraceError(
                 f"The test does not pass without a flip: {run.failure}. Make it pass every time."
             )
-        if not runs and _has_late_work(run.messages, _listen(driver, idle_s), idle):
-            driver.rerun.linger_s = idle_s
+        if not runs:
+            after_test = _listen(driver, idle_s)
+            if _has_late_work(run.messages, after_test, idle):
+                driver.rerun.linger_s = idle_s
         runs.append(run.capture)
         if services is not None:
             printed_states.append(services.print_state())
@@ -78,7 +80,7 @@ def record_baseline(driver: FollowDriver, idle_s: float = IDLE_S) -> Baseline:
 
 
 def _listen(driver: FollowDriver, duration_s: float) -> tuple[CapturedMessage, ...]:
-    """Return what is sent while no test runs."""
+    """Return the messages that are sent in the next `duration_s` seconds."""
     time.sleep(duration_s)  # no event signals that the services are idle
     return driver.network.exchange().messages
 

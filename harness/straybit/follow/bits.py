@@ -1,4 +1,7 @@
-"""Choose the bits to flip in one place of a value; pure."""
+"""Choose the bits to flip in one place of a value.
+
+This module does no I/O.
+"""
 
 from __future__ import annotations
 
@@ -16,9 +19,9 @@ PlausibleFlip = tuple[int, str]
 
 
 def choose_flips(plausible: Sequence[PlausibleFlip], seed: int = 0) -> list[PlausibleFlip]:
-    """Return large changes followed by small ones; `plausible` has the largest first.
+    """Return large changes, then small ones. `plausible` must be sorted with the largest first.
 
-    A range check only notices the large ones, so it does not pass for a checksum.
+    A range check misses the small changes, so it cannot be mistaken for a checksum.
     Seed 0 takes the largest and the smallest. Other seeds draw from each half at random.
     """
     per_half = MAX_FLIPS_PER_PLACE // 2

@@ -26,7 +26,7 @@ MAX_RECOVERY_RUNS = 5
 
 
 class FollowNetwork:
-    """The links of an application as a `ProxiedNetwork`. With `control`, flips change nothing."""
+    """An application's links as a `ProxiedNetwork`. If `control` is true, no bit is changed."""
 
     def __init__(self, traffic: ComposeTraffic, *, control: bool = False) -> None:
         self._traffic = traffic
@@ -40,7 +40,7 @@ class FollowNetwork:
         )
 
     def exchange(self, since: float = 0.0) -> Capture:
-        """Return everything since the last call. The driver drains the links before each run."""
+        """Return all traffic since the last call. The driver drains the links before each run."""
         return self._traffic.exchange()
 
     def receipt(self) -> Receipt | None:
@@ -52,7 +52,7 @@ class FollowNetwork:
 
 
 class FollowDriver:
-    """Runs the test, and tells new complaints from those that come without a flip."""
+    """Runs the test, and separates new complaints from those that also occur without a flip."""
 
     def __init__(
         self, runner: Runner, network: FollowNetwork, services: ComposeServices | None
@@ -130,7 +130,7 @@ class FollowDriver:
 
 
 class _History:
-    """What the runs that passed without a flip have shown."""
+    """Messages and complaints of the runs that passed without a flip."""
 
     def __init__(self) -> None:
         self._last_messages: tuple[CapturedMessage, ...] = ()

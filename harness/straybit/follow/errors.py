@@ -2,4 +2,4 @@
 
 
 class TraceError(ValueError):
-    """There is nothing to follow, or the test does not allow it. The message says what to do."""
+    """No value can be followed with this test. The message says why and what to do."""

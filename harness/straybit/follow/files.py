@@ -43,7 +43,7 @@ def rewrite(folder: Path) -> RunResult:
     Raises FileNotFoundError if there is no journal, and OSError if the folder cannot be written.
     """
     route = load_route(folder)
-    # The journal has passed the gate, but more secrets may have become known since.
+    # Mask again: more secrets may have been learned since the journal was written.
     result = gate.mask_data(load_result(folder))
     files = {}
     if route is not None:
@@ -63,9 +63,9 @@ def rewrite(folder: Path) -> RunResult:
 
 
 def load_route(folder: Path) -> Route | None:
-    """Return the route as far as the folder's journal knows it, or None."""
+    """Return the last route in the folder's journal, or None if no route was recorded."""
     latest = None
-    with suppress(JournalRefused):  # the result of the run says so
+    with suppress(JournalRefused):  # `load_result` reports this error
         for record in intact_records(folder / JOURNAL):
             if isinstance(record, Detail) and record.of == DETAIL_OF:
                 latest = record.data.get("route", latest)

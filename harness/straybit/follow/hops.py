@@ -1,4 +1,7 @@
-"""The hops of a value and their verdicts: the content of way.json; pure."""
+"""The hops of a value and their verdicts: the content of way.json.
+
+This module does no I/O.
+"""
 
 from __future__ import annotations
 
@@ -15,7 +18,7 @@ from straybit_faults.wire import Direction
 
 
 class HopVerdict(StrEnum):
-    """What becomes of a flipped bit that leaves a plausible value."""
+    """The effect of a bit flip after which the value is still plausible."""
 
     UNNOTICED = "unnoticed"
     TEST = "test"
@@ -25,15 +28,16 @@ class HopVerdict(StrEnum):
 
 
 OPEN = (HopVerdict.UNNOTICED, HopVerdict.TEST)
-"""Verdicts on damage that no service notices, so that it would reach users."""
+"""Verdicts that mark a hole: no service notices the corruption, so it would reach users."""
 
 MIN_FLIPS_FOR_VERDICT = 2
 """A single flip may be a coincidence."""
 
 
 class FlipVerdict(msgspec.Struct, frozen=True):
-    """One flip: what the value is `now`, which service noticed, and what that service reported.
+    """The result of one flip.
 
+    `now` is the corrupted value. `by` is the service that noticed, and `words` is its complaint.
     `began_clean` is False if damage from an earlier flip may have caused the verdict.
     """
 
@@ -48,10 +52,10 @@ class FlipVerdict(msgspec.Struct, frozen=True):
 class Hop(msgspec.Struct, frozen=True, kw_only=True):
     """One hop of a value, from `sender` to `receiver`, over a connection from `caller` to `callee`.
 
-    `value` is the right value, and `became` what a flip made of it.
+    `value` is the correct value, and `became` is the value after a flip.
     `flips` is the number of delivered flips, of which `noticed` were noticed.
     `noticed_by` has the service and its complaint, or the reason for having no verdict.
-    `spelling` says how the value is written in the message.
+    `spelling` names the encoding of the value in the message.
     `finished` is False if the run ended before the hop had all its flips.
     `replay` is the command that repeats the hop, by passing its `id` to `--repeat`.
     """
@@ -79,9 +83,9 @@ class Hop(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class Route(msgspec.Struct, frozen=True):
-    """The hops of a value, in the order in which it takes them.
+    """The hops of a value, in chronological order.
 
-    Unless the run has `finished`, there may be more hops: some only show after flips on others.
+    If `finished` is false, hops may be missing: some are found only by flips on earlier hops.
     """
 
     value: str
@@ -105,7 +109,7 @@ def lost_protection(before: Route, now: Route) -> list[Hop]:
 
 
 def was_tried_again(hop: Hop, before: Route, now: Route) -> bool:
-    """Return whether the run of `now` got far enough to say something about an earlier hop."""
+    """Return whether the run that produced `now` got far enough to retest a hop of `before`."""
     if now.finished:
         return True
     successors = _successors(hop, before, now)
@@ -115,7 +119,7 @@ def was_tried_again(hop: Hop, before: Route, now: Route) -> bool:
 def _successors(hop: Hop, before: Route, now: Route) -> list[Hop]:
     """Return the hops of `now` that correspond to a hop of `before`.
 
-    If its message has another name now, these are all new messages between the same services.
+    If the hop's message was renamed, return all new messages between the same two services.
     """
     parallel = [other for other in now.hops if other.ends == hop.ends]
     same = [other for other in parallel if other.message == hop.message]
@@ -132,9 +136,9 @@ def hop_of(
     hits: Sequence[FlipVerdict] = (),
     unseen: str = "",
 ) -> Hop:
-    """Return the hop that a kind of message makes, judged by its flips.
+    """Return the hop for a kind of message, with a verdict based on the flips in `hits`.
 
-    `unseen` says why there are none.
+    If `hits` is empty, `unseen` gives the reason.
     """
     link, direction, _, message = kind
     caller, callee = link_ends(link)
@@ -173,7 +177,7 @@ def _explain_no_verdict(hits: Sequence[FlipVerdict]) -> str:
 
 
 def weigh_flips(counts: Counter[HopVerdict]) -> HopVerdict:
-    """Return what the flips of one value showed together.
+    """Combine the verdicts of single flips into the verdict of the hop.
 
     Each verdict needs `MIN_FLIPS_FOR_VERDICT` flips.
     One unnoticed flip does not prove a hole, but it rules out protection.

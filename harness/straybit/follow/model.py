@@ -1,4 +1,4 @@
-"""What the planner, the judge and the driver of `straybit follow` pass to each other."""
+"""Data types shared by the planner, the judge and the driver of `straybit follow`."""
 
 from __future__ import annotations
 
@@ -14,14 +14,14 @@ from straybit.quoting.complaints import Complaint
 from straybit_faults.receipt import Receipt
 
 Signature = tuple[str, str]
-"""What repetitions of a complaint have in common; see `Complaint.kind`."""
+"""A key that is equal for repetitions of a complaint; see `Complaint.kind`."""
 
 Changes = Mapping[Kind, tuple[bytes, bytes]]
-"""Kinds of messages that changed after a flip elsewhere, with their new and their usual bytes."""
+"""Kinds of messages that changed after a flip elsewhere, with their new and baseline bytes."""
 
 
 class Action(Enum):
-    """What the judge can ask of the driver."""
+    """An action that the judge requests from the driver."""
 
     FLIP = auto()
     """Run the test with a flip."""
@@ -52,10 +52,10 @@ class Step:
 
 @dataclass(frozen=True, kw_only=True)
 class Observation:
-    """What one step showed.
+    """The result of one step.
 
     `failure` is None if the test passed. `complaints` are those that baseline runs did not have.
-    `doubtful` has the complaints that also came in runs without a flip.
+    `doubtful` has the complaints that also occurred in runs without a flip.
     `earlier` has the messages of the last run that passed without a flip; they may show old damage.
     """
 
@@ -82,7 +82,7 @@ class Observation:
 class HopResult:
     """The verdict on one kind of message, and the receipts of the flips that support it.
 
-    `changes` has what all flips so far have changed in other messages.
+    `changes` has the changes that the flips so far have caused in other messages.
     """
 
     kind: Kind

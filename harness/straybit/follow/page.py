@@ -1,4 +1,4 @@
-"""A route as a picture, a page and Markdown, without scripts or network access; pure."""
+"""Render a route as SVG, HTML and Markdown. The output needs no scripts or network access."""
 
 from __future__ import annotations
 
@@ -70,7 +70,10 @@ def _headline(route: Route | None) -> str:
 
 
 def _colour(route: Route | None, result: RunResult) -> Verdict:
-    """Return the verdict in whose colour the header is shown. Unlike the exit code, holes count."""
+    """Return the verdict that sets the header's colour.
+
+    A hole counts as a failure here, although it does not affect the exit code.
+    """
     if route is None:
         return Verdict.NO_VERDICT
     verdicts = {hop.verdict for hop in route.hops}
@@ -82,7 +85,7 @@ def _colour(route: Route | None, result: RunResult) -> Verdict:
 
 
 def _stations(route: Route) -> Iterator[_Station]:
-    """Yield the stations. A hop that does not begin where the last one ended gets an extra one."""
+    """Yield the stations. Add an extra station wherever consecutive hops do not connect."""
     y = MARGIN_PX
     last_receiver = ""
     for hop in route.hops:

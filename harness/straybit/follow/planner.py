@@ -1,4 +1,7 @@
-"""The planner of `straybit follow`: one value, hop by hop; pure."""
+"""The planner of `straybit follow`: one value, hop by hop.
+
+This module does no I/O.
+"""
 
 from __future__ import annotations
 
@@ -19,7 +22,7 @@ from straybit.targets.compose.traffic import TEST, link_name
 from straybit_faults.wire import Direction
 
 MAX_HOPS = 40
-"""Hops that only flips reveal are added until a route has this many."""
+"""Hops that flips reveal are no longer added once a route has this many hops."""
 
 
 class HopPlanner:
@@ -53,7 +56,7 @@ class HopPlanner:
             )
 
     def __call__(self, so_far: Sequence[HopResult]) -> Iterator[Probe[Step]]:
-        """Yield the hops on which the value can be read, then those that their flips revealed."""
+        """Yield probes for the hops where the value is readable, then for newly revealed hops."""
         readable = list(self._first_places)
         for kind in readable:
             if self._ids[kind] == self._only:
@@ -80,11 +83,11 @@ class HopPlanner:
             )
 
     def id_of(self, kind: Kind) -> str:
-        """Return the id of the hop that a kind of message makes."""
+        """Return the id of the hop for a kind of message."""
         return self._ids[kind]
 
     def hops(self, results: Sequence[HopResult], why_untried: str) -> list[Hop]:
-        """Return all known hops in the order in which the value takes them.
+        """Return all known hops in chronological order.
 
         A hop without a result has no verdict, for the reason `why_untried`.
         """
@@ -125,6 +128,6 @@ class HopPlanner:
         return Probe(TEST, Step(place=self._first_places[kind], route=tuple(self._places)))
 
     def _bypass(self, link: ComposeLink) -> Hop:
-        """Return the hop that the value may make over a link without a proxy."""
+        """Return a hop without a verdict for a link that has no proxy."""
         kind = (link_name(link.caller, link.callee), Direction.UP, "", f"port {link.port}")
         return hop_of(kind, self._value, unseen="no proxy is on this link")

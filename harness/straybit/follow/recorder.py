@@ -1,7 +1,7 @@
 """Write a run of `straybit follow` to its journal as it goes.
 
-Each hop with a verdict becomes a trial. A hop without one is listed as not tested instead:
-an INVALID trial would take the verdict from the whole run, although the other hops have an answer.
+Each hop with a verdict becomes a trial. Other hops are listed as not tested.
+Recording them as INVALID trials would leave the whole run without a verdict.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ from straybit.outcome import Evidence, judge
 
 
 class Recorder(Listener):
-    """Writes the start of the run at once. `on_flip` is called with the hop after each flip."""
+    """A listener that writes to the journal. `on_flip` is called with the hop after each flip."""
 
     def __init__(self, journal: Journal, options: FollowOptions) -> None:
         self._journal = journal
@@ -56,7 +56,7 @@ class Recorder(Listener):
             service, _, complaint = hop.noticed_by.partition(": ")
             detections = (Detection(by=service, service=service, detail=complaint),)
         detected_by = tuple(detection.by for detection in detections)
-        # A test that fails is no detection: it knows the right value, and production does not.
+        # A test failure does not count as a detection: only the test knows the correct value.
         evidence = Evidence(delivered=True, adopted=hop.verdict in OPEN, detected_by=detected_by)
         trial = Trial(
             id=hop_id,
@@ -80,7 +80,7 @@ class Recorder(Listener):
             self._journal.write(Detail(of=DETAIL_OF, data={"route": msgspec.to_builtins(route)}))
 
     def end(self, baseline: Route | None) -> None:
-        """Write what decides the exit code, and the end of the run."""
+        """Write the expectations and errors that decide the exit code, then the final record."""
         if self._route is not None:
             self._conclude(self._route)
             if baseline is not None:
@@ -91,7 +91,7 @@ class Recorder(Listener):
         if not route.has_verdict:
             self._journal.write(Error(what=headline(route)))
             return
-        # A hole only fails the run if the baseline lacks it, so the holes are named as known.
+        # List the holes in `about`, so that they do not fail the run. `_compare` reports new ones.
         holes = tuple(hop.id for hop in route.hops if hop.verdict in OPEN)
         answered = Expectation(
             text="at least one hop has a verdict", met=True, detail=headline(route), about=holes

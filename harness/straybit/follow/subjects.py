@@ -1,4 +1,4 @@
-"""What a value can be followed through: a compose application, or servers on this machine."""
+"""Set up a tracer for a compose application, or for servers on this machine."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ from straybit.targets.compose.traffic import TEST, ComposeTraffic, link_ends
 from straybit_faults.client import ProxyServer
 
 _ADDRESS_SUFFIXES = ("url", "uri", "dsn", "host", "addr", "address")
-"""Endings of variables that do not belong to the name of a server."""
+"""Suffixes that are removed from a variable's name to derive the name of its server."""
 
 _ANONYMOUS_VOLUME = re.compile("[0-9a-f]{64}")
 
@@ -104,7 +104,7 @@ def through_servers(
     addresses = dict.fromkeys(f"{host}:{port}" for host, port in servers.values())
     say(f"Flipped bits may damage the data of {', '.join(addresses)}.")
 
-    # If host and port have a variable each, the one with the host gives the server its name.
+    # If host and port are in separate variables, name the server after the host variable.
     names = {
         server: _server_name(variable)
         for variable, server in servers.items()

@@ -1,4 +1,7 @@
-"""Describe a route in words, for the terminal and the reports; pure."""
+"""Describe a route in words, for the terminal and the reports.
+
+This module does no I/O.
+"""
 
 from __future__ import annotations
 
@@ -17,7 +20,7 @@ _NAMES_IN_HEADLINE = {
 
 
 def headline(route: Route) -> str:
-    """Return the answer in a sentence or two."""
+    """Summarise the verdicts of a route in a sentence or two."""
     if not route.has_verdict:
         reasons = dict.fromkeys(hop.noticed_by for hop in route.hops)
         return f"No verdict on the route of {route.value}: {'; '.join(reasons)}."
@@ -26,7 +29,7 @@ def headline(route: Route) -> str:
 
 
 def _describe_holes(route: Route) -> str:
-    """Return where the value could change; empty if there is no such hop."""
+    """Describe the hops on which the value could change; empty if the route has no holes."""
     holes = [hop for hop in route.hops if hop.verdict in OPEN]
     if not holes:
         return ""
@@ -83,7 +86,7 @@ def format_route(route: Route) -> Iterator[str]:
 
 
 def label_of(hop: Hop) -> str:
-    """Return the message, and how the value is written in it unless that is plain text."""
+    """Return the hop's message name, followed by the value's encoding unless it is plain text."""
     label = hop.message
     if len(label) > MAX_LABEL_LENGTH:
         label = label[: MAX_LABEL_LENGTH - len("...")] + "..."
@@ -93,12 +96,12 @@ def label_of(hop: Hop) -> str:
 
 
 def describe_hop(hop: Hop) -> str:
-    """Return which hop this is, such as `from web to queue, in LPUSH orders`."""
+    """Return a phrase that identifies the hop, such as `from web to queue, in LPUSH orders`."""
     return f"from {hop.sender} to {hop.receiver}, in {hop.message}"
 
 
 def describe_verdict(hop: Hop) -> str:
-    """Return what became of the damage."""
+    """Describe the hop's verdict in a short phrase."""
     if not hop.finished:
         return f"no verdict: {hop.noticed_by}"
     match hop.verdict:

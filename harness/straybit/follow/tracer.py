@@ -27,30 +27,30 @@ from straybit.targets.compose.links import ComposeLink
 from straybit.targets.compose.services import ComposeServices
 from straybit.targets.compose.traffic import ComposeTraffic
 
-BROKE_OFF = "the run ended early"
+ENDED_EARLY = "the run ended early"
 OUT_OF_TIME = "the time limit was reached"
 NOT_REPEATED = "only one hop was repeated"
 
 
 class Listener:
-    """Is told about the progress of `ValueTracer.follow`. This one ignores everything."""
+    """Callbacks for the progress of `ValueTracer.follow`. By default, they do nothing."""
 
     def flipped(self, hop: Hop) -> None:
-        """Take a hop as far as it is known after a flip."""
+        """Handle the preliminary state of a hop, after each flip."""
 
     def judged(self, hop_id: str, result: HopResult) -> None:
-        """Take the result of a hop."""
+        """Handle the final result of a hop."""
 
     def route_changed(self, route: Route) -> None:
-        """Take the route as it should be reported if the run ends now."""
+        """Handle an updated route, which should be reported if the run ends now."""
 
 
 class ValueTracer:
     """Repeats a test with flips in the traffic of an application. Call `record` first.
 
     `services` are the application's containers, if it has any.
-    With `control`, everything happens as usual, except that no bit changes.
-    For `idle_s` and `max_unprotected`, see the constants that are their defaults.
+    If `control` is true, all steps run as usual, but no bit is changed.
+    For `idle_s` and `max_unprotected`, see `IDLE_S` and `MAX_UNPROTECTED_FLIPS`.
     """
 
     baseline: Baseline
@@ -69,7 +69,7 @@ class ValueTracer:
         self._idle_s = idle_s
         self._max_unprotected = max_unprotected
         self.bypasses: Sequence[ComposeLink] = ()
-        """Links that no proxy carries."""
+        """Links without a proxy."""
 
     def record(self) -> None:
         """Run the test without a flip. Raises TraceError."""
@@ -84,7 +84,7 @@ class ValueTracer:
         values = [value for value in candidates if gate.mask(value) == value]
         if not chosen:
             return values
-        # The name of an upload equals its `Excerpt`, which also has the bytes to search for.
+        # Prefer the recorded value: for an upload, it is an `Excerpt` with the bytes to search for.
         return [next((value for value in values if value == chosen), chosen)]
 
     def follow(
@@ -96,7 +96,7 @@ class ValueTracer:
         time_s: float | None = None,
         only: str | None = None,
     ) -> list[Hop]:
-        """Return the hops of a value, in the order in which it takes them. Raises TraceError.
+        """Return the hops of a value in chronological order. Raises TraceError.
 
         No flip begins after `time_s`. `only` is the id of the single hop to report a verdict on.
         """
@@ -110,7 +110,7 @@ class ValueTracer:
         )
         results: list[HopResult] = []
 
-        def publish(why_untried: str = BROKE_OFF, *, is_final: bool = False) -> list[Hop]:
+        def publish(why_untried: str = ENDED_EARLY, *, is_final: bool = False) -> list[Hop]:
             hops = planner.hops(results, why_untried)
             is_finished = is_final and all(hop.finished for hop in hops)
             listener.route_changed(Route(str(value), tuple(hops), is_finished))

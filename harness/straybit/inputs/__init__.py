@@ -1,1 +1,1 @@
-"""Parsers for what users type and save, shared by the command line and the pytest plugin."""
+"""Parsers for user input, shared by the command line and the pytest plugin."""

@@ -7,7 +7,7 @@ import shlex
 
 _QUOTED = re.compile(
     r"""
-      \$'(?P<escaped>(?:\\.|[^'\\])*)'  # $'...', which shlex does not know
+      \$'(?P<escaped>(?:\\.|[^'\\])*)'  # $'...', which shlex does not support
     | '[^']*' | "(?:\\.|[^"\\])*" | \\.  # other quotes, inside which $' has no meaning
     """,
     re.VERBOSE | re.DOTALL,

@@ -37,7 +37,7 @@ def parse_duration(text: str, *, allow_zero: bool = False) -> float:
 def parse_share(text: str, *, bare_fraction: Literal["share", "percent"]) -> tuple[float, str]:
     """Return the share from 0 to 1 that `60%` or `60` stands for, and a warning or "".
 
-    A number from 0 to 1 without a percent sign is ambiguous, and released commands differ:
+    A number from 0 to 1 without a percent sign is ambiguous, and commands interpret it differently:
 
     - With `bare_fraction="share"`, `0.9` is 90% and `1.0` is 100%, but `1` is 1%.
     - With `bare_fraction="percent"`, `0.9` is 0.9%.

@@ -108,7 +108,7 @@ class Journal(AbstractContextManager["Journal"]):
     def close(self) -> None:
         """Close the file; closing twice is fine.
 
-        Without a `RunEnded` before it, the journal reads as damaged.
+        If no `RunEnded` was written, readers report the journal as damaged.
         """
         with self._lock:
             self._file.close()
@@ -118,7 +118,10 @@ class Journal(AbstractContextManager["Journal"]):
 
 
 def _mask(record: JournalRecord) -> JournalRecord:
-    """Mask secrets, except in records that have no foreign text and must be read back exactly."""
+    """Mask secrets, except in `Campaign` and `SubRun` records.
+
+    Those contain no text from other programs, and must be read back unchanged.
+    """
     if isinstance(record, Campaign | SubRun):
         return record
     return gate.mask_data(record)
@@ -170,9 +173,8 @@ _FIRST_LINE = msgspec.json.Decoder(_FirstLine)
 def read_journal(path: Path) -> Iterator[JournalRecord]:
     """Yield the records of a journal, in order, without keeping them.
 
-    Raises JournalDamaged at the first wrong line, which it names;
-    JournalRefused for another schema;
-    OSError if the file cannot be read.
+    Raises JournalDamaged with the number of the first invalid line.
+    Raises JournalRefused for an unsupported schema, and OSError if the file cannot be read.
     """
     try:
         with path.open("rb") as lines:

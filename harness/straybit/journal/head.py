@@ -14,7 +14,7 @@ from straybit.quoting import gate
 
 
 def machine() -> dict[str, str]:
-    """Return the facts about this machine that matter for measurements."""
+    """Return the facts about this machine that affect measurements."""
     return {
         "python": platform.python_version(),
         "system": f"{platform.system()} {platform.release()}",
@@ -43,7 +43,7 @@ def describe_run(
     target: str = "reference",
     **more: Any,  # noqa: ANN401 - the other members of the record
 ) -> records.RunStarted:
-    """Return the first record of a run that starts now on this machine; `date` overrides the date.
+    """Return the first record of a run that starts on this machine at `date` (default: now).
 
     `more` must include `command`, `backend` and `seed`.
     """

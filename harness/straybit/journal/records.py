@@ -59,8 +59,8 @@ class RunStarted(JournalRecord, frozen=True, kw_only=True):
     `defended` describes the `defences` in words, and `off` has the other defences of the target.
     `servers` has the number of servers and balancers in each region.
     Gossip-only nodes are servers without balancers.
-    `services` has groups of services;
-    a picture shows the group to which most of the damaged ones belong.
+    `services` lists groups of services.
+    The report's picture shows the group with the most affected services.
     """
 
     straybit: str
@@ -88,7 +88,7 @@ class RunStarted(JournalRecord, frozen=True, kw_only=True):
 class SubRun(JournalRecord, frozen=True, kw_only=True):
     """A run inside this one, in the folder `folder` beside this journal.
 
-    `expect` is the verdict it should have.
+    `expect` is the expected verdict of the inner run.
     """
 
     folder: str
@@ -96,7 +96,7 @@ class SubRun(JournalRecord, frozen=True, kw_only=True):
 
 
 class Phase(JournalRecord, frozen=True, kw_only=True):
-    """A part of the run. Its budget, if it has one, is the run's budget of that name."""
+    """A part of the run. If the run has a budget with the same name, it applies to this phase."""
 
     name: str
     at_s: float
@@ -135,8 +135,8 @@ class Detection(msgspec.Struct, frozen=True, kw_only=True):
 class TrialPhases(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     """Durations of a trial's phases, without phases that did not happen.
 
-    `felt_s`, `detected_s` and `reverted_s` count from `sent`, `recovered_s` from the revert
-    (in a staged restore: from its first stage).
+    `felt_s`, `detected_s` and `reverted_s` are measured from when the flip was sent.
+    `recovered_s` is measured from the revert, or from the first stage of a staged restore.
     """
 
     felt_s: float | None = None
@@ -148,26 +148,27 @@ class TrialPhases(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True)
 class Trial(JournalRecord, frozen=True, kw_only=True):
     """One trial and its outcome.
 
-    `at_s` is when its first flip was sent;
-    the times in `receipts` are seconds since the start of the run, too.
-    `blast_radius` counts the servers and clients beyond the hit node
-    that held the wrong value or were served it;
-    `reached` names them, clients by their link.
+    `at_s` is when the first flip was sent.
+    The times in `receipts` are also seconds since the start of the run.
+    `reached` names the servers and clients that held or received the wrong value,
+    excluding the receiver of the flip. Clients are named by their link.
+    `blast_radius` is their number.
     `depth` is the largest number of hops that the value travelled.
-    `believed_s` says when each server,
-    including the receiver, was first seen to hold the wrong value.
+    `believed_s` maps each server, including the receiver,
+    to the time when it was first seen with the wrong value.
     `unread` has the receivers that acknowledged a changed message
     without any sign that they read it.
-    `unattributed` has what was reported during the trial although none of its flips explains it.
-    Stepped trials also have the number of steps
-    until half of the wrong values were gone (`half_life`, None: never),
-    whether wrong values survived a restart of all nodes (`survives_restart`),
-    and how many of the exchanges that requests need were tried and failed (`requests`,
-    `requests_lost`).
-    `host` means that the trial is INVALID because the machine stalled,
-    and another try may prove something.
-    `why` explains the outcome in a sentence;
+    `unattributed` lists problems that were reported during the trial but that no flip explains.
+    `host` is true if the trial is INVALID because the machine stalled. A retry may succeed.
+    `why` explains the outcome in a sentence.
     `expected` is the outcome that the scenario expects, if any.
+
+    Stepped trials also set these fields:
+
+    - `half_life`: the number of steps until half of the wrong values were gone, or None if never.
+    - `survives_restart`: whether wrong values survived a restart of all nodes.
+    - `requests`: the number of exchanges that were run on behalf of client requests.
+    - `requests_lost`: how many of those exchanges failed.
     """
 
     id: str
@@ -208,7 +209,7 @@ class Trial(JournalRecord, frozen=True, kw_only=True):
 class Alarm(JournalRecord, frozen=True, kw_only=True):
     """An alarm of the run.
 
-    It names a culprit, not a trial, and does not change the outcome of any trial.
+    An alarm names a culprit, not a trial, and does not change the outcome of any trial.
     """
 
     name: str
@@ -225,9 +226,9 @@ class FalseAlarm(JournalRecord, frozen=True, kw_only=True):
 
 
 class Expectation(JournalRecord, frozen=True, kw_only=True):
-    """What the scenario expects, in words, and whether it happened.
+    """An expectation of the scenario, and whether it was met.
 
-    `about` has the ids of the trials whose dangerous outcome it names.
+    `about` has the ids of the trials whose dangerous outcomes this expectation accounts for.
     """
 
     text: str
@@ -284,10 +285,10 @@ class LogLine(JournalRecord, frozen=True, kw_only=True):
 
 
 class Error(JournalRecord, frozen=True, kw_only=True):
-    """Why there is no verdict.
+    """An error that prevents a verdict.
 
-    `host` means that the machine was at fault. Then an expectation that was not met proves nothing,
-    and another try may have a verdict.
+    `host` is true if the machine was at fault.
+    In that case, unmet expectations are inconclusive, and a retry may succeed.
     """
 
     what: str
@@ -309,7 +310,7 @@ class Campaign(JournalRecord, frozen=True, kw_only=True):
 
 
 class Detail(JournalRecord, frozen=True, kw_only=True):
-    """What a command's own pages show beyond the common records, as built-in types.
+    """Extra data for the reports of one command, as built-in types.
 
     `of` names the command that reads it: `check` or `follow`.
     """

@@ -34,7 +34,7 @@ from straybit.outcome import Outcome
 R = TypeVar("R")
 
 MAX_NAMED_TRIALS = 5
-"""Number of invalid trials whose ids a reason lists."""
+"""Maximum number of invalid trials that an error message lists by id."""
 
 
 class Series(msgspec.Struct, frozen=True):
@@ -65,7 +65,7 @@ class Measurements(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class Controls(msgspec.Struct, frozen=True, kw_only=True):
-    """Number of control trials, of those in which something was detected, and of invalid ones."""
+    """Counts of control trials: in total, with a detection, and invalid."""
 
     trials: int = 0
     detected: int = 0
@@ -134,8 +134,7 @@ def fold(
 ) -> RunResult:
     """Compute the result from these records, given in order.
 
-    `damage` says what is wrong with the journal that they came from;
-    if there is any, there is no verdict.
+    `damage` describes a problem with the journal. If it is not empty, the run has no verdict.
     `runs` are the results of the runs inside this one, in the order of its `SubRun` records.
     """
     events = list(records)
@@ -241,7 +240,8 @@ _VERDICT_WORDS = {
 def _expect_verdict(sub_run: SubRun, result: RunResult) -> Expectation:
     """Return the expectation about an inner run's verdict.
 
-    Without a verdict it is met, and the reasons apply.
+    If the inner run has no verdict, the expectation counts as met.
+    `fold` then passes the inner run's reasons on to the outer run.
     """
     is_as_expected = result.verdict is sub_run.expect
     return Expectation(

@@ -1,1 +1,1 @@
-"""Other programs' text: finding what matters in it, and making it safe to show."""
+"""Find errors in the output of other programs, and sanitize that output for display."""

@@ -1,6 +1,7 @@
-"""Recognise complaints in what programs write, and compare them with baseline runs; pure.
+"""Recognise complaints in the output of programs, and compare them with baseline runs.
 
-There is one `Detector`. The three kinds of text that straybit reads differ only in its arguments.
+Standard error, container logs and process logs each have their own instance of `Detector`.
+This module does no I/O.
 """
 
 from __future__ import annotations
@@ -62,11 +63,11 @@ class Detector(msgspec.Struct, frozen=True, kw_only=True):
         """Return the line without the parts that vary between runs."""
         line = line.strip()
         if self.secrets_vary:
-            # Not the gate: a line's kind must not change when another secret is learned.
+            # Avoid `gate.mask`: a line's kind must not change when another secret is learned.
             line = _NO_KNOWN_SECRETS.mask(line)
         if self.max_kind_length is None:
             return self.varying.sub("0", line)
-        # Cut last, because numbers differ in length.
+        # Truncate after the substitution, because numbers differ in length.
         return self.varying.sub("0", line[: 4 * self.max_kind_length])[: self.max_kind_length]
 
     def count_words(self, lines: Iterable[str]) -> Counter[str]:
@@ -99,7 +100,7 @@ PROCESS_LOGS = Detector(
     varying=re.compile(r"[0-9a-f]*\d[0-9a-f]*", re.IGNORECASE),
     max_kind_length=300,
 )
-"""For the logs of servers that straybit starts. Each system brings its own pattern."""
+"""For the logs of servers that straybit starts. Each system supplies its own pattern."""
 
 
 class Complaint(msgspec.Struct, frozen=True):
@@ -116,12 +117,12 @@ class Complaint(msgspec.Struct, frozen=True):
 
     @property
     def kind(self) -> tuple[str, str]:
-        """What repetitions have in common: the service, and the words without numbers and ids."""
+        """A key that groups repetitions: the service, and the text without numbers and ids."""
         return self.service, self.code or self.detector.kind_of(self.words)
 
     @property
     def brief(self) -> str:
-        """The words with secrets masked; of a long line, those around the first alarming word."""
+        """The text with secrets masked. A long line is trimmed around its first error keyword."""
         words = gate.mask(self.words)
         match = self.detector.words.search(words)
         start = match.start() - MAX_BRIEF_LENGTH // 3 if match else 0
@@ -132,7 +133,7 @@ class Complaint(msgspec.Struct, frozen=True):
 class KnownComplaints:
     """The kinds of complaints seen so far, usually in baseline runs.
 
-    With `per_service=False`, a kind that one service wrote is known for all of them.
+    If `per_service` is false, a kind seen in one service counts as known in all services.
     """
 
     def __init__(self, complaints: Iterable[Complaint] = (), *, per_service: bool = True) -> None:

@@ -1,11 +1,10 @@
-"""The gate that other programs' text passes on its way to any output.
+"""The gate: sanitize text from other programs before it is output.
 
-There is one gate in a process. It learns secrets from the environment, from commands and from
-traffic, and masks them when text is written. So keep text as it is while you compare it,
-and pass it through the gate last: a secret may become known in between.
+Each process has one set of known secrets, learned from the environment, commands and traffic.
+Compare text unmasked, and mask it only when you write it: more secrets may be learned in between.
 
-Journals, pages and Markdown pass the gate by themselves. Use `quote` for the terminal.
-All functions are thread-safe, and text may pass more than once.
+Journals, pages and Markdown are masked automatically. Use `quote` for the terminal.
+All functions are thread-safe, and it is safe to mask text more than once.
 """
 
 from __future__ import annotations
@@ -30,7 +29,7 @@ MAX_CACHED_LENGTH = 500
 """Texts up to this length are cached: the journal of a campaign repeats them thousands of times."""
 
 _WORD_SEPARATOR = "\x1f"
-"""Joins the words of a command. Patterns take it for white space."""
+"""Joins the words of a command. Regular expressions treat it as white space."""
 
 _LOGIN_WITHOUT_SCHEME = re.compile(r"^([\w.-]*):(?![\w:]*//|\d+/)\S*@")
 
@@ -52,7 +51,7 @@ def learn_environment(pairs: Iterable[tuple[str, str]]) -> None:
 
 
 def learn_from_text(text: str | bytes) -> None:
-    """Learn the secrets that a text gives away, such as a URL or the head of an HTTP request."""
+    """Learn the secrets found in a text, such as a URL or the head of an HTTP request."""
     _secrets.learn_from_text(_as_text(text))
 
 
@@ -122,7 +121,7 @@ def mask_command(words: Sequence[str]) -> tuple[str, ...]:
     masked = []
     for previous, word in zip(("", *words), words, strict=False):
         option, equals, value = word.partition("=")
-        # Here it is known where a value ends, even if it has spaces.
+        # Mask option values word by word, so that a value with spaces is masked completely.
         if _is_secret_option(previous) and not word.startswith("-"):
             learn_secret(word)
             masked.append(MASK)
@@ -132,7 +131,10 @@ def mask_command(words: Sequence[str]) -> tuple[str, ...]:
         else:
             masked.append(word.replace(_WORD_SEPARATOR, printable(_WORD_SEPARATOR)))
     learn_command(words)
-    return tuple(mask(_WORD_SEPARATOR.join(masked)).split(_WORD_SEPARATOR)) if words else ()
+    if not words:
+        return ()
+    masked_line = mask(_WORD_SEPARATOR.join(masked))
+    return tuple(masked_line.split(_WORD_SEPARATOR))
 
 
 def _is_secret_option(word: str) -> bool:
@@ -164,7 +166,7 @@ def mask_bytes(data: bytes) -> bytes:
 def mask_data(data: T) -> T:
     """Return a copy of structs, dictionaries, lists and tuples with all secrets masked.
 
-    Enums, numbers, the names of members and keys that look like such names stay as they are.
+    Enums, numbers, field names and dictionary keys that are identifiers are not changed.
     """
     return cast("T", _mask_value(data))
 

@@ -1,4 +1,4 @@
-"""Recognise secrets by their name, their place or their shape; pure.
+"""Recognise secrets by their name, their position or their format.
 
 Every pattern starts at a keyword and repeats within fixed bounds or consumes what it scans,
 so the time for a search is linear in the size of the text.
@@ -27,7 +27,7 @@ COMMON_WORDS = frozenset(
 )
 """Default passwords, names of programs, and words of straybit's own reports.
 
-They hide nothing, and masking them everywhere would make reports unreadable.
+These are not secret, and masking them everywhere would make reports unreadable.
 """
 
 _PASSWORD = r"pass(?:word|wd|phrase)|(?<![a-z])pass|[_.-]pwd"
@@ -116,10 +116,10 @@ _KEYWORDS = re.compile(
     r"@|pass|pwd|secret|token|credential|key|sess|sig|auth|jwt|bearer|cookie|eyj"
     r"|curl|mysql|mariadb|-cli"
 )
-"""Every rule needs one of these, in lower case. Most texts have none, which saves the searches."""
+"""Prefilter: every rule needs one of these lower-case substrings. Most texts contain none."""
 
 _PLACEHOLDER = re.compile(r"\*+|\$[A-Z_]+|\$?\{\w+\}|(?:null|None|true|false)[)}\]]*|")
-"""Values that stand for a secret, or say that there is none."""
+"""Placeholders and empty values, which need no masking."""
 
 
 class SecretSpan(NamedTuple):
@@ -146,7 +146,7 @@ def without_quotes(value: str) -> str:
 
 
 def find_secrets(text: str) -> Iterator[SecretSpan]:
-    """Yield the secrets that the text itself gives away. They may overlap."""
+    """Yield the spans of the secrets that a pattern recognises. Spans may overlap."""
     if _KEYWORDS.search(text.lower()) is None:
         return
     for kind, pattern in _RULES:

@@ -1,4 +1,7 @@
-"""A set of known secrets, and masking them in text and in bytes; pure."""
+"""Store known secrets, and mask them in text and in bytes.
+
+This module does no I/O.
+"""
 
 from __future__ import annotations
 
@@ -25,13 +28,13 @@ MAX_WEAK_LENGTH = 11
 """A secret of only letters or only digits, up to this length, may also be an ordinary word."""
 
 FRAGMENT_LENGTH = 8
-"""Length of the parts by which a generated secret is recognised if it was cut or flipped."""
+"""Length of the substrings that identify a generated secret after truncation or a bit flip."""
 
 MAX_FRAGMENTS = 500_000
-"""Limit on memory. Secrets that are learned after that are masked only where they are whole."""
+"""Limits memory use. Secrets that are learned beyond this limit are masked only when intact."""
 
 MAX_SECRET_LENGTH = 8192
-"""Of a longer secret, only this many characters are remembered."""
+"""Longer secrets are truncated to this many characters before they are stored."""
 
 _PUBLIC_SETTING = re.compile(r"(?:user|user.?name|db|database|db.?name|host)$", re.IGNORECASE)
 _USER_AND_HOST = re.compile(r"://([\w.-]{0,256}):[^\s/]{0,1024}@([\w.-]{1,256})")
@@ -48,7 +51,7 @@ Span = tuple[int, int]
 class Secrets:
     """Secrets that are known by their value.
 
-    A value that says nothing, such as `postgres`, `1234` or the name of a service,
+    A common value, such as `postgres`, `1234` or the name of a service,
     is not masked by its value. It is still masked beside its name and in a URL.
     """
 
@@ -77,7 +80,7 @@ class Secrets:
         self.learn_from_text(value)
 
     def learn_from_text(self, text: str) -> None:
-        """Learn the secrets that a text gives away, such as a URL, a command or a request."""
+        """Learn the secrets found in a text, such as a URL, a command or a request."""
         for match in _USER_AND_HOST.finditer(text):
             self.add_public(match.groups())
         for start, end, kind in find_secrets(text):
@@ -91,21 +94,21 @@ class Secrets:
                 self.add(value)
 
     def add(self, secret: str) -> None:
-        """Remember a secret, in the spellings of URLs and JSON too."""
+        """Remember a secret, including its URL-encoded and JSON-escaped forms."""
         secret = secret[:MAX_SECRET_LENGTH]
         if secret in self.values or not _is_distinctive(secret):
             return
-        for spelling in filter(_is_distinctive, _spellings(secret)):
-            self.values.add(spelling)
-            prefix = spelling[:MIN_SECRET_LENGTH]
-            self._lengths_by_prefix.setdefault(prefix, set()).add(len(spelling))
+        for form in filter(_is_distinctive, _spellings(secret)):
+            self.values.add(form)
+            prefix = form[:MIN_SECRET_LENGTH]
+            self._lengths_by_prefix.setdefault(prefix, set()).add(len(form))
         if len(self._fragments) < MAX_FRAGMENTS:
             for word in _WORD.findall(secret):
                 self._fragments.update(filter(looks_random, _fragments_of(word)))
         self.revision += 1
 
     def add_public(self, names: Iterable[str]) -> None:
-        """Remember names that reports need, even if somebody uses one as a password."""
+        """Remember names that must stay readable, even if one is also used as a password."""
         if new_names := set(names) - self._public:
             self._public |= new_names
             self.revision += 1
@@ -125,7 +128,8 @@ class Secrets:
             return
         self.add(credentials)
         with suppress(ValueError):  # only the scheme Basic has user:password in base64
-            user, _, password = base64.b64decode(credentials, validate=True).decode().partition(":")
+            login = base64.b64decode(credentials, validate=True).decode()
+            user, _, password = login.partition(":")
             if password:
                 self.add_public([user])
             self.add(password or user)
@@ -171,7 +175,7 @@ class Secrets:
             prefix = text[start : start + MIN_SECRET_LENGTH]
             if prefix not in self._lengths_by_prefix:
                 continue
-            # A copy, because another thread may be learning.
+            # Iterate over a copy, because another thread may add a secret.
             for length in tuple(self._lengths_by_prefix[prefix]):
                 candidate = text[start : start + length]
                 if candidate not in self.values or candidate in self._public:
@@ -180,7 +184,7 @@ class Secrets:
                     yield start, start + len(candidate)
 
     def _cut_secrets(self, text: str) -> Iterator[Span]:
-        """Yield the end of a secret at the start of the text, and the start of one at its end."""
+        """Yield the spans of secrets that are cut off at the start or the end of the text."""
         head, tail = text[:MIN_SECRET_LENGTH], text[-MIN_SECRET_LENGTH:]
         for secret in self.values - self._public:
             if head not in secret and tail not in secret:

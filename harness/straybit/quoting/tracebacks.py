@@ -1,4 +1,7 @@
-"""Find the exception in a traceback of Python, Node.js or Java; pure."""
+"""Find the exception in a traceback of Python, Node.js or Java.
+
+This module does no I/O.
+"""
 
 from __future__ import annotations
 
@@ -6,7 +9,7 @@ import re
 from collections.abc import Sequence
 
 MAX_MESSAGE_LINES = 30
-"""How far above its first frame an exception of Node.js or Java is looked for."""
+"""Maximum number of lines between a Node.js or Java exception and its first stack frame."""
 
 _PYTHON_START = re.compile(r"(?:  \+ Exception Group )?Traceback \(most recent call last\):")
 _PYTHON_GROUP_MARGIN = "  | "
@@ -20,7 +23,7 @@ _EXCEPTION = re.compile(
 def exception_in(lines: Sequence[str]) -> str:
     """Return the line that names the exception, or an empty string if there is no traceback.
 
-    Of several tracebacks, this is the one that ended the program.
+    If there are several tracebacks, use the one that ended the program.
     """
     lines = [line.rstrip() for line in lines]
     return _python_exception(lines) or _exception_above_frames(lines)

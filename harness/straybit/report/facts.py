@@ -1,4 +1,7 @@
-"""Describe a result in words and sort its trials, for any output format. Pure."""
+"""Describe a result in words and sort its trials, for any output format.
+
+This module does no I/O.
+"""
 
 from __future__ import annotations
 
@@ -32,7 +35,7 @@ def runs_of(result: RunResult) -> tuple[RunResult, ...]:
 
 
 class Defended(Protocol):
-    """A run or a map: anything that was made with group defences."""
+    """A run or a map: any result that records which defences were on."""
 
     @property
     def defences(self) -> Sequence[str]:
@@ -40,11 +43,11 @@ class Defended(Protocol):
 
     @property
     def defended(self) -> str:
-        """The same in words, if the target has any."""
+        """The target's description of the defences, or an empty string."""
 
 
 def defences_text(of: Defended) -> str:
-    """Return the defences of a run or a map, in the target's own words if it has any for them."""
+    """Describe the defences of a run or a map. Prefer the target's own description."""
     return of.defended or ", ".join(of.defences) or "no defences"
 
 
@@ -129,7 +132,7 @@ def _count_passed(runs: Sequence[RunResult]) -> str:
 
 
 def _describe_flips(result: RunResult) -> Iterator[str]:
-    """Yield what the corrupted messages did; a trial may corrupt several."""
+    """Yield sentences about the effects of the corrupted messages."""
     trials = counted(result)
     total = sum(len(trial.flips) for trial in trials)
     outage_place = _describe_outage(result)
@@ -156,7 +159,7 @@ def _is_down_after_restart(result: RunResult) -> bool:
 
 
 def _describe_outage(result: RunResult) -> str | None:
-    """Return where almost no request succeeded, in words; None where the system stayed up."""
+    """Return a phrase that names the regions with an outage, or None if the system stayed up."""
     requests, bin_s = result.measurements.requests, result.measurements.bin_s
     down = [region for region, series in requests.items() if outage(series, bin_s) >= MIN_OUTAGE_S]
     if not down:
@@ -167,7 +170,7 @@ def _describe_outage(result: RunResult) -> str | None:
 
 
 def _describe_outcomes(result: RunResult, trials: Sequence[Trial]) -> Iterator[str]:
-    """Yield a sentence for each outcome: the worst first, or last if it was expected."""
+    """Yield a sentence for each outcome: worst first if any was a surprise, else best first."""
     noun = _name_faults(trials)
 
     def count_faults(group: Sequence[Trial]) -> int:
@@ -209,8 +212,8 @@ def count_messages(trial: Trial) -> int:
 
     Two flips can hit one message, and one toxic can hit many.
     """
-    # Receipts of different toxics with the same name are about one message.
-    # Those of one toxic never are.
+    # Receipts with the same key describe one message if they come from different toxics.
+    # Receipts from the same toxic always describe different messages.
     by_message: dict[object, Counter[str]] = {}
     for receipt in trial.receipts:
         name = receipt.crc or receipt.identity or receipt.offset
@@ -253,7 +256,7 @@ def _describe_effect(
 
 
 def _name_checks(trials: Sequence[Trial]) -> str:
-    """Return what detected the flips. Checksums of content are named by their algorithms."""
+    """Name the checks that detected the flips. Content checksums are named by their algorithms."""
     names = sorted({name for trial in trials for name in trial.detected_by})
     are_checksums = names in (["content-checksum"], ["content-checksum", "gossip-crc"])
     if are_checksums and (algorithms := _name_algorithms(trials)):
@@ -266,7 +269,7 @@ def _name_checks(trials: Sequence[Trial]) -> str:
 def _name_algorithms(trials: Sequence[Trial]) -> str:
     """Return the checksums that did not match, such as `MD5 and CRC32`.
 
-    Empty unless every detection names its own.
+    Return an empty string unless every detection names its algorithm.
     """
     algorithms = {detection.algorithm for trial in trials for detection in trial.detections}
     if not algorithms or "" in algorithms:
@@ -279,7 +282,7 @@ def _name_algorithms(trials: Sequence[Trial]) -> str:
 def _stored_without_checksum(result: RunResult) -> int:
     """Return how many damaged objects were stored for clients that sent no checksum.
 
-    The last column counts them.
+    The counts are in the last column of the clients table.
     """
     table = clients_table(result)
     if table is None:
@@ -312,8 +315,9 @@ def fault_class(trial: Trial) -> str:
         case DataAim(kind, fault=fault):
             return f"{kind} {fault.partition(':')[0]}"
         case FieldAim(kind, field=field):
-            owned = "." in field and not field.startswith("header.")
-            return f"{kind} {field.rpartition('.')[2] if owned else field}"
+            has_owner = "." in field and not field.startswith("header.")
+            name = field.rpartition(".")[2] if has_owner else field
+            return f"{kind} {name}"
 
 
 def worst_first(trials: Sequence[Trial]) -> list[Trial]:
@@ -346,7 +350,7 @@ def replay_command(result: RunResult, trial: Trial) -> str:
 
 
 def not_tested(result: RunResult) -> list[str]:
-    """Return what this result does not cover, according to the run and to its trials."""
+    """Return the gaps in coverage: those that the run declares, and those its trials imply."""
     gaps = [text for run in (result, *result.runs) for text in run.not_tested]
     trials = [trial for run in runs_of(result) for trial in run.faults]
     if faults := sorted({fault_class(trial) for trial in trials}):

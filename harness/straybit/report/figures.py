@@ -1,4 +1,7 @@
-"""The numbers in a report: shares with intervals, durations with budgets, and outages. Pure."""
+"""The numbers in a report: shares with intervals, durations with budgets, and outages.
+
+This module does no I/O.
+"""
 
 from __future__ import annotations
 
@@ -47,9 +50,9 @@ def _percent(value: float) -> str:
 class Timing(msgspec.Struct, frozen=True):
     """Duration of one phase in the trials that reached it.
 
-    `never` counts the trials that did not reach it,
-    and `over` those that exceeded their own budget;
-    `budget` is the smallest of these budgets.
+    `never` counts the trials that did not reach the phase.
+    `over` counts the trials that exceeded their budget.
+    `budget` is the smallest budget of any trial.
     """
 
     name: str
@@ -83,9 +86,9 @@ def _timing(result: RunResult, name: str) -> Timing:
 
 
 def recovered(trial: Trial) -> float | None:
-    """Return the seconds until the system was steady again.
+    """Return the seconds until the system recovered.
 
-    None while a corrupted object is still stored.
+    Return None if a corrupted object is still stored.
     """
     return None if trial.local is Local.STORED else trial.phases.recovered_s
 
@@ -93,7 +96,7 @@ def recovered(trial: Trial) -> float | None:
 def _trial_budget(result: RunResult, trial: Trial, name: str) -> float | None:
     """Return the budget for this phase.
 
-    Damage that stays is repaired by a staged restore, which has its own budget.
+    Persistent damage is repaired by a staged restore, which has its own budget.
     """
     budgets = {**result.budgets, **trial.budgets}
     if name == "recovered" and trial.sticky and "staged" in budgets:
@@ -136,6 +139,10 @@ def outage(series: Series, bin_s: float) -> float:
 
 def down_after(series: Series, phase: Phase) -> bool:
     """Return whether almost no request succeeded in the phase's last two seconds."""
-    last = [(ok, total) for at, ok, total in series.bins if phase.until_s - 2 <= at < phase.until_s]
-    total = sum(total for _, total in last)
-    return total > 0 and sum(ok for ok, _ in last) / total < MIN_SUCCESS_SHARE
+    succeeded = 0
+    requests = 0
+    for at, ok, total in series.bins:
+        if phase.until_s - 2 <= at < phase.until_s:
+            succeeded += ok
+            requests += total
+    return requests > 0 and succeeded / requests < MIN_SUCCESS_SHARE

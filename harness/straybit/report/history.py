@@ -39,7 +39,7 @@ HISTORY["june-2008-bits"] = HISTORY["june-2008"]
 
 
 def list_moments(result: RunResult) -> tuple[Moment, ...]:
-    """Return what happened in a run, timed from its first flip, or else from its start."""
+    """Return the events of a run, timed from the first flip, or from the start without flips."""
     flip_times = figures.flips_sent(result)
     zero = min(flip_times, default=0.0)
     moments = [Moment(alarm.at_s, f"{alarm.name} names {alarm.culprit}") for alarm in result.alarms]

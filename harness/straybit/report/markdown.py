@@ -1,4 +1,4 @@
-"""Escape text for Markdown, whatever it contains."""
+"""Escape arbitrary text for Markdown."""
 
 from __future__ import annotations
 
@@ -13,7 +13,8 @@ _SPECIAL = re.compile(r"[\\`*\[<&|~]|(?<!\w)_|_(?!\w)")
 
 def plain(text: str) -> str:
     """Return text as one line, escaped so that it creates no tags, links, styles or table cells."""
-    return _SPECIAL.sub(r"\\\g<0>", quote(" ".join(mask(text).split())))
+    single_line = " ".join(mask(text).split())
+    return _SPECIAL.sub(r"\\\g<0>", quote(single_line))
 
 
 def code(text: str) -> str:

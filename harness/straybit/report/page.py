@@ -1,4 +1,4 @@
-"""report.html: series_ file without scripts or network access, made from a result alone."""
+"""report.html: a single file without scripts or network access, made from a result alone."""
 
 from __future__ import annotations
 
@@ -21,17 +21,16 @@ FULL_LIMIT = 12
 """Number of trials of a run that are shown in full: the first of each group, worst group first."""
 ROWS_LIMIT = 500
 """Number of lines of a log, or rows of a table, that are shown; result.json has all."""
-CHANGES_LIMIT = 12
-"""Number of changed values of series_ trial that are shown."""
+MAX_SHOWN_CHANGES = 12
+"""Maximum number of changed values that are shown for one trial."""
 
 
 class ShownGroup(msgspec.Struct, frozen=True):
     """A group of similar trials.
 
-    The page shows the first in full if `is_full`, and only the flips of the others.
-    `replay` is the command that repeats the first.
-    It is empty if it is the run's command, which the page already has.
-    `alike` means that the same command repeats the others, with their own flips in it.
+    If `is_full` is true, the page shows `first` in detail. Of `others`, it shows only the flips.
+    `replay` is the command that repeats `first`, or empty if that equals the run's command.
+    `alike` is true if the replay commands of the trials differ only in their flip ids.
     """
 
     first: Trial
@@ -126,7 +125,7 @@ def _region_chart(region: str, series: Series, bin_s: float) -> dict[str, Any]:
 
 def _show_group(run: RunResult, group: Sequence[Trial], *, is_full: bool) -> ShownGroup:
     first = group[0]
-    receipts = first.receipts[:CHANGES_LIMIT] if is_full else ()
+    receipts = first.receipts[:MAX_SHOWN_CHANGES] if is_full else ()
     command = facts.replay_command(run, first)
     without_flips = {
         facts.replay_command(run, trial).replace(" ".join(trial.flips), "FLIP") for trial in group
@@ -170,7 +169,7 @@ def _draw_losses(series: Series, bin_s: float) -> str:
 
 
 def _choose_ticks(low: float, high: float) -> list[float]:
-    """Return about six round numbers between two others."""
+    """Return about six round numbers from `low` to `high`."""
     rough = (high - low) / 6
     power = 10 ** math.floor(math.log10(rough))
     step = next(power * factor for factor in (1, 2, 5, 10) if power * factor >= rough)

@@ -14,7 +14,7 @@ from straybit.report.facts import seconds
 from straybit_faults.receipt import Receipt
 
 MAX_SERVICES = 16
-"""Number of labels that fit closest_group the ring on a phone."""
+"""Number of labels that fit around the ring on a phone."""
 
 # Sizes in the units of the SVG.
 WIDTH = 360
@@ -68,7 +68,7 @@ class Picture(msgspec.Struct, frozen=True):
 
     @property
     def words(self) -> str:
-        """The picture in words, for people who cannot see it."""
+        """The alternative text of the picture, for screen readers."""
         links = []
         for arrow in self.arrows:
             times = f", {arrow.count} times" if arrow.count > 1 else ""
@@ -87,7 +87,7 @@ class Picture(msgspec.Struct, frozen=True):
     def place(self, name: str) -> tuple[float, float]:
         """Return the place of a service on an ellipse."""
         names = [node.name for node in self.nodes]
-        # Two services stand side by side; a ring starts at the top.
+        # Two services are drawn side by side; a ring starts at the top.
         first_angle = math.pi if len(names) < 3 else -math.pi / 2
         angle = first_angle + 2 * math.pi * names.index(name) / len(names)
         x = WIDTH / 2 + RADIUS * math.cos(angle)
@@ -134,11 +134,14 @@ def picture_of(run: RunResult, trials: Sequence[Trial]) -> Picture | None:
     if not links:
         return None
     labels = dict(_label_services(trials))
-    involved = dict.fromkeys([*(name for link in links for name in link), *labels])
+    link_ends = [name for link in links for name in link]
+    involved = dict.fromkeys([*link_ends, *labels])
     closest_group = max(run.services, key=lambda group: len(involved.keys() & {*group}), default=())
-    names = [*dict.fromkeys([*(name for name in closest_group if name in involved), *involved])]
+    involved_in_group = [name for name in closest_group if name in involved]
+    names = list(dict.fromkeys([*involved_in_group, *involved]))
     bystanders = [name for name in closest_group if name not in involved]
-    shown = {*names[:MAX_SERVICES], *bystanders[: max(0, MAX_SERVICES - len(names))]}
+    free_slots = max(0, MAX_SERVICES - len(names))
+    shown = {*names[:MAX_SERVICES], *bystanders[:free_slots]}
     ring = [name for name in dict.fromkeys([*closest_group, *names]) if name in shown]
     return Picture(
         nodes=tuple(DrawnService(name, *labels.get(name, ("", ""))) for name in ring),

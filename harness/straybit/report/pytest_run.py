@@ -23,7 +23,7 @@ from straybit.report.write import write_reports
 
 LOGS = "logs"
 MAX_LOG_BYTES = 256 * 1024
-"""Number of bytes to keep from the end of summary service's log."""
+"""Number of bytes to keep from the end of each service's log."""
 MAX_NAME_LENGTH = 150
 """Maximum length of the name of a test's folder of logs; most file systems allow 255 bytes."""
 MAX_FRAMES = 4
@@ -31,11 +31,11 @@ MAX_FRAMES = 4
 
 
 class ReportedTest(msgspec.Struct, frozen=True, kw_only=True):
-    """What a test with a cluster reports about itself.
+    """The results of one test that used a cluster.
 
     xdist's workers send it to the controller as built-in types.
     `about` has the members of `RunStarted` that describe the cluster.
-    `failure` is empty if the test passed. `unproven` means that one of its trials proved nothing.
+    `failure` is empty if the test passed. `unproven` means that one of its trials is INVALID.
     """
 
     test: str
@@ -57,9 +57,9 @@ def summarise_test(test: str, trials: Sequence[Any], **more: Any) -> dict[str, A
 
 
 def describe_tests(summaries: Sequence[dict[str, Any]], *, verbose: bool) -> Iterator[str]:
-    """Yield the name of summary test that measured a recovery, and its time.
+    """Yield the name of each test that measured a recovery, and the recovery time.
 
-    With `verbose`, describe all trials.
+    If `verbose` is true, also describe all trials and alarms.
     """
     for summary in summaries:
         test = msgspec.convert(summary, ReportedTest)
@@ -74,7 +74,7 @@ def describe_tests(summaries: Sequence[dict[str, Any]], *, verbose: bool) -> Ite
 
 
 def _describe_trial(trial: records.Trial) -> str:
-    """Return a trial's outcome, and who noticed the fault how soon."""
+    """Return a trial's outcome, the checks that detected the fault, and the time they took."""
     if trial.outcome is not Outcome.DETECTED or trial.phases.detected_s is None:
         return f"{trial.outcome}: {trial.why}"
     checks = ", ".join(sorted({detection.name for detection in trial.detections}))
@@ -91,7 +91,7 @@ def _describe_alarm(alarm: records.Alarm) -> str:
 def shorten_failure(
     excinfo: pytest.ExceptionInfo[BaseException], item: pytest.Item, replay: str
 ) -> Any:  # noqa: ANN401 - pytest's own, private type
-    """Return a trial's failure in short: what happened, the user's lines, and how to repeat it."""
+    """Return a short failure report: the message, the user's frames and the replay command."""
     redundant = ("replay: ", "flip: ") if replay else ("replay: ",)
     lines = gate.quote_lines(str(excinfo.value)).splitlines()
     message = [line for line in lines if not line.startswith(redundant)]
@@ -128,7 +128,8 @@ def _describe_frame(frame: Any, item: pytest.Item) -> str:  # noqa: ANN401 - pyt
     path = Path(frame.path)
     with suppress(ValueError):
         path = path.relative_to(item.config.rootpath)
-    return f"{path}:{frame.lineno + 1}: {str(frame.statement).strip().splitlines()[0]}"
+    source_lines = str(frame.statement).strip().splitlines()
+    return f"{path}:{frame.lineno + 1}: {source_lines[0]}"
 
 
 def keep_logs(logs: Path, folder: Path, run: str, test: str) -> None:
@@ -152,9 +153,9 @@ def keep_logs(logs: Path, folder: Path, run: str, test: str) -> None:
 
 
 def _folder_name(test: str) -> str:
-    """Return a name that no other test has.
+    """Return a unique folder name for a test.
 
-    It ends in a digest if the test's own name is too long or has a slash.
+    The name ends in a digest if the test's own name is too long or has a slash.
     """
     values = test.partition("[")[2]
     name = re.sub(r"[^\w.-]+", "-", test, flags=re.ASCII)
@@ -224,7 +225,7 @@ def _title(trial: records.Trial, test: ReportedTest, shared: dict[str, Any]) -> 
 def _records(test: ReportedTest, shared: dict[str, Any]) -> Iterator[records.JournalRecord]:
     """Yield the trials of a test, then whether it passed.
 
-    A dangerous outcome that the test accepts is expected.
+    If the test passed, its outcomes are recorded as expected, even dangerous ones.
     """
     for number, trial in enumerate(test.trials, 1):
         name = test.test if len(test.trials) == 1 else f"{test.test} #{number}"

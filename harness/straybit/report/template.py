@@ -41,7 +41,7 @@ def template(name: str, package: str = "straybit.report") -> Template:
 
 def _finalize(value: object) -> object:
     """Mask secrets, and escape control characters, which could reorder the text around them."""
-    if type(value) is not str:  # a subclass is markup, whose parts have already passed here
+    if type(value) is not str:  # a subclass is markup, whose parts are already sanitized
         return value
     return _escape_controls(gate.mask(value))
 

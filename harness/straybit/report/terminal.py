@@ -50,7 +50,7 @@ def print_verdict(result: RunResult, console: Console) -> None:
 def _print_lines(lines: Iterable[Text], console: Console) -> None:
     """Print indented lines.
 
-    Wrap them only on a terminal: people search logs, and log viewers wrap lines.
+    Wrap them only on a terminal. In a log, unbroken lines are easier to search.
     """
     for line in lines:
         if console.is_terminal:
@@ -114,9 +114,9 @@ def _time_cells(took: float, budget: float | None, *, over: bool) -> tuple[Text,
 
 
 def _text(*parts: str | tuple[str, str]) -> Text:
-    """Return text, in parts with or without a style.
+    """Assemble text from strings and `(string, style)` pairs.
 
-    It passes the gate, since it may quote services.
+    Each part is sanitized, because it may quote the output of a service.
     """
     pairs = [(part, "") if isinstance(part, str) else part for part in parts]
     return Text.assemble(*((quote(text), style) for text, style in pairs))

@@ -1,4 +1,4 @@
-"""What a flip changed: the value before and after, and the bytes around it."""
+"""Format the value before and after a flip, and a hex dump of the surrounding bytes."""
 
 from __future__ import annotations
 
@@ -22,15 +22,15 @@ MASK_RADIUS = 500
 _VALUE_END = re.compile(rb"[\x00-\x1f\"'{}\[\](),;&=<>]")
 """Characters that end a value inside a larger text, such as a string in JSON."""
 _NUMBER_END = re.compile(rb"[\x00-\x20\"'{}\[\](),;&=<>\\]|(?<=[\"']):")
-"""Characters that end a number. A colon does only after a name in quotes: 12:30 is one value."""
+"""Characters that end a number. A colon counts only after a quote, so 12:30 is one value."""
 _DIGIT = re.compile(rb"\d")
 
 
 class ChangedValue(msgspec.Struct, frozen=True, kw_only=True):
     """A value before and after a flip.
 
-    `about` names its field or its message, and `place` says which byte and bits changed,
-    if that is known.
+    `about` names the field or the message.
+    `place` says which byte and bits changed, if known.
     """
 
     about: str
@@ -56,7 +56,7 @@ class DumpRow(msgspec.Struct, frozen=True):
 
 
 def change_of(receipt: Receipt) -> ChangedValue | None:
-    """Return what the flip changed; None if it changed nothing, or the receipt does not say."""
+    """Return the changed value, or None if the receipt records no changed byte."""
     changes = _find_changes(receipt)
     if not changes:
         return None
@@ -92,7 +92,7 @@ def _values_in_context(receipt: Receipt, offset: int) -> tuple[str, str] | None:
 
 
 def _number(receipt: Receipt, before: bytes, after: bytes) -> tuple[str, str] | None:
-    """Return the values of a number or an address, if these are all the bytes of one."""
+    """Format both values as numbers or IPv4 addresses; None unless the field is complete."""
     if receipt.field_bit is None or len(after) != receipt.number_size:
         return None
     if receipt.field_class == FieldClass.ADDRESS and len(after) == 4:
@@ -103,7 +103,7 @@ def _number(receipt: Receipt, before: bytes, after: bytes) -> tuple[str, str] | 
 def numbers_in(
     before: bytes, after: bytes, form: Form | None, *, little: bool
 ) -> tuple[str, str] | None:
-    """Return two numbers as people write them; None if either is not a number in this form."""
+    """Format both values as numbers; None if either is not a number in the encoding `form`."""
     try:
         old = read_number(before, form, little=little)
         new = read_number(after, form, little=little)
@@ -127,7 +127,7 @@ def readable(before: bytes, after: bytes, at: int) -> tuple[str, str]:
 def _mask_secrets(before: bytes, after: bytes, at: int) -> tuple[bytes, bytes]:
     """Mask the secrets near `at` in both values, except for the changed bytes.
 
-    The gate could not do this later: it does not recognise every secret that is cut or flipped.
+    Masking later would miss secrets that were truncated or changed by the flip.
     """
     start = max(0, at - MASK_RADIUS)
     masked = gate.mask_bytes(before[start : at + MASK_RADIUS])

@@ -16,14 +16,14 @@ from straybit.report.page import ROWS_LIMIT, report_html
 EVENTS_LIMIT = 30_000
 """Maximum number of events, apart from log lines.
 
-A report of that many needs up to 300 MB of memory.
+A report of that size needs up to 300 MB of memory.
 """
 
 
 def load_result(folder: Path) -> RunResult:
     """Return the result from the folder's journal, with the results of its inner runs.
 
-    Its log has no more lines than a page needs.
+    The result's log is truncated to the lines that the page needs.
     If a journal is damaged or refused, its result has no verdict and says why.
     Raises FileNotFoundError if there is no journal.
     """
@@ -46,7 +46,7 @@ def write_reports(folder: Path, *, events_limit: int = EVENTS_LIMIT) -> RunResul
 
 def write_result(result: RunResult, folder: Path) -> None:
     """Write result.json, report.html, summary.md and junit.xml. Raises OSError."""
-    # The journal has passed the gate, but more secrets may have become known since.
+    # Mask again: more secrets may have been learned since the journal was written.
     result = gate.mask_data(result)
     _write(folder / "result.json", msgspec.json.format(msgspec.json.encode(result), indent=2))
     _write(folder / "report.html", report_html(result).encode())
@@ -79,7 +79,7 @@ def _read_records(folder: Path, events_limit: int) -> tuple[list[JournalRecord],
         for record in read_journal(folder / JOURNAL):
             if isinstance(record, LogLine):
                 log_lines += 1
-                # One line more than the page shows tells it that the log goes on.
+                # Keep one extra line, so that the page can tell that the log was truncated.
                 if log_lines > ROWS_LIMIT + 1:
                     continue
             records.append(record)

@@ -1,4 +1,4 @@
-"""The state of a system as facts, and how two runs differ; pure.
+"""Represent the state of a system as named facts, and compare it between runs.
 
 Theory of operation.
 Baseline runs show what can be compared. Four things may vary between them:
@@ -6,11 +6,11 @@ Baseline runs show what can be compared. Four things may vary between them:
 - a value, such as a time: the fact is ignored;
 - a part of a value, such as the time in a line or in a JSON object:
   a `Template` keeps the other parts;
-- the number or the order of lines: those that all runs have must be there, wherever they stand;
+- the number or the order of lines: those that all runs have must be present, in any order;
 - a name, such as that of a row with a new id:
   facts get the same names in all runs, such as `order *: total`.
 
-A fact is a text, or the content of a binary file.
+A fact is a text, or the content of a binary file. This module does no I/O.
 """
 
 from __future__ import annotations
@@ -33,7 +33,7 @@ MAX_EXCERPT_LENGTH = 40
 """Number of characters of a value that are shown."""
 
 MASK_MARGIN = 500
-"""Number of characters around an excerpt that are searched for a secret that reaches into it."""
+"""Number of characters on each side of an excerpt to search for overlapping secrets."""
 
 MAX_DIFFERENCES = 100
 """Maximum number of differences that are listed: a missing line moves all that follow."""
@@ -66,8 +66,8 @@ class Template(msgspec.Struct, frozen=True):
     """A text of which some parts vary: lines, or words.
 
     Parts that vary are templates themselves, or None.
-    With `is_open`, the only None stands for any number of parts.
-    If these are lines, they must include `always`, in any order.
+    If `is_open` is true, `parts` has a single None, which matches any number of parts.
+    If those parts are lines, they must include the lines in `always`, in any order.
     `example` and `other` are the texts of two baseline runs.
     """
 
@@ -79,7 +79,7 @@ class Template(msgspec.Struct, frozen=True):
     always: tuple[str, ...] = ()
 
     def expected(self, found: str | bytes | None) -> str:
-        """Return the right text for a run that stored `found`, with its own varying parts."""
+        """Return the expected text, with the varying parts copied from `found`."""
         if not isinstance(found, str):
             return self.example
         split = split_lines if self.by_line else _split_words
@@ -105,7 +105,7 @@ class Template(msgspec.Struct, frozen=True):
 
     @property
     def has_other_lines(self) -> bool:
-        """Whether lines come and go, rather than only change their order."""
+        """Whether the baseline runs have different lines, not just a different order."""
         return self.is_open and sorted(split_lines(self.example)) != sorted(split_lines(self.other))
 
     def _with_missing_line(self, lines: list[str]) -> list[str]:
@@ -153,7 +153,7 @@ class Bytes(msgspec.Struct, frozen=True):
     spans: tuple[tuple[int, int], ...]
 
     def expected(self, found: str | bytes | None) -> bytes:
-        """Return the right content for a run that stored `found`, with its own varying parts."""
+        """Return the expected content, with the varying parts copied from `found`."""
         if not isinstance(found, bytes) or len(found) != len(self.example):
             return self.example
         right = bytearray(self.example)
@@ -167,12 +167,12 @@ class Bytes(msgspec.Struct, frozen=True):
         return max(stop - start for start, stop in self.spans)
 
     def __str__(self) -> str:
-        """Return where it varies."""
+        """Return the byte ranges that vary."""
         return "bytes " + ", ".join(f"{start} to {stop - 1}" for start, stop in self.spans)
 
 
 def template_of(values: Sequence[str | bytes]) -> Template | Bytes | None:
-    """Return what different values have in common; None if that is too little to compare."""
+    """Return a template of the parts that all values share; None if they share too little."""
     texts = [value for value in values if isinstance(value, str)]
     if len(texts) == len(values):
         return _line_template(texts)
@@ -260,7 +260,7 @@ def _binary_template(contents: Sequence[bytes]) -> Bytes | None:
 _ID = re.compile(
     r"[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}|(?=[a-f]*\d)[0-9a-f]{8,}|\d+", re.IGNORECASE
 )
-"""A part of a name that may be another one in each run: a UUID, a digest, or a number."""
+"""A part of a name that may differ between runs: a UUID, a digest, or a number."""
 
 
 class _Fact(NamedTuple):
@@ -305,8 +305,8 @@ class BaselineFacts(msgspec.Struct, frozen=True):
     `closed` means that all runs had facts with the same names, so that a new name is a difference.
     `partly` has the facts of which only a part is compared;
     `common` are the names that every run used.
-    `has_gaps` means that so much is ignored,
-    such as an encrypted file, that a run without differences may be wrong.
+    `has_gaps` is true if a large value, such as an encrypted file, is ignored.
+    Corruption in that value would go undetected.
     """
 
     facts: StoredFacts
@@ -318,13 +318,13 @@ class BaselineFacts(msgspec.Struct, frozen=True):
 
     @property
     def ignored(self) -> tuple[str, ...]:
-        """What is not compared, in words."""
+        """Descriptions of the facts and parts that are not compared."""
         parts = (f"{name} ({template})" for name, template in self.partly.items())
         return (*parts, *sorted(self.varying))
 
     @property
     def has_content(self) -> bool:
-        """Whether there is more to compare than that something is empty."""
+        """Whether any compared fact has a value other than an empty string or zero."""
         return bool(self.partly) or any(value not in ("", "0") for value in self.facts.values())
 
 
@@ -366,7 +366,7 @@ def _first_different_line(found: str, right: str) -> tuple[int, str, str]:
 
 
 def expect(states: Sequence[StoredFacts | None]) -> BaselineFacts | None:
-    """Return what the states of baseline runs have in common; None if any is unknown."""
+    """Return the facts that all baseline states share; None if any state is unknown."""
     known = [state for state in states if state is not None]
     if not known or len(known) < len(states):
         return None

@@ -1,4 +1,7 @@
-"""The output of a command as lines, which are compared by their number or in any order; pure."""
+"""Compare the output of a command line by line, either by line number or in any order.
+
+This module does no I/O.
+"""
 
 from __future__ import annotations
 
@@ -29,8 +32,8 @@ class BaselineLines:
     """The lines that two baseline runs printed, in any order.
 
     Raises TargetError if the runs differ in more than ids and times.
-    Unless the service `is_reset` before each run, nothing may differ:
-    a growing sum would look like an id.
+    `is_reset` says whether the service is reset before each run.
+    Without a reset, nothing may differ, because a growing sum would be mistaken for an id.
     `lines` counts the lines, with `*` for what is not compared.
     """
 
@@ -65,7 +68,7 @@ class BaselineLines:
     def compare(self, found: Counter[str], *, is_exact: bool) -> dict[str, str]:
         """Return an example of each way in which counted lines differ from the baseline.
 
-        Missing and repeated lines count only with `is_exact`, and only if no line is wrong.
+        Missing and repeated lines are reported only if `is_exact` is true and no line is wrong.
         """
         if wrong := found.keys() - self.lines.keys():
             return {"a wrong line": min(wrong)}

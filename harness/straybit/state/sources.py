@@ -1,6 +1,6 @@
 """Readers of a system's state: Redis, PostgreSQL, S3, folders, or any command's output.
 
-Each returns facts by name; `facts` compares them.
+Each reader returns facts by name, which `facts.py` compares.
 Each fact is as small as possible, such as one field of a row or key,
 so that ignoring a timestamp hides nothing else.
 """
@@ -44,7 +44,7 @@ MAX_FACTS = 200_000
 """Maximum number of facts. Reading more after each repetition would take longer than the test."""
 
 TIMEOUT_S = 30.0
-"""Time limit for a command, and for each answer of a server."""
+"""Time limit for a command, and for each reply from a server."""
 
 MAX_CONTENT_BYTES = 33_554_432
 """Number of bytes in a folder whose content is compared.
@@ -53,7 +53,7 @@ The rest is compared by the digests of its blocks.
 """
 
 BLOCK_BYTES = 65_536
-"""Size of such a block."""
+"""Size of the blocks that are compared by digest."""
 
 
 def source_of(where: str | Path | Callable[[], Mapping[Any, object]]) -> Source:
@@ -71,7 +71,7 @@ def source_of(where: str | Path | Callable[[], Mapping[Any, object]]) -> Source:
     def state() -> StoredFacts:
         try:
             facts = dict(islice(_read(where), MAX_FACTS))
-        except Exception as error:  # of three client libraries
+        except Exception as error:  # each client library has its own exception types
             reason = " ".join(str(error).split()) or type(error).__name__
             raise StateError(f"cannot read the state from {shown}: {gate.quote(reason)}") from error
         if len(facts) == MAX_FACTS:
@@ -88,7 +88,8 @@ def _read(where: str | Path) -> Iterator[tuple[str, str | bytes]]:
     # SQLAlchemy adds the name of a driver to the scheme, as in postgresql+psycopg://.
     if url := re.fullmatch(r"(\w+)(?:\+\w+)?(://\S+)", where):
         scheme, rest = url.groups()
-        return _reader_of(scheme.lower())(scheme + rest)
+        read = _reader_of(scheme.lower())
+        return read(scheme + rest)
     # A command may also end with a slash, as in `ls out/`.
     may_be_folder = " " not in where or os.path.isdir(where)  # noqa: PTH112 - never raises
     if where.endswith("/") and may_be_folder:
@@ -97,7 +98,7 @@ def _read(where: str | Path) -> Iterator[tuple[str, str | bytes]]:
 
 
 def _reader_of(scheme: str) -> Callable[[str], Iterator[tuple[str, str | bytes]]]:
-    """Return the function that reads the state behind such a URL, which its wire names.
+    """Return the state reader for a URL scheme, as declared by the scheme's wire.
 
     Raises StateError.
     """
@@ -159,7 +160,8 @@ def redis_state(url: str) -> Iterator[tuple[str, str]]:
             pipeline.type(key)
         key_types = pipeline.execute()
         for key, key_type in zip(keys, key_types, strict=True):
-            _READERS_BY_TYPE.get(key_type, _dump)(pipeline, key)
+            read_value = _READERS_BY_TYPE.get(key_type, _dump)
+            read_value(pipeline, key)
             pipeline.ttl(key)
         replies = pipeline.execute()
     for key, value, ttl in zip(keys, replies[::2], replies[1::2], strict=True):
@@ -198,8 +200,7 @@ ORDER BY 1
 def postgres_state(url: str) -> Iterator[tuple[str, str]]:
     """Yield every column of every row, by table and primary key, and the number of rows.
 
-    If a test has an open transaction,
-    which its fixture will roll back, this reads what it wrote there.
+    If the test has an open transaction, read through it, so that uncommitted rows are included.
     """
     with _postgres_cursor(url) as cursor:
         cursor.execute(_TABLES)
@@ -240,7 +241,7 @@ def _open_transaction(library: ModuleType) -> Any:  # noqa: ANN401 - the user's 
     is_psycopg3 = library.__name__ == "psycopg"
     connection_type = library.Connection if is_psycopg3 else library.extensions.connection
     for candidate in gc.get_objects():
-        # `isinstance` would ask lazy proxies for their class, and so make them load.
+        # `isinstance` would read `__class__`, which makes lazy proxies load.
         is_open = issubclass(type(candidate), connection_type) and not candidate.closed
         if is_open and candidate.info.transaction_status == _IN_TRANSACTION:
             return candidate
@@ -296,7 +297,7 @@ def folder_state(top: Path) -> Iterator[tuple[str, str | bytes]]:
 def _file_facts(name: str, path: Path, max_bytes: int) -> list[tuple[str, str | bytes]]:
     """Return the facts about a file's content.
 
-    It is decompressed first, since one line that varies changes all later bytes.
+    Compressed files are decompressed first: one varying line would change all later bytes.
     """
     with path.open("rb") as file:
         start = file.read(6)
