@@ -21,7 +21,7 @@ from straybit_faults.wires import recognise_wire
 CLIENT_S = 10.0
 """Default time limit for a command. A client that takes longer is killed."""
 TIMEOUT_EXIT_CODE = -1000
-"""The exit code of a command that was killed because of the time limit; no process has it."""
+"""Placeholder exit code for a command that timed out. No real process can return it."""
 LINK = "client:server"
 AUTO = "auto"
 
@@ -33,11 +33,11 @@ class Command(msgspec.Struct, frozen=True, kw_only=True):
     `client` sends traffic through the proxy.
     It must print the same text each time unless something is wrong.
     An exit code other than 0 means that the client noticed an error.
-    `state` prints what the server holds, line by line.
+    `state` prints the server's data, one item per line.
     Either command is killed after `client_within_s` seconds;
     a client that is killed counts as hung.
     `wire` is the protocol between client and server;
-    with `auto`, it is recognised by what the client sends.
+    with `auto`, the protocol is detected from the client's traffic.
 
         Command(server="valkey-server --port {port}", client="valkey-cli -p {port} SET total 5",
                 state="valkey-cli -p {port} GET total", wire="resp")
@@ -76,7 +76,7 @@ class _CommandSystem(System):
         return [*self.steady(), *self.steady()]
 
     def steady(self) -> Iterable[str]:
-        """Run the client without the proxy."""
+        """Run the client without the proxy, and return any problems with its result."""
         client = self._command.client
         result = self._run(client, self._server_address)
         if result.returncode:
@@ -158,7 +158,7 @@ class _CommandSystem(System):
 
 def _kill(client: subprocess.Popen[str]) -> None:
     """Kill a client and its children, which could otherwise disturb the next trial."""
-    with suppress(OSError):  # it has just exited
+    with suppress(OSError):  # the client may have just exited
         os.killpg(client.pid, signal.SIGKILL)
 
 
@@ -167,7 +167,7 @@ def _command_line(command: str, address: Address) -> list[str]:
 
 
 def filled(words: Iterable[str], **values: object) -> list[str]:
-    """Return `words` with each {name} of `values` replaced. Other braces, as in JSON, stay."""
+    """Replace each {name} in `words` with its value. Other braces, as in JSON, are kept."""
 
     def substitute(match: re.Match[str]) -> str:
         return str(values.get(match[1], match[0]))

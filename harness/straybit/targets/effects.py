@@ -28,7 +28,7 @@ from straybit_faults.values import about_wire, plausible_bits, values_in
 from straybit_faults.wire import Direction
 
 MAX_CHANGES_PER_DIRECTION = 3
-"""Values are changed one after the other until the target reports an effect, up to this many."""
+"""Maximum number of values to change, one at a time, until the target reports an effect."""
 
 _ADVICE = {
     Direction.DOWN: "let drive() compare what its clients get",
@@ -37,7 +37,7 @@ _ADVICE = {
 
 
 class _Change(NamedTuple):
-    """A flip, and what it does in words."""
+    """A flip and a description of its effect."""
 
     flip: Flip
     description: str
@@ -56,14 +56,15 @@ def find_unreported(target: Target, fork_server: ForkServer) -> Iterator[str]:
 
     driver = TrialDriver(supply_system=start_system)
     for direction in (Direction.DOWN, Direction.UP):
-        changes = list(_changes_in(m for m in messages if m.direction is direction))
-        changes.reverse()  # keys and names come before the values that they name
+        in_direction = [message for message in messages if message.direction is direction]
+        changes = list(_find_changes(in_direction))
+        changes.reverse()  # prefer values, which come after their keys in a message
         chosen = changes[:MAX_CHANGES_PER_DIRECTION]
         try:
             trials = run_experiment(driver, partial(_plan_until_reported, chosen), retry_invalid)
         except TargetError:
-            # The target raised an exception, so the flip had a visible effect,
-            # unless the target no longer starts at all. Then this raises again.
+            # An exception in the target counts as a visible effect of the flip.
+            # Start the target again, so that a failure to start is still raised.
             with start_system():
                 continue
         if trials and not any(map(_has_effect, trials)):
@@ -100,16 +101,16 @@ def _capture_messages(system: System, link: str) -> tuple[CapturedMessage, ...]:
     return TrafficReader(system.backend.links.wires()).read(events).messages
 
 
-def _changes_in(messages: Iterable[CapturedMessage]) -> Iterator[_Change]:
+def _find_changes(messages: Iterable[CapturedMessage]) -> Iterator[_Change]:
     """Yield the changes of all messages that do not set up a connection."""
     ordinals = Counter[tuple[str, str]]()
     for message in messages:
         if not about_wire(message.wire).is_setup(message):
-            yield from _changes_of(message, ordinals[message.link, message.kind])
+            yield from _find_changes_in_message(message, ordinals[message.link, message.kind])
         ordinals[message.link, message.kind] += 1
 
 
-def _changes_of(message: CapturedMessage, ordinal: int) -> Iterator[_Change]:
+def _find_changes_in_message(message: CapturedMessage, ordinal: int) -> Iterator[_Change]:
     """Yield a change for each value that can stay plausible.
 
     `ordinal` is the number of earlier messages of the same kind.

@@ -10,11 +10,11 @@ from typing import Any, Protocol, TypeVar
 class Reusable(Protocol):
     """A running system that can be reused while it is clean.
 
-    If it has a method `renew`, the pool tries that before it replaces the system.
+    If the system has a `renew` method, the pool tries that before starting a replacement.
     """
 
     def prove_clean(self) -> bool:
-        """Return whether the system is as good as a new one."""
+        """Return whether the system is equivalent to a newly started one."""
 
 
 R = TypeVar("R", bound=Reusable)
@@ -23,7 +23,7 @@ R = TypeVar("R", bound=Reusable)
 class Pool:
     """Keeps up to `size` systems running.
 
-    A system runs until the context manager that started it is closed.
+    Each system is started by entering a context manager, and stopped by exiting it.
     """
 
     def __init__(self, size: int = 1) -> None:
@@ -56,7 +56,7 @@ class Pool:
         return system
 
     def forget(self, key: Hashable) -> None:
-        """Renew or replace the system for `key` next time, because a trial may have damaged it."""
+        """Mark the system for `key` as possibly damaged, so that `get` renews or replaces it."""
         self._possibly_damaged.add(key)
 
     def close(self) -> None:

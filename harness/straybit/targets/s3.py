@@ -16,7 +16,7 @@ from straybit.workload.s3_clients import MODES, S3
 BUCKET = "straybit"
 BODY_BYTES = 512
 BUCKET_EXISTS_CODES = {"BucketAlreadyExists", "BucketAlreadyOwnedByYou"}
-DEADLINE_S = 5.0
+REQUEST_TIMEOUT_S = 5.0
 
 
 class S3Server(msgspec.Struct, frozen=True, kw_only=True):
@@ -38,7 +38,10 @@ class S3Server(msgspec.Struct, frozen=True, kw_only=True):
         backend.run("s3", filled(shlex.split(self.command), port=port, folder=backend.folder))
         host, proxy_port = backend.link("client:s3", ("127.0.0.1", port), "http1")
         s3 = S3(
-            f"http://{host}:{proxy_port}", MODES[self.mode], deadline_s=DEADLINE_S, keys=self.keys
+            f"http://{host}:{proxy_port}",
+            MODES[self.mode],
+            deadline_s=REQUEST_TIMEOUT_S,
+            keys=self.keys,
         )
         return _S3System(s3, backend.seed)
 

@@ -26,7 +26,7 @@ from straybit.trial.trials import Trials
 from straybit_faults.client import ProxyError
 from straybit_faults.names import suggest_alternatives
 
-START_S = 60.0
+START_TIMEOUT_S = 60.0
 """Default time limit for a target to start its services.
 
 The system then has the same time to become steady.
@@ -87,8 +87,8 @@ def start_target(
     """Start `target` and yield the system once it is steady; stop every service afterwards.
 
     `name` is the name by which a replay command finds the target.
-    `fork_server` is one that the caller shares between systems and closes;
-    by default the system has its own.
+    Pass `fork_server` to share a fork server between systems; the caller must close it.
+    By default, the system starts its own.
     Raises TargetError and BackendError.
     """
     if isinstance(target, Compose):
@@ -99,7 +99,7 @@ def start_target(
         return
     target_name = type(target).__name__
     wires = getattr(target, "wires", ())
-    within_s = getattr(target, "start_within_s", START_S)
+    within_s = getattr(target, "start_within_s", START_TIMEOUT_S)
     with (
         nullcontext(fork_server) if fork_server else start_fork_server() as forks,
         closing(ProcessHost(forks, folder, seed=seed, wires=wires)) as host,
@@ -148,8 +148,8 @@ class ReusableSystem:
 
         Damage found by a trial counts even if it is no longer visible,
         because a system may not implement `state`.
-        A changed message that nobody noticed may do damage later,
-        for which the next flip would be blamed.
+        An undetected change to a message also counts:
+        it may cause damage later, which would be blamed on the next flip.
         """
         trials = getattr(self.system.trials, "made", ())
         if any(_may_have_left_damage(trial.record) for trial in trials):

@@ -31,28 +31,28 @@ WORKING_DIR = f"{PROJECT}.working_dir"
 ENV_FILES = f"{PROJECT}.environment_file"
 
 READY_S = 120
-"""Time that services get to become healthy."""
-COMPOSE_LIMIT_S = 900.0
-"""Time limit for a call of compose, which may have to download and build images."""
+"""Timeout for services to become healthy."""
+COMPOSE_TIMEOUT_S = 900.0
+"""Timeout for a compose command, which may have to download and build images."""
 
 STARTED = ("running", "paused", "restarting")
 """The states of a container that was started and has not exited."""
 
 Summary = dict[str, Any]
-"""A container as the engine lists it."""
+"""An entry in the Docker engine's list of containers."""
 
 
 class Application:
-    """A compose application that runs, or can run. Without `files`, compose finds them.
+    """A compose application, running or not. If `files` is empty, compose uses its defaults.
 
-    The gate learns the secrets in its settings. Methods raise EngineError.
+    Secrets in the application's settings are registered for redaction. Methods raise EngineError.
     """
 
     def __init__(self, engine: Engine, files: Sequence[str] = ()) -> None:
         compose_version()
         self.engine = engine
         self.added = Override("", (), ())
-        """What `behind_proxies` has added to the compose files."""
+        """The compose override that `behind_proxies` has applied."""
         self._files = [str(Path(file).resolve()) for file in files]
         self._options = [f"--file={file}" for file in files]
         _learn_env_files([Path.cwd() / ".env", self._folder() / ".env"])
@@ -69,17 +69,19 @@ class Application:
         if not all_labels:
             return
         labels = max(all_labels, key=lambda labels: labels[CONFIG_FILES].count(","))
-        config_files = [str(path.resolve()) for path in _existing(labels[CONFIG_FILES])]
-        env_files = _existing(labels.get(ENV_FILES, ""))
-        here = self._folder()
-        there = Path(labels[WORKING_DIR]).resolve()
-        is_same_tree = here.is_relative_to(there) or there.is_relative_to(here)
+        config_files = [str(path.resolve()) for path in _existing_files(labels[CONFIG_FILES])]
+        env_files = _existing_files(labels.get(ENV_FILES, ""))
+        local_dir = self._folder()
+        running_dir = Path(labels[WORKING_DIR]).resolve()
+        is_same_tree = local_dir.is_relative_to(running_dir) or running_dir.is_relative_to(
+            local_dir
+        )
         if not config_files or not is_same_tree:
             raise EngineError(
-                f"Another project named {self.project} is running, from {there}. "
+                f"Another project named {self.project} is running, from {running_dir}. "
                 "Stop it, or set COMPOSE_PROJECT_NAME."
             )
-        _learn_env_files([there / ".env", *env_files])
+        _learn_env_files([running_dir / ".env", *env_files])
         self._options = ["--project-directory", labels[WORKING_DIR], "--project-name", self.project]
         self._options += [f"--file={name}" for name in dict.fromkeys(config_files + self._files)]
         self._options += [f"--env-file={path}" for path in env_files]
@@ -99,14 +101,14 @@ class Application:
         return model
 
     def compose(self, *arguments: str, added: str = "") -> ComposeCall:
-        """Return a call of `docker compose` for this application; `added` is one more file."""
+        """Build a `docker compose` command. `added` is the content of an override file."""
         options = tuple(self._options)
-        return ComposeCall(arguments, options=options, added=added, budget_s=COMPOSE_LIMIT_S)
+        return ComposeCall(arguments, options=options, added=added, budget_s=COMPOSE_TIMEOUT_S)
 
     # -- containers --------------------------------------------------------------------------------
 
     def summaries(self, *states: str) -> list[Summary]:
-        """Return the containers of the services, without proxies; with `states`, only those."""
+        """Return the services' containers, excluding proxies. Filter by `states`, if given."""
         summaries = []
         for summary in self.engine.containers(self.label):
             labels = summary["Labels"]
@@ -156,13 +158,13 @@ class Application:
     # -- who calls whom ----------------------------------------------------------------------------
 
     def links(self) -> dict[ComposeLink, str]:
-        """Return which service calls which, with the reasons."""
+        """Return the links between services, each with the reason why it was inferred."""
         return find_links(self.model, self.exposed_ports())
 
     def connections(self) -> Counter[ComposeLink]:
         """Count the connections that are open or were closed in the last minute.
 
-        Those to proxies are left out. A callee outside the application is named by its address.
+        Connections to proxies are ignored. An external callee is identified by its address.
         """
         services = self._services_by_address()
         containers = self.containers()
@@ -195,12 +197,15 @@ def service_in(summary: Summary) -> str:
     return str(summary["Labels"][SERVICE])
 
 
-def _existing(paths: str) -> list[Path]:
+def _existing_files(paths: str) -> list[Path]:
     """Return the files in a comma-separated list that still exist."""
     return [Path(name) for name in paths.split(",") if Path(name).is_file()]
 
 
 def _learn_env_files(paths: Sequence[Path]) -> None:
-    """Learn their secrets: a compose file may pass them on under names that do not say so."""
+    """Register the secrets in `.env` files for redaction.
+
+    A compose file may pass a secret to a service under a name that does not look sensitive.
+    """
     for path in paths:
         gate.learn_environment(read_env_file(path))

@@ -1,4 +1,4 @@
-"""Read `.env` files, only to learn their secrets. Compose itself decides what they mean."""
+"""Parse `.env` files to find secrets to redact. Compose parses the files separately."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ _COMMENT = re.compile(r"\s+#.*")
 
 
 def read_env_file(path: Path) -> list[tuple[str, str]]:
-    """Return the names and values in a file; none if it cannot be read."""
+    """Return the (name, value) pairs in a file, or an empty list if the file is unreadable."""
     try:
         text = path.read_text(encoding="utf-8-sig", errors="replace")
     except OSError:

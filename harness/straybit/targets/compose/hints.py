@@ -1,4 +1,4 @@
-"""The key `x-straybit` of a compose file: what straybit cannot find out by itself; pure."""
+"""Parse the `x-straybit` key of a compose file: settings that straybit cannot infer."""
 
 from __future__ import annotations
 
@@ -18,10 +18,10 @@ class Hints(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """Commands and patterns, by service.
 
     `reset` has commands that prepare each run of the test.
-    `state` has commands that print what the test leaves behind.
+    `state` has commands that print the data stored by the test.
     `notices` has patterns for the lines of a log that report damage.
-    `may_damage` names servers outside the application that may get wrong values.
-    `traffic` is the command that uses the application in trials.
+    `may_damage` names servers outside the application that may receive corrupted values.
+    `traffic` is the command that exercises the application in trials.
     """
 
     reset: dict[str, str] = {}
@@ -46,7 +46,7 @@ def hints_in(model: Model, overrides: Hints) -> Hints:
 
 
 def _read_hints(model: Model) -> Hints:
-    # Compose prints each dollar sign twice, so that its output is a compose file again.
+    # Compose escapes each dollar sign as `$$` in its output, so undo that.
     unescaped = json.dumps(model.get(KEY) or {}).replace("$$", "$")
     try:
         return msgspec.convert(json.loads(unescaped), Hints)

@@ -39,7 +39,7 @@ class ComposeHost:
         self._exits: list[Exit] = []
 
     def recognise(self) -> None:
-        """Find the protocol of each link by its traffic or else by its port, and stop recording."""
+        """Detect each link's protocol from its traffic or its port, then stop recording."""
         messages = TrafficReader().read(self.proxy.traffic().passages).messages
         wires_by_link = {message.link: message.wire for message in messages}
         wires_by_port: dict[str, str] = {}
@@ -57,7 +57,7 @@ class ComposeHost:
         return {link: wire for link, wire in self._wires.items() if link.startswith(f"{caller}:")}
 
     def owners(self) -> Sequence[str]:
-        """See Links: messages can be about any service."""
+        """See Links. The result is empty, because messages can be about any service."""
         return ()
 
     def server(self, service: str) -> str:
@@ -65,7 +65,7 @@ class ComposeHost:
         return service_of(service)
 
     def exits(self) -> tuple[Exit, ...]:
-        """See Backend; each has the last line of its log."""
+        """See Backend. Each exit includes the last line of the container's log."""
         for exit in self.services.exits()[len(self._exits) :]:
             self._exits.append(msgspec.structs.replace(exit, words=self.services.last_line(exit)))
         return tuple(self._exits)
@@ -79,7 +79,7 @@ class ComposeHost:
         )
 
     def doubts(self) -> tuple[str, ...]:
-        """See Backend. Toxics that only record do not count."""
+        """See Backend. Toxics that only record traffic are ignored."""
         doubts = [line for line in self.proxy.doubts() if " toxic observe-" not in line]
         return (*doubts, *self.away())
 
@@ -109,7 +109,7 @@ class ComposeHost:
         self.services.restart(self._containers(name))
 
     def control(self, name: str) -> NoReturn:
-        """Refuse faults of disks and clocks, which only the reference cluster can simulate."""
+        """Raise FlipIdError: only the reference cluster can simulate disk and clock faults."""
         raise FlipIdError(
             f"straybit cannot reach the disk or clock of {name}. Use Kill, Pause or Restart."
         )

@@ -32,9 +32,9 @@ CMD ["--host", "0.0.0.0"]
 
 
 def proxy_image(engine: Engine, say: Callable[[str], None]) -> str:
-    """Return the image that STRAYBIT_PROXY_IMAGE names, or else the one of this version.
+    """Return the name of the proxy image. STRAYBIT_PROXY_IMAGE overrides the default.
 
-    That one is built if it is missing. Raises EngineError.
+    The default image is built if it is missing. Raises EngineError.
     """
     if name := os.environ.get("STRAYBIT_PROXY_IMAGE"):
         return name
@@ -49,7 +49,7 @@ def proxy_image(engine: Engine, say: Callable[[str], None]) -> str:
 def build_context() -> bytes:
     """Return the Dockerfile and the proxy's code as a tar archive.
 
-    The same installation gives the same bytes.
+    The archive is reproducible for a given installation.
     """
     dependencies = " ".join(f"'{requirement}'" for requirement in requirements(PROXY_DEPENDENCIES))
     dockerfile = DOCKERFILE.format(base=BASE_IMAGE, dependencies=dependencies)

@@ -1,6 +1,6 @@
 """Put proxies between the services of a compose application, and restore it afterwards.
 
-Each change goes through a guardian, which undoes it even if this process is killed.
+A helper process, the `Guardian`, makes each change and undoes it even if this process is killed.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ from straybit.targets.compose.traffic import Proxies
 from straybit_faults.client import ProxyServer
 
 STOP_TIMEOUT = ("--timeout", "3")
-"""Seconds that a service gets to stop before it is recreated."""
+"""The compose option that limits how many seconds a service may take to stop."""
 
 
 @contextmanager
@@ -38,7 +38,7 @@ def behind_proxies(
     """Route all links through proxies and yield them; restore everything afterwards.
 
     If no service is running, the application is started. Otherwise, the running ones are used.
-    It is refused if its settings name outside servers that are not in `allowlist`.
+    The application is rejected if its settings name external servers that are not in `allowlist`.
     Raises EngineError and TargetError.
     """
     check_settings(application, allowlist)
@@ -57,12 +57,12 @@ def behind_proxies(
 
 
 def _run_label(application: Application) -> str:
-    """Return the value of the label that marks everything that straybit adds."""
+    """Return the label value for the containers and other resources that straybit adds."""
     return f"straybit-{application.project}"
 
 
 def _lock(application: Application) -> Guardian:
-    """Return a guardian that keeps other runs away until it has restored the application."""
+    """Lock the application, and return a guardian that holds the lock until it has cleaned up."""
     engine_digest = crc32(application.engine.host.encode())
     name = f"straybit-{os.getuid()}-{application.project}-{engine_digest:08x}.lock"
     with Path(gettempdir(), name).open("a") as lock:
@@ -71,7 +71,7 @@ def _lock(application: Application) -> Guardian:
         except BlockingIOError:
             raise EngineError(
                 f"{application.project} is in use by another run of straybit. "
-                "Wait until that has finished."
+                "Wait for that run to finish."
             ) from None
         return Guardian([lock.fileno()])
 
@@ -80,12 +80,12 @@ def _refuse_leftovers(application: Application) -> None:
     if application.engine.containers(f"{RUN}={_run_label(application)}"):
         raise EngineError(
             f"{application.project} has the proxies of another run. "
-            "If that has finished, run `straybit sweep`."
+            "If that run has finished, run `straybit sweep`."
         )
 
 
 def _start(application: Application, guardian: Guardian) -> None:
-    """Start the application. In the end, remove only the containers and volumes that are new."""
+    """Start the application. Cleanup will keep any containers and volumes that already existed."""
     if application.summaries():
         undo = ["stop"]
     elif _has_volumes(application):
@@ -107,7 +107,7 @@ def _has_volumes(application: Application) -> bool:
 
 
 def _plan_override(application: Application, image: str) -> Override:
-    """Return the compose file with the proxies for the running services."""
+    """Return the compose override that adds proxies for the running services."""
     running = {service_in(summary) for summary in application.summaries("running")}
     all_services = application.model["services"]
     services = {name: service for name, service in all_services.items() if name in running}

@@ -24,9 +24,9 @@ def check_settings(application: Application, allowlist: HostAllowlist) -> None:
 
 
 def check_connections(application: Application, allowlist: HostAllowlist) -> list[ComposeLink]:
-    """Return the links that no proxy carries.
+    """Return the links that bypass the proxies.
 
-    Raises EngineError if one leads to a server outside the application that may not be damaged.
+    Raises EngineError if such a link leads to an external server that is not in `allowlist`.
     """
     links = sorted(application.connections())
     outside = {
@@ -56,7 +56,7 @@ def _require_same_environment(application: Application) -> None:
 
 
 def _require_allowed(sources: Mapping[str, str], allowlist: HostAllowlist) -> None:
-    """Raise EngineError unless all hosts may be damaged. `sources` says where each was found."""
+    """Raise EngineError for hosts not in `allowlist`. `sources` says where each host was found."""
     refused = [host for host in sources if not allowlist.allows(host)]
     if not refused:
         return

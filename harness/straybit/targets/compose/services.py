@@ -1,4 +1,4 @@
-"""The running services of a compose application: their health, complaints and data."""
+"""The running services of a compose application: their health, logged errors and data."""
 
 from __future__ import annotations
 
@@ -18,13 +18,13 @@ from straybit.targets.compose.application import READY_S, Application
 from straybit.targets.compose.hints import Hints
 
 MAX_LINES_AFTER_EXIT = 200
-"""Number of lines at the end of a log that are searched for the last one before an exit."""
+"""How many lines to read from the end of a log to find the last line before an exit."""
 
 
 class ComposeServices(Containers):
     """The containers of an application that is behind proxies. Methods raise BackendError.
 
-    `names` are those of the containers under test: not the proxies, and no job that has finished.
+    `names` lists the containers under test. It excludes proxies and finished jobs.
     """
 
     def __init__(self, application: Application, hints: Hints) -> None:
@@ -32,7 +32,7 @@ class ComposeServices(Containers):
         self.application = application
         self.hints = hints
         self.baseline_states: dict[str, BaselineLines] = {}
-        """What each service with a `state` holds after a run without a fault."""
+        """The output of each service's `state` command after a baseline run."""
         self._signalled: set[str] = set()
         self.find()
         self.watch()
@@ -44,7 +44,7 @@ class ComposeServices(Containers):
         self._read_until = {name: self._time_of_last_line(name) for name in self.names}
 
     def _learn_secrets(self, name: str) -> None:
-        """Learn from a container's environment, which also has the variables of its image."""
+        """Register the secrets in a container's environment, including those set by its image."""
         for assignment in self.inspect(name)["Config"]["Env"] or ():
             variable, _, value = assignment.partition("=")
             gate.learn(variable, value)
@@ -61,7 +61,8 @@ class ComposeServices(Containers):
     def cause(self, name: str, status: int) -> str:
         """See ExitTracker.
 
-        A service may also give up with status 0. Only the engine knows whether it was stopped.
+        A failing service may exit with status 0, so any exit counts as a failure
+        unless the Docker engine reported that the container was sent a signal.
         """
         if name in self._signalled:
             return "another program stopped it"
@@ -84,15 +85,15 @@ class ComposeServices(Containers):
             return ""
         with suppress(EngineError):
             lines = self.log(exit.service, tail=MAX_LINES_AFTER_EXIT)
-            # The container may have been started again. Logs have wall times, and exits do not.
+            # Skip lines logged after a restart. Logs use wall-clock time, so convert the exit time.
             exited_at = time.time() - (time.monotonic() - exit.t)
-            for at, line in reversed(lines):
-                if line.strip() and at <= exited_at:
+            for logged_at, line in reversed(lines):
+                if line.strip() and logged_at <= exited_at:
                     return gate.mask(line.strip())[:MAX_BRIEF_LENGTH]
         return ""
 
     def revive(self, restart: Collection[str] = ()) -> None:
-        """Start the containers that have exited, and restart those of the services `restart`."""
+        """Start the containers that have exited, and restart the services in `restart`."""
         self.restart(
             [name for name in self.names if service_of(name) in restart or not self.running(name)]
         )
@@ -111,7 +112,7 @@ class ComposeServices(Containers):
     # -- logs --------------------------------------------------------------------------------------
 
     def complaints(self) -> Iterator[Complaint]:
-        """Yield the complaints since the last call. A service's `notices` says what counts."""
+        """Yield the errors logged since the last call, using each service's `notices` pattern."""
         for name in self.names:
             service = service_of(name)
             detector = SERVICE_LOGS.with_pattern(self.hints.notices.get(service) or None)
@@ -139,7 +140,7 @@ class ComposeServices(Containers):
     def learn_state(self, before: Mapping[str, str], after: Mapping[str, str]) -> None:
         """Set `baseline_states` from the output after two runs without a fault.
 
-        Raises TargetError if they disagree.
+        Raises TargetError if the two outputs are inconsistent.
         """
         is_reset = bool(self.hints.reset)
         self.baseline_states = {
@@ -147,7 +148,7 @@ class ComposeServices(Containers):
         }
 
     def read_state(self, service: str) -> Counter[str]:
-        """Return the lines that a service holds now, in the form of its baseline state."""
+        """Run a service's `state` command, and count its lines in the same way as the baseline."""
         output = self.shell(service, self.hints.state[service])
         return self.baseline_states[service].count(output)
 

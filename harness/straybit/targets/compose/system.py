@@ -4,8 +4,8 @@ Theory of operation.
 Baseline runs of the traffic, each after a reset, show which lines the `state` commands print.
 Any other line is damage.
 A missing or repeated line is damage only if the traffic passed:
-a service that refuses a message stores nothing.
-Within a trial, no reset erases damage.
+otherwise, a service may simply have rejected the message and stored nothing.
+During a trial, the reset is skipped if there is damage, so that the evidence is kept.
 The application has recovered when it is healthy and the traffic passes again.
 """
 
@@ -32,15 +32,15 @@ from straybit_faults.receipt import Receipt
 from straybit_faults.traffic import TrafficEvent
 
 STATE_CACHE_S = 0.35
-"""How long a state is reused while there is no traffic. Reading it takes a third of that."""
+"""How long the state is cached while there is no traffic: about three times the cost of a read."""
 
 
 @dataclass
 class _TrafficStatus:
-    """What is known about the latest runs of the traffic."""
+    """The results of the latest traffic runs."""
 
     is_settled: bool = True
-    """Whether nothing can still arrive from a failed run, or from what was sent during a fault."""
+    """False if requests from a failed run, or sent during a fault, may still be in flight."""
     is_exact: bool = False
     """Whether the state comes from exactly one run that passed."""
     has_recovered: bool = True
@@ -79,7 +79,7 @@ class _CachedState:
 
 
 class ComposeSystem(System):
-    """What the fixture `cluster` is for a compose file. `send` uses the application once."""
+    """The `cluster` fixture for a compose file. `send` runs the traffic once."""
 
     backend: ComposeHost
     steady_s = 0.0
@@ -101,12 +101,12 @@ class ComposeSystem(System):
         states = []
         for _ in range(BASELINE_RUNS):
             self._services.reset()
-            if failure := _failure_in(self._run()):
+            if failure := _describe_failure(self._run()):
                 raise TargetError(f"without any fault, {failure}. Make it pass every time.")
             states.append(self._services.print_state())
             new_complaints = self._baseline_complaints.new_among(self._services.complaints())
             self._baseline_complaints.add(new_complaints)
-        # If even the last run has new complaints, any trial would seem to be noticed.
+        # If even the last run logs new errors, every flip would appear to be detected.
         if new_complaints:
             complaint = new_complaints[0]
             raise TargetError(
@@ -137,9 +137,9 @@ class ComposeSystem(System):
         return network_toxic(self.backend.proxy, kind, attributes, links, stream=stream)
 
     def renew(self) -> bool:
-        """Start the services that have exited, and reset the data.
+        """Start the services that have exited, reset the data, and return whether that worked.
 
-        If that does not help, restart the services that call others.
+        If the first attempt fails, also restart the services that call other services.
         """
         with suppress(BackendError, ProxyError):
             self.backend.proxy.reset()
@@ -147,13 +147,14 @@ class ComposeSystem(System):
             for restart in ((), self._services.application.added.changed):
                 self._services.revive(restart)
                 self._services.reset()
-                if not (_failure_in(self._run()) or self._is_damaged()):
+                failure = _describe_failure(self._run())
+                if not failure and not self._is_damaged():
                     self._status.has_recovered = True
                     return True
         return False
 
     def prepare(self, flips: Sequence[Flip]) -> Iterable[str]:
-        """See System. The links of the flips are recorded, for `felt`."""
+        """See System. Also record traffic on the flipped links, which `felt` needs."""
         for link in {str(flip.link) for flip in flips} - self._observed_links:
             for stream in STREAMS.values():
                 self.backend.proxy.add_toxic(
@@ -182,7 +183,7 @@ class ComposeSystem(System):
         # After an unfinished run, a wrong answer may be that run's late result.
         if wrong_answers and was_settled:
             self._status.wrong_answers = wrong_answers
-        failure = _failure_in(answers)
+        failure = _describe_failure(answers)
         self._status.has_recovered = not failure
         return [failure] if failure else []
 
@@ -197,11 +198,11 @@ class ComposeSystem(System):
                 self._services.reset()
                 is_reset = self._status.is_settled
         answers = self._run()
-        self._status.is_exact = is_reset and not _failure_in(answers)
+        self._status.is_exact = is_reset and not _describe_failure(answers)
         return answers
 
     def reread(self) -> Iterable[Answer]:
-        """See System: the traffic has run again during the recovery."""
+        """See System. Return the wrong answers that the traffic received during recovery."""
         return self._status.wrong_answers
 
     def golden(self) -> State:
@@ -209,16 +210,16 @@ class ComposeSystem(System):
         return {service: {} for service in self._services.baseline_states}
 
     def state(self) -> State:
-        """See System: the lines that differ from those of baseline runs."""
+        """See System. Return the lines that differ from those of baseline runs."""
         return self._state.get(is_exact=self._status.is_exact)
 
     def go_on(self) -> Iterator[Step]:
-        """See System. The traffic has waited for its result, so one look is enough."""
+        """See System. The traffic is synchronous, so checking the state once is enough."""
         self._state.invalidate()
         yield None
 
     def notices(self) -> Iterable[Notice]:
-        """See System: complaints in logs, each by the name of its service."""
+        """See System. Return newly logged errors, each attributed to its service."""
         notices = []
         for complaint in self._baseline_complaints.new_among(self._services.complaints()):
             age_s = max(0.0, time.time() - complaint.at)
@@ -262,8 +263,8 @@ def _has_failed(answer: Answer) -> bool:
     return bool(answer.wrong or answer.noticed_by or answer.lost or answer.hung)
 
 
-def _failure_in(answers: Iterable[Answer]) -> str:
-    """Return what went wrong in a run of the traffic; empty if it passed."""
+def _describe_failure(answers: Iterable[Answer]) -> str:
+    """Describe the first failure in a traffic run. Return "" if the run passed."""
     for answer in answers:
         if _has_failed(answer):
             return f"{answer.request} {answer.wrong or 'failed'}".strip()

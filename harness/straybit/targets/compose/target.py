@@ -26,18 +26,18 @@ from straybit.targets.compose.services import ComposeServices
 from straybit.targets.compose.system import ComposeSystem
 from straybit.trial.errors import TargetError
 
-TRAFFIC_LIMIT_S = 15.0
+TRAFFIC_TIMEOUT_S = 15.0
 """Time limit for the command that sends the traffic. It is killed a few seconds later."""
 
 _DURATION = re.compile(r"\b\d[\d.]* ?(ms|s|seconds?)\b")
-"""Test runners print durations, which may be the same in all baseline runs by chance."""
+"""Matches durations, which are ignored in the output even if all baseline runs agree on them."""
 
 
 class Compose(msgspec.Struct, frozen=True):
     """The application of a compose file, for the fixture `straybit_target`.
 
     `traffic` replaces the command in `x-straybit`:
-    it uses the application once, and waits for the result.
+    it exercises the application once, and waits for the result.
     It may return a list of `straybit.target.Answer`.
     An exception means that a request got no answer.
     """
@@ -72,7 +72,7 @@ def start_compose(target: Compose, seed: int) -> Iterator[System]:
 
 
 def _sender(target: Compose, hints: Hints) -> Callable[[], list[Answer]]:
-    """Return the function that uses the application once. Raises TargetError."""
+    """Return a function that runs the traffic once. Raises TargetError."""
     if target.traffic is not None:
         return partial(_call_function, target.traffic)
     if not hints.traffic:
@@ -82,7 +82,8 @@ def _sender(target: Compose, hints: Hints) -> Callable[[], list[Answer]]:
         )
     folder = Path(target.file).resolve().parent
     words = ["sh", "-c", f"cd {shlex.quote(str(folder))} && {hints.traffic}"]
-    return partial(_run_command, CommandRunner(words, ignore=[_DURATION], limit_s=TRAFFIC_LIMIT_S))
+    runner = CommandRunner(words, ignore=[_DURATION], limit_s=TRAFFIC_TIMEOUT_S)
+    return partial(_run_command, runner)
 
 
 def _call_function(traffic: Callable[[], Iterable[Answer] | None]) -> list[Answer]:
@@ -102,9 +103,10 @@ def _call_function(traffic: Callable[[], Iterable[Answer] | None]) -> list[Answe
 
 
 def _run_command(runner: CommandRunner) -> list[Answer]:
-    """Run the command.
+    """Run the traffic command, and return an answer for its failure, if any.
 
-    Its failure is no detection: a test knows the right values, and production does not.
+    A failure does not count as detection, because a test knows the correct values
+    and production code does not.
     """
     hung = False
 
@@ -113,10 +115,10 @@ def _run_command(runner: CommandRunner) -> list[Answer]:
         hung = True
 
     runner.prepare("")
-    failure = runner.call(TRAFFIC_LIMIT_S, note_hang)
+    failure = runner.call(TRAFFIC_TIMEOUT_S, note_hang)
     if failure is None:
         return []
-    what = gate.mask(failure.what)
+    reason = gate.mask(failure.what)
     if failure.silent:
-        return [Answer(request="", wrong=f"the traffic {what}")]
-    return [Answer(request=f"the traffic ({what})", lost=True, hung=hung)]
+        return [Answer(request="", wrong=f"the traffic {reason}")]
+    return [Answer(request=f"the traffic ({reason})", lost=True, hung=hung)]

@@ -19,19 +19,19 @@ from straybit_faults.traffic import ObservedTraffic, TrafficEvent
 from straybit_faults.wire import Direction
 
 TEST = "test"
-"""The caller of the application: the command that is repeated."""
+"""The caller name for the test command, which sends requests to the application."""
 
 QUIET_S = 0.05
-"""Services have finished their work once nothing was sent for this long."""
+"""Services are considered idle after this long without traffic."""
 MAX_QUIET_WAIT_S = 0.5
-"""How long to wait for that, since some services never stop sending."""
+"""Maximum wait for services to become idle, since some never stop sending."""
 
 _PORT_SEPARATOR = ".."
 """Separates a service from a port, in names of links to a service with several ports."""
 
 
 def link_name(caller: str, callee: str, port: int | None = None) -> str:
-    """Return the name of a link; `port` is None for the first one between these services."""
+    """Return the name of a link. Omit `port` for the first link between two services."""
     return f"{caller}:{callee}" if port is None else f"{caller}:{callee}{_PORT_SEPARATOR}{port}"
 
 
@@ -48,9 +48,9 @@ def ends_of(message: CapturedMessage) -> tuple[str, str]:
 
 
 class Proxies(ProxyServer):
-    """The proxy servers of an application, one for each caller, as a single one.
+    """A single interface to an application's proxy servers. Each caller has its own server.
 
-    Sends each call about a link to the server that has it, and joins the answers to other calls.
+    A call about one link goes to that link's server. Other calls merge the results of all servers.
     """
 
     def __init__(self, addresses: Sequence[Address]) -> None:
@@ -112,7 +112,7 @@ class Proxies(ProxyServer):
 
 
 class ComposeTraffic:
-    """The messages on the links of a proxy server, or of `Proxies`, and one flip at a time."""
+    """Captures the messages that pass a proxy server or `Proxies`, and arms one flip at a time."""
 
     def __init__(self, server: ProxyServer) -> None:
         self._links = ProxyLinks((server.host, server.port))
@@ -121,7 +121,7 @@ class ComposeTraffic:
         """The receipt of the flip that the last `exchange` removed, if it was delivered."""
 
     def through(self, server: Address, callee: str) -> Address:
-        """Return the address that leads the test to a server through a new link."""
+        """Create a link from the test to `server`, and return the address of its proxy."""
         link = link_name(TEST, callee, server[1])
         upstream = format_address(*server)
         return self._links.server.create(link, upstream, wire="auto", toxics=OBSERVE).address
@@ -133,7 +133,7 @@ class ComposeTraffic:
         """
         is_armed = self._links.armed is not None
         if is_armed:
-            time.sleep(QUIET_S)  # what services do after the test may be flipped as well
+            time.sleep(QUIET_S)  # the flip may hit a message that is sent after the test ends
         events = self._links.passages()
         self.receipt = self._links.receipt() if is_armed else None
         deadline = time.monotonic() + MAX_QUIET_WAIT_S

@@ -22,17 +22,17 @@ REQUESTS_METRIC = "straybit_checksum_requests_total"
 REJECTED_METRIC = "straybit_checksum_rejected_total"
 WORST_CLIENT_METRIC = "straybit_checksum_rejected_one_client_total"
 MAX_ERRORS = 10
-"""Maximum number of different errors to keep.
+"""Maximum number of distinct errors to keep.
 
 A monitor that fails once usually fails every time.
 """
 
 
 class BadDigestMonitor:
-    """Compares the balancers' counts, and raises `bad-digest-alarm` once for each culprit.
+    """Compares the balancers' rejection rates, and raises `bad-digest-alarm` once for each culprit.
 
     Does nothing if that defence is off. `clock` returns the time of the run in seconds.
-    It never raises an exception; `errors` collects the distinct errors for the caller to record.
+    Exceptions during a comparison are collected in `errors` instead of being raised.
     """
 
     def __init__(self, cluster: Cluster, *, clock: Callable[[], float]) -> None:
@@ -45,7 +45,7 @@ class BadDigestMonitor:
         self._initial_counts: dict[str, tuple[int, int]] = {}
 
     def ignore_past(self) -> None:
-        """Compare only the requests that come from now on."""
+        """Ignore all requests that were made before this call."""
         if ALARM_NAME in self._cluster.defences:
             self._initial_counts = self._counts()
 
@@ -101,9 +101,10 @@ def _read_counts(control: Control) -> tuple[int, int]:
     counts: Counter[str] = Counter()
     for sample in control.metrics():
         counts[sample.name] += int(sample.value)
-    return counts[REQUESTS_METRIC] - counts[WORST_CLIENT_METRIC], counts[REJECTED_METRIC] - counts[
-        WORST_CLIENT_METRIC
-    ]
+    worst_client = counts[WORST_CLIENT_METRIC]
+    requests = counts[REQUESTS_METRIC] - worst_client
+    rejected = counts[REJECTED_METRIC] - worst_client
+    return requests, rejected
 
 
 def gossip_alarms(cluster: Cluster, *, start: float) -> tuple[Alarm, ...]:

@@ -26,7 +26,7 @@ BACKENDS = {
 
 
 class ClusterBackend(ABC):
-    """A way to run reference clusters. As a context manager, it closes itself at the end."""
+    """Base class for backends that run reference clusters. Can be used as a context manager."""
 
     name: str
     """The name for the option `--backend`."""
@@ -35,7 +35,7 @@ class ClusterBackend(ABC):
     start_s = 30.0
     """Time limit for a whole cluster to start.
 
-    A busy machine needs many times as long as an idle one.
+    The limit is generous, because a busy machine is many times slower than an idle one.
     """
     has_few_cpus = False
     """Whether this machine is too small to run a heavy scenario at full speed."""
@@ -55,7 +55,7 @@ class ClusterBackend(ABC):
         *,
         defences: Iterable[str] = (),
         folder: Path | None = None,
-        **options: Any,  # noqa: ANN401 - as Spec has them
+        **options: Any,  # noqa: ANN401 - passed on to Spec
     ) -> Cluster:
         """Launch a cluster with this topology; `options` are the other fields of `Spec`."""
         return self.launch(Spec(topology=topology, defences=frozenset(defences), **options), folder)
@@ -94,7 +94,7 @@ class ClusterBackend(ABC):
 
     @abstractmethod
     def _release(self) -> None:
-        """Release what all clusters share, once they have been closed."""
+        """Release shared resources. Called after all clusters have been closed."""
 
 
 @contextmanager
@@ -105,5 +105,6 @@ def open_backend(name: str) -> Iterator[ClusterBackend]:
     """
     if name not in BACKENDS:
         raise BackendError(f"there is no backend {name!r}; choose from {', '.join(BACKENDS)}")
-    with resolve_name(BACKENDS[name])() as backend:
+    backend_class = resolve_name(BACKENDS[name])
+    with backend_class() as backend:
         yield backend

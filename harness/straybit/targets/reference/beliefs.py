@@ -1,9 +1,9 @@
-"""Find wrong values in views: values that their owner never announced about itself.
+"""Find wrong values in gossip views. A value is wrong if its owner never announced it.
 
 A view has one entry per member, and that member is the entry's *owner*.
 An owner announces its address, status and generation,
 as set by the topology, at start or by a control command.
-It also announces versions, up to its own count of heartbeats.
+A version is valid if it does not exceed the owner's heartbeat count.
 If an owner adopts a wrong value by merging and then repeats it, the value still counts as wrong.
 Load and timing are not compared.
 """
@@ -19,7 +19,7 @@ from straybit.target import State
 
 
 class Entry(msgspec.Struct, frozen=True):
-    """What one member believes about another; numbers are encoded as on the wire."""
+    """One member's record of another member. Numbers are encoded as on the wire."""
 
     address: int
     status: int
@@ -31,7 +31,7 @@ class Entry(msgspec.Struct, frozen=True):
 class Announcement(msgspec.Struct, frozen=True):
     """What an owner announces about itself.
 
-    `earlier` contains every pair of generation and status that it has announced before.
+    `earlier` contains every (generation, status) pair that the owner has announced before.
     """
 
     address: int
@@ -45,7 +45,7 @@ class Oracle:
     """Remembers what each owner has announced about itself, even after it stops answering.
 
     `beat_s` is the heartbeat interval. An owner that stopped answering may still count heartbeats,
-    so one more version per interval since its last answer is accepted as right.
+    so the highest valid version grows by one for each interval since its last answer.
     """
 
     def __init__(self, beat_s: float) -> None:
@@ -64,7 +64,7 @@ class Oracle:
     def allowing(self, answered: Iterable[str], at: float) -> dict[str, Announcement]:
         """Return the announcements, allowing for heartbeats that could not be observed.
 
-        Each owner that is not in `answered` gets the heartbeats it may have counted until `at`.
+        Owners that are not in `answered` are assumed to have kept sending heartbeats until `at`.
         """
         allowed = dict(self.said)
         for owner in allowed.keys() - answered:
@@ -76,11 +76,11 @@ class Oracle:
 
 
 Beliefs = Mapping[str, Entry]
-"""One member's entries by owner."""
+"""One member's view of the cluster: its entries, by owner."""
 
 
 class WrongValue(msgspec.Struct, frozen=True, order=True):
-    """`holder` believes `field` of `owner` to be `value`, which the owner never announced."""
+    """A `value` in the view of `holder` that `owner` never announced for this `field`."""
 
     holder: str
     owner: str
@@ -94,7 +94,7 @@ class WrongValue(msgspec.Struct, frozen=True, order=True):
 
     @property
     def description(self) -> str:
-        """The wrong value, in words."""
+        """A readable description of the wrong value."""
         if self.field == "owner":
             return "one that does not exist"
         value = IPv4Address(self.value) if self.field == "address" else self.value
@@ -109,8 +109,8 @@ def wrong_values(
 ) -> tuple[WrongValue, ...]:
     """Return every wrong value in the views, sorted.
 
-    With `outdated`, include values that were right earlier.
-    Fetch the views before asking the owners. Otherwise, a fresh heartbeat looks wrong.
+    If `outdated` is true, also include values that were correct earlier.
+    Fetch the views before the announcements. Otherwise, a fresh heartbeat looks wrong.
     """
     return tuple(sorted(_find_wrong(views, announced, outdated)))
 

@@ -13,8 +13,9 @@ from straybit_nodes.topology import CLIENT
 
 
 def read_rotten_objects(cluster: Cluster, *, since: int) -> Iterator[Answer]:
-    """Read, through every balancer, each object that rotted from host fault number `since` on.
+    """Read each object that was hit by bit rot, through every balancer.
 
+    Host faults before index `since` are ignored.
     An answer is wrong if it contains the corrupted byte.
     """
     for rot, corrupted_byte in _find_rot(cluster.struck, since):
@@ -31,7 +32,7 @@ def read_rotten_objects(cluster: Cluster, *, since: int) -> Iterator[Answer]:
 
 
 def _find_rot(receipts: Sequence[HostReceipt], since: int) -> Iterator[tuple[BitRot, int]]:
-    """Yield each `BitRot` from receipt number `since` on, with the byte that it wrote.
+    """Yield each `BitRot` in `receipts[since:]`, with the byte that it wrote.
 
     Skip a fault that restored the original byte by flipping the same bit again.
     """

@@ -120,7 +120,7 @@ class OperatedSystem(System, ABC):
 class Cluster(ClusterMethods):
     """A running cluster. Every link passes through `proxy`, and every service has a control port.
 
-    It can be used from several threads. Close it, or use it as a context manager.
+    A cluster is thread-safe. Close it, or use it as a context manager.
 
     - `proxy` flips bits.
     - `network` applies network toxics. It is Toxiproxy if that runs in front, otherwise `proxy`.
@@ -195,7 +195,7 @@ class Cluster(ClusterMethods):
         """Return a trial of these faults, for use in a `with` block.
 
         `checksum` is what the trial's own S3 clients send with their uploads, as for `s3`.
-        With `aftershock`, the trial ends by restarting every service, which reveals latent damage.
+        If `aftershock` is true, the trial ends by restarting every service to reveal latent damage.
         Raises FlipIdError for an impossible fault, and ValueError for an unknown checksum.
         """
         return self.system.trial(*flips, title=title, aftershock=aftershock, checksum=checksum)
@@ -206,7 +206,7 @@ class Cluster(ClusterMethods):
         """Return a context manager that times the repair in its block.
 
         On entry, it waits until something is wrong with the cluster,
-        and raises InvalidTrial if nothing is.
+        and raises InvalidTrial if the cluster stays healthy.
         On exit, it waits until requests succeed, all views agree and no server is marked as failed.
         It raises TrialFailed if that took longer than `within_s`,
         which defaults to the budget called `budget`.
@@ -226,7 +226,7 @@ class Cluster(ClusterMethods):
     def take_out(self, balancer: str) -> None:
         """Remove a load balancer from `endpoints`, as an operator would remove it from DNS.
 
-        Trials and probes then send it no more uploads.
+        Trials and probes then stop sending uploads to that balancer.
         Raises ValueError for an unknown balancer, and for the last one of its region.
         """
         self.endpoint(balancer)  # validates the name
@@ -409,7 +409,7 @@ class Cluster(ClusterMethods):
     def views(self, names: Iterable[str] | None = None) -> dict[str, View | ControlError]:
         """Return the view of each named service (default: all in service), fetched concurrently.
 
-        Each gap in a service's log counts as a line that could not be written.
+        Each gap in a service's log is added to the `unwritten` count of its view.
         """
         return self._inspector.fetch_views(names)
 
@@ -435,7 +435,7 @@ class Cluster(ClusterMethods):
         """Return a line for each unresponsive service, and for each wrong or outdated value.
 
         `names` are the services to check and to expect in views (default: all).
-        With `tolerate_away`, services that are `away` are ignored.
+        If `tolerate_away` is true, the services that `away()` lists are ignored.
         """
         views = self.views(names)
         return self._inspector.find_disagreements(views, names, tolerate_away=tolerate_away)
@@ -489,7 +489,7 @@ class Cluster(ClusterMethods):
                     yield f"{name} keeps the bucket {bucket}"
 
     def prove_clean(self) -> bool:
-        """Return whether this cluster is as good as a new one.
+        """Return whether this cluster is equivalent to a newly started one.
 
         If not, `doubts` and `traces` say why.
         """
@@ -538,7 +538,7 @@ class Cluster(ClusterMethods):
     def keep(self, name: str, make: Callable[[], C]) -> C:
         """Return the shared resource called `name`, such as a client.
 
-        `make` creates it on first use, and it is closed with this cluster.
+        `make` is called on first use to create the resource. Closing the cluster closes it too.
         """
         with self._lock:
             if name not in self._resources:
@@ -550,7 +550,7 @@ class Cluster(ClusterMethods):
 
         Safe to call twice.
         KeyboardInterrupt is deferred until this has finished.
-        If it fails, BackendError.left says what may remain.
+        If cleanup fails, `BackendError.left` describes what may be left behind.
         """
         with DeferredSignals():
             with self._lock:

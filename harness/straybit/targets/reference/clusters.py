@@ -22,7 +22,7 @@ def cluster_config(backend: str, topology: Topology, defences: str, seed: int) -
 class Clusters(Pool):
     """A pool that can start reference clusters.
 
-    It keeps their backends open for the next clusters.
+    Backends stay open, so that later clusters can reuse them.
     """
 
     def __init__(self, size: int = 1) -> None:

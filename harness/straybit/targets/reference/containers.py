@@ -22,9 +22,9 @@ from straybit.targets.reference.control import Control, ControlError
 from straybit.targets.reference.readiness import resume_restarted
 from straybit_nodes.contained import BACK, CONTROL, FRONT
 
-LOG_FLUSH_S = 3.0
-"""Time for the last lines of all logs to arrive."""
-RESTART_S = 20.0
+LOG_FLUSH_TIMEOUT_S = 3.0
+"""How long to wait for the last lines of all logs."""
+RESTART_TIMEOUT_S = 20.0
 """Time limit for a restarted node to answer on its control port."""
 MAX_CONCURRENT_STOPS = 2
 """Maximum number of containers to stop at a time.
@@ -37,9 +37,9 @@ _PROXIES = (FRONT, BACK)
 class ClusterContainers(Containers):
     """The containers of a new run, which `guardian` starts and removes.
 
-    Usable from several threads.
+    Thread-safe.
     `home` is the folder for compose.yaml and the logs;
-    if it `is_temporary`, it is removed with the containers.
+    if `is_temporary` is true, the folder is removed with the containers.
     A container whose log has ended must exit within `gone_s`.
     """
 
@@ -108,9 +108,9 @@ class ClusterContainers(Containers):
             self._follow_log(name)
 
     def _follow_log(self, name: str) -> None:
-        """Follow a node's log, the only source of its notices.
+        """Follow a node's log, which is the only record of the messages that the node rejected.
 
-        If it ends too early, no verdict is possible.
+        If the log ends while the node is still running, trials can no longer be judged.
         """
         start_count = self.starts(name)
 
@@ -126,7 +126,7 @@ class ClusterContainers(Containers):
         control = self.controls[name]
         control.move((control.address[0], self.port(name, CONTROL)))
         self._follow_log(name)
-        resume_restarted(control, self, budget_s=RESTART_S)
+        resume_restarted(control, self, budget_s=RESTART_TIMEOUT_S)
 
     def end(self) -> None:
         """See Services.end.
@@ -146,10 +146,10 @@ class ClusterContainers(Containers):
             except BackendError as error:
                 errors.append(str(error))
 
-        if self._events is not None and not self.lost:  # without events, `clean` stops them
+        if self._events is not None and not self.lost:  # otherwise, `clean` stops the containers
             with closing(Workers(MAX_CONCURRENT_STOPS, "straybit-containers")) as workers:
                 workers.each(stop, names)
-        deadline = time.monotonic() + LOG_FLUSH_S
+        deadline = time.monotonic() + LOG_FLUSH_TIMEOUT_S
         for follower in self._followers.values():
             follower.close(max(0.0, deadline - time.monotonic()))
         if errors:
@@ -158,7 +158,7 @@ class ClusterContainers(Containers):
     def _stop_traffic(self) -> None:
         """Tell all nodes to stop at once.
 
-        Otherwise, the last ones keep the machine busy with calls to the first.
+        Otherwise, the remaining nodes waste CPU time calling nodes that have already stopped.
         """
 
         def stop(control: Control) -> None:

@@ -11,13 +11,13 @@ from prometheus_client.parser import text_string_to_metric_families
 
 from straybit.targets.reference.beliefs import Announcement, Entry
 
-CONNECT_S = 1.0
-ANSWER_S = 2.0
+CONNECT_TIMEOUT_S = 1.0
+REPLY_TIMEOUT_S = 2.0
 """Time limit for calls that a node answers at once.
 
-A longer one only delays the error when a node hangs.
+A longer limit would only delay the error when a node hangs.
 """
-QUIESCE_S = 10.0
+SLOW_CALL_TIMEOUT_S = 10.0
 """Time limit for calls that may wait.
 
 /stop waits for work in flight, and an exchange may wait for a peer that never answers.
@@ -60,7 +60,7 @@ class View(msgspec.Struct, frozen=True):
     - `inflight` counts the requests that are being served.
     - `changed` lists the settings that a test or a fault has changed.
     - `unwritten` counts the log lines that could not be written.
-    - `suspected` lists the storage nodes that the node asks last, because they failed recently.
+    - `suspected` lists the storage nodes that this node tries last, because they failed recently.
     """
 
     name: str
@@ -163,12 +163,12 @@ _STORE_HEALTH = msgspec.json.Decoder(StoreHealth)
 class Control:
     """The control port of the node `name`.
 
-    Usable from several threads. Every call can raise ControlError.
+    Thread-safe. Every call can raise ControlError.
     `answer_s` is the time limit for calls that the node answers at once.
     """
 
     def __init__(
-        self, name: str, address: tuple[str, int], token: str, *, answer_s: float = ANSWER_S
+        self, name: str, address: tuple[str, int], token: str, *, answer_s: float = REPLY_TIMEOUT_S
     ) -> None:
         self.name = name
         self.address = address
@@ -217,16 +217,16 @@ class Control:
         return self._call("GET", "/view", _VIEW)
 
     def frames(self, since: int = 0) -> ReceivedFrames:
-        """Return the frames received from sequence number `since` on (at most the last 4,096)."""
+        """Return the received frames, starting at number `since` (at most the last 4,096)."""
         return self._call("GET", f"/frames?since={since}", _FRAMES)
 
     def exchange(self, peer: str) -> ExchangeResult:
         """Make the node exchange state with `peer` now, whether its timers are on or off."""
-        return self._call("POST", "/exchange", _EXCHANGE, {"peer": peer}, QUIESCE_S)
+        return self._call("POST", "/exchange", _EXCHANGE, {"peer": peer}, SLOW_CALL_TIMEOUT_S)
 
     def round(self, peer: str | None = None) -> None:
         """Run one gossip round, with `peer` or with a peer that the node chooses."""
-        self._send("POST", "/exchange", {"peer": peer}, QUIESCE_S)
+        self._send("POST", "/exchange", {"peer": peer}, SLOW_CALL_TIMEOUT_S)
 
     def heartbeat(self) -> None:
         """Trigger one heartbeat, which increases the member's own version and load."""
@@ -238,7 +238,7 @@ class Control:
 
     def stop(self) -> None:
         """Stop all traffic between servers and all requests; return when the node has stopped."""
-        self._send("POST", "/stop", {}, QUIESCE_S)
+        self._send("POST", "/stop", {}, SLOW_CALL_TIMEOUT_S)
 
     def clear(self) -> None:
         """Clear all gossiped state of a stopped node.
@@ -257,7 +257,7 @@ class Control:
 
     def leave(self) -> None:
         """Make a gossip node announce that it is leaving, and stop; return when it has stopped."""
-        self._send("POST", "/leave", {}, QUIESCE_S)
+        self._send("POST", "/leave", {}, SLOW_CALL_TIMEOUT_S)
 
     def objects(self) -> list[StoredObject]:
         """Return the buckets and objects on a storage node's own disk."""
@@ -281,11 +281,11 @@ class Control:
 
     def scrub(self) -> Scrubbed:
         """Make a storage node check all its files now."""
-        return self._call("POST", "/scrub", _SCRUBBED, wait_s=QUIESCE_S)
+        return self._call("POST", "/scrub", _SCRUBBED, wait_s=SLOW_CALL_TIMEOUT_S)
 
     def mend(self) -> Mended:
         """Make a storage node repair all copies that it knows to be missing, now."""
-        return self._call("POST", "/mend", _MENDED, wait_s=QUIESCE_S)
+        return self._call("POST", "/mend", _MENDED, wait_s=SLOW_CALL_TIMEOUT_S)
 
     def health(self) -> StoreHealth:
         """Return the damaged and missing copies that a storage node knows of, on any node."""
@@ -318,7 +318,7 @@ class Control:
         body: dict[str, Any] | None = None,
         wait_s: float | None = None,
     ) -> bytes:
-        timeout = urllib3.Timeout(connect=CONNECT_S, read=wait_s or self._answer_s)
+        timeout = urllib3.Timeout(connect=CONNECT_TIMEOUT_S, read=wait_s or self._answer_s)
         headers = dict(self._pool.headers)
         content = None
         if body is not None:  # urllib3 1.26 has no argument `json`
@@ -341,7 +341,7 @@ class Control:
 
 
 def _short_reason(error: Exception) -> str:
-    """Return the last and plainest part of urllib3's nested messages."""
+    """Return the root cause from urllib3's nested error messages."""
     if isinstance(error, urllib3.exceptions.NewConnectionError):
         return str(error).rpartition("] ")[2].lower()  # drop "[Errno 111] "
     if isinstance(error, urllib3.exceptions.TimeoutError):

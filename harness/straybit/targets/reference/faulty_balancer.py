@@ -16,7 +16,7 @@ from straybit_nodes.topology import ServiceKind, Topology
 class FaultyBalancer(msgspec.Struct, frozen=True):
     """A load balancer, such as `lb-2`, that changes one random byte in the body of every upload.
 
-    In a trial, it stands for one toxic on each link from the balancer to a storage node.
+    In a trial, it expands to one toxic on each link from the balancer to a storage node.
     """
 
     name: str

@@ -128,7 +128,8 @@ def apply_fault(hosts: Hosts, fault: HostFault) -> HostReceipt:
 def heal(hosts: Hosts, fault: HostFault) -> None:
     """Revert a fault.
 
-    Bit rot stays until a node finds it. Raises the same errors as `apply_fault`.
+    Bit rot is not reverted: a node has to detect and repair it.
+    Raises the same errors as `apply_fault`.
     """
     match fault:
         case SlowDisk(host) | FullDisk(host):

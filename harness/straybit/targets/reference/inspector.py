@@ -86,7 +86,7 @@ class ViewInspector:
         return without_errors(self.fetch_views([name])).get(name)
 
     def before_pause(self, name: str) -> None:
-        """Keep a service's view, which it cannot report while it is paused."""
+        """Save a service's view, because a paused service cannot report it."""
         view = self.before_stop(name)
         if view is not None:
             self._paused_views[name] = view
@@ -139,9 +139,9 @@ class ViewInspector:
     def _compare_twice(
         self, compare: Callable[[Mapping[str, Announcement]], Sequence[T]]
     ) -> Sequence[T]:
-        """Return the differences that `compare` still finds after the owners were asked again.
+        """Run `compare`. If it finds differences, refresh the announcements and run it again.
 
-        A view can contain a heartbeat that is newer than its owner's last reply.
+        The second run is needed because a view can be newer than its owner's last reply.
         """
         differences = compare(self.announced)
         if not differences:

@@ -33,12 +33,12 @@ from straybit_faults.client import ProxyServer
 from straybit_nodes.contained import API, BACK, CONTROL, FRONT, Layout
 from straybit_nodes.topology import CLIENT
 
-RESTART_S = 5.0
+EXPECTED_RESTART_S = 5.0
 """Expected time to restart the two containers of one server.
 
-This holds for two cores, under the load of the July scenario.
+The estimate is for two cores, under the load of the July scenario.
 """
-LOOK_EVERY_S = 0.2
+POLL_INTERVAL_S = 0.2
 """Polling interval during the start. Polling a container costs more than polling a process."""
 HOST = "127.0.0.1"
 
@@ -61,7 +61,7 @@ class DockerBackend(ClusterBackend):
 
     @property
     def engine(self) -> Engine:
-        """The engine, which is looked up on first use. Raises EngineError."""
+        """The Docker engine, which is looked up on first use. Raises EngineError."""
         with self._lock:
             if self._engine is None:
                 compose_version()
@@ -84,7 +84,7 @@ class DockerBackend(ClusterBackend):
             containers.up(text, _environment(spec, token))
             cluster = _connect(spec, containers, token)
         with clean_up_on_error(cluster.close):
-            polling = {"budget_s": self.start_s, "every_s": LOOK_EVERY_S}
+            polling = {"budget_s": self.start_s, "every_s": POLL_INTERVAL_S}
             await_proxy(cluster.network, FRONT, containers, **polling)
             await_proxy(cluster.proxy, BACK, containers, **polling)
             make_ready(cluster, containers, **polling)
@@ -157,5 +157,5 @@ def connect_cluster(
             for link in spec.topology.links(CLIENT)
         },
     )
-    cluster.restart_s = RESTART_S
+    cluster.restart_s = EXPECTED_RESTART_S
     return cluster

@@ -16,7 +16,7 @@ from straybit.targets.reference.control import Control
 from straybit.targets.reference.readiness import make_ready, resume_restarted
 from straybit.targets.reference.wiring import assign_ports, configs, ports_needed
 
-RESTART_S = 10.0
+RESTART_TIMEOUT_S = 10.0
 """Time limit for a restarted node to answer on its control port."""
 PROGRAMS = ["straybit.backends.processes.programs", "straybit.targets.reference.programs"]
 
@@ -59,7 +59,7 @@ class ProcessBackend(ClusterBackend):
             node_configs = configs(spec, wiring, token=token, data=host.data, logs=host.logs)
             for name, config in node_configs.items():
                 Path(config.data_dir).mkdir(parents=True, exist_ok=True)
-                resume = partial(resume_restarted, controls[name], host, budget_s=RESTART_S)
+                resume = partial(resume_restarted, controls[name], host, budget_s=RESTART_TIMEOUT_S)
                 host.fork(name, f"{PROGRAMS[-1]}:node", config, ready=resume)
             make_ready(cluster, host, budget_s=self.start_s)
         return cluster

@@ -1,4 +1,4 @@
-"""Network partitions: links that carry nothing for the duration of a block."""
+"""Network partitions, which cut links for the duration of a `with` block."""
 
 from __future__ import annotations
 
@@ -40,7 +40,7 @@ def cut_links(
 
 
 def _links_at_border(topology: Topology, region: str) -> list[str]:
-    """Return the links between a region and all others; none if there is no such region."""
+    """Return the links between a region and all others, or [] for an unknown region."""
     inside = {service.name for service in topology.services() if service.region == region}
     between_services = (link for link in topology.links() if link.caller != CLIENT)
     return [
@@ -90,7 +90,7 @@ def _disable_proxies(server: ProxyServer, links: Sequence[str]) -> Iterator[None
 def _reset_connections(server: ProxyServer, links: Sequence[str]) -> Iterator[None]:
     """Reset every connection of `links` at its next byte.
 
-    A simulated proxy has no listener that could be closed.
+    This replaces `_disable_proxies` in the simulator, whose proxies have no listener to close.
     """
     with ExitStack() as stack:
         for stream in STREAMS.values():

@@ -1,6 +1,6 @@
 """Check whether a reference cluster is steady.
 
-It is steady if requests succeed and every view matches what the members announce.
+A cluster is steady if requests succeed and every view matches what the members announce.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ def wait_steady(
     every_s: float = EVERY_S,
     names: Collection[str] | None = None,
 ) -> Steady:
-    """Probe until `probes` in a row find nothing wrong.
+    """Probe the cluster until `probes` consecutive probes succeed.
 
     `names` limits the services that are checked and expected, for example during a restore.
     Raises NotSteadyError after `budget_s`.
@@ -43,7 +43,7 @@ def wait_steady(
 def probe_steady(
     cluster: Cluster, names: Collection[str] | None = None, *, tolerate_away: bool = False
 ) -> tuple[str, ...]:
-    """Probe once, and return a line for everything that is wrong; nothing if all is well.
+    """Probe the cluster once, and return a line for each problem found.
 
     Write and read an object through each balancer in service,
     and compare each view with what the members announce.

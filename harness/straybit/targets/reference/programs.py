@@ -1,6 +1,6 @@
 """The program that the fork server runs in its children.
 
-Importing this module imports all node code once.
+The fork server preloads this module, so that its children need not import the node code.
 """
 
 from __future__ import annotations

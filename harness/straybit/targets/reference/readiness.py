@@ -41,7 +41,7 @@ def resume_restarted(control: Control, watched: Watched, *, budget_s: float) -> 
 
 
 def await_agreement(cluster: Cluster, *, budget_s: float) -> None:
-    """Wait until every view lists every member as that member describes itself.
+    """Wait until every view matches what the members announce about themselves.
 
     Raises BackendError.
     """
@@ -58,10 +58,10 @@ def await_agreement(cluster: Cluster, *, budget_s: float) -> None:
             del incomplete[0]
         return incomplete or cluster.disagreements()
 
-    is_late = await_no_problems(
+    timed_out = await_no_problems(
         probe, cluster.clock, budget_s, give_up=cluster.exits, every_s=POLL_S
     )
-    if is_late and (disagreements := cluster.disagreements()):
+    if timed_out and (disagreements := cluster.disagreements()):
         raise _agreement_error(cluster, disagreements, budget_s)
 
 
@@ -87,7 +87,7 @@ def _agreement_error(
 def make_ready(
     cluster: Cluster, watched: Watched, *, budget_s: float, every_s: float = POLL_S
 ) -> None:
-    """Wait until every service answers, then resume all. Raises BackendError and ControlError."""
+    """Wait for all services to start, then resume them. Raises BackendError and ControlError."""
 
     def await_service(name: str) -> None:
         await_held(cluster.control(name), watched, budget_s=budget_s, every_s=every_s)

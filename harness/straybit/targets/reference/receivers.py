@@ -1,4 +1,4 @@
-"""Pure functions that tell when a receiver read a message, and which messages it rejected."""
+"""Determine when a receiver read a message, and which messages it rejected."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ BYTE_CHECKS = LUCK | {"gossip-crc", "content-checksum"}
 def frame_read_at(receipt: Receipt, frames: Iterable[Frame]) -> float | None:
     """Return when the receiver read the gossip frame, even if it rejected it.
 
-    `frames` are those that the receiver lists as received. Return None if it is not among them.
+    `frames` are the frames that the receiver reports. Return None if none matches the receipt.
     """
     if receipt.sent is None:
         return None
@@ -30,8 +30,8 @@ def frame_read_at(receipt: Receipt, frames: Iterable[Frame]) -> float | None:
 def request_read_at(receipt: Receipt, lines: Iterable[Observation]) -> float | None:
     """Return when a log first shows that the receiver had read the request.
 
-    Either the receiver logs the request,
-    or the balancer in front of it logs that the receiver answered it.
+    The evidence is either the receiver's own log entry for the request,
+    or a balancer's log entry for the receiver's response.
     """
     if receipt.sent is None:
         return None

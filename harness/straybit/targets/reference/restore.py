@@ -2,11 +2,11 @@
 
 Theory of operation of the staged restore.
 Wrong gossip state is on every node at once. If a single node clears it, the others send it back.
-So all nodes stop first, and the restore verifies that they are silent:
-nothing runs, nothing is in flight,
-and two checks in a row count the same frames.
+So all nodes stop first, and the restore verifies that they are idle:
+every node is stopped, no request is in flight,
+and the frame counts are the same in two consecutive checks.
 Then every node clears its state.
-If a node still remembers anything, the restore names it and resumes nothing.
+If any state remains on a node, the restore fails, reports that node, and leaves all nodes stopped.
 After that, the nodes resume in batches, the smallest region first,
 and talk only to nodes that have resumed.
 No step has a fixed duration:
@@ -45,7 +45,7 @@ MAX_PROBLEMS_SHOWN = 3
 class StageResult(msgspec.Struct, frozen=True):
     """One stage of a restore, on the monotonic clock.
 
-    `note` says what it found, or why it is not `ok`.
+    `note` summarises the result, or explains the failure if `ok` is false.
     """
 
     name: str
@@ -65,7 +65,7 @@ class Restored(msgspec.Struct, frozen=True):
 class RestoreError(RuntimeError):
     """A stage of a restore failed.
 
-    `stages` ends with the failed stage; `culprits` are the nodes to blame.
+    `stages` ends with the failed stage; `culprits` are the nodes that caused the failure.
     """
 
     def __init__(self, message: str, culprits: tuple[str, ...]) -> None:
@@ -87,7 +87,7 @@ def restore(
 
     `batch` is the number of servers that resume at a time.
     `keep_state` names services that are not cleared,
-    so that a test can have one that keeps its old state.
+    so that a test can simulate a service that keeps its old state.
     Raises RestoreError if a stage fails, and ValueError for an unknown recovery.
     """
     if recovery not in get_args(Recovery):
@@ -118,7 +118,7 @@ class _StageRunner:
         self.stages: list[StageResult] = []
 
     @property
-    def left_s(self) -> float:
+    def remaining_s(self) -> float:
         return max(0.0, self._deadline - self._clock.now())
 
     def stage(self, name: str, work: Callable[[], str]) -> None:
@@ -137,7 +137,7 @@ class _StageRunner:
             raise failure
 
     def gate(self, failure: str, find_problems: Callable[[], dict[str, str]]) -> None:
-        """Wait until `find_problems`, which returns problems by service name, finds none.
+        """Poll until `find_problems` returns an empty dict. Its keys are service names.
 
         If the budget runs out first, raises RestoreError with a message that begins with `failure`.
         """
@@ -148,7 +148,7 @@ class _StageRunner:
             problems = find_problems()
             return not problems
 
-        if not self._clock.wait_until(is_open, self.left_s, every_s=POLL_INTERVAL_S):
+        if not self._clock.wait_until(is_open, self.remaining_s, every_s=POLL_INTERVAL_S):
             details = "; ".join(list(problems.values())[:MAX_PROBLEMS_SHOWN])
             raise RestoreError(f"{failure}: {details}", tuple(problems))
 
@@ -160,7 +160,7 @@ def _restart_in_turn(cluster: Cluster, runner: _StageRunner) -> None:
     """
     for server in servers(cluster.topology):
         names = [service.name for service in server]
-        if not runner.left_s:
+        if not runner.remaining_s:
             raise RestoreError(f"the rolling restart ran out of time before {names[0]}", ())
         runner.stage(f"restart {' and '.join(names)}", partial(_restart, cluster, names))
 
@@ -191,7 +191,7 @@ def _restore_in_stages(
             case "stop":
                 return _stop(cluster, names)
             case "silence":
-                return _wait_silent(cluster, runner, names)
+                return _wait_idle(cluster, runner, names)
             case "clear":
                 to_clear = [name for name in names if name not in keep_state]
                 return _call_all(cluster, lambda control: control.clear(), to_clear)
@@ -210,7 +210,7 @@ def _restore_in_stages(
 def _stop(cluster: Cluster, names: list[str]) -> str:
     """Stop all services.
 
-    Restart those that are out of service first, because they may have state on disk.
+    Exited or paused services are restarted first, so that their state on disk can be cleared.
     """
     out_of_service = [name for name in names if not cluster.in_service(name)]
     _restart(cluster, out_of_service)
@@ -225,7 +225,7 @@ def _call_all(cluster: Cluster, call: Callable[[Control], None], names: list[str
     return f"{len(names)} services"
 
 
-def _wait_silent(cluster: Cluster, runner: _StageRunner, names: list[str]) -> str:
+def _wait_idle(cluster: Cluster, runner: _StageRunner, names: list[str]) -> str:
     """Wait until all services are stopped and idle, and their frame counts no longer change."""
     frame_counts: dict[str, float] = {}
 
@@ -264,7 +264,7 @@ def _check_cleared(cluster: Cluster, names: list[str]) -> str:
 
 
 def _describe_leftover_state(cluster: Cluster, name: str, view: View) -> str:
-    """Return what the service `name` should have forgotten, or "" if its view is clear."""
+    """Describe any state that remains in a service's view. Return "" if the view is clear."""
     if not view.entries:
         return ""
     own_member = cluster.server(name)
@@ -284,15 +284,18 @@ def _resume(
 ) -> str:
     """Resume `group`, and wait until the views of all `resumed` services agree.
 
-    `resumed` includes the group, which may contact only these services.
+    `resumed` includes `group`. The group may contact only the services in `resumed`.
     """
     members = member_names(cluster.topology)
     contacts = [name for name in resumed if name in members]
     _call_all(cluster, lambda control: control.resume(contacts), group)
 
     def find_problems() -> dict[str, str]:
-        # each line begins with the name of a service
-        return {re.split(r"[ :']", line)[0]: line for line in cluster.disagreements(resumed)}
+        problems = {}
+        for line in cluster.disagreements(resumed):
+            service = re.split(r"[ :']", line)[0]  # each line begins with the name of a service
+            problems[service] = line
+        return problems
 
     runner.gate("the batch does not agree", find_problems)
     return f"{len(contacts)} members agree"
@@ -301,7 +304,7 @@ def _resume(
 def _wait_healthy(cluster: Cluster, runner: _StageRunner, resumed: tuple[str, ...]) -> str:
     """Wait until requests succeed through every resumed balancer, five probes in a row."""
     try:
-        wait_steady(cluster, budget_s=runner.left_s, names=resumed)
+        wait_steady(cluster, budget_s=runner.remaining_s, names=resumed)
     except NotSteadyError as error:
         raise RestoreError(str(error), ()) from None
     return "steady"

@@ -1,4 +1,4 @@
-"""Pure functions that plan a restore: the order of its stages, and the gates between them."""
+"""Plan a restore: the order of its stages, and the condition (*gate*) that ends each stage."""
 
 from __future__ import annotations
 

@@ -89,7 +89,10 @@ class Settings(msgspec.Struct, frozen=True, kw_only=True):
         return self._command("run", source, "--recovery", self.recovery)
 
     def replay_command(self, flips: Iterable[object]) -> str:
-        """Return the command that injects these flips together, or "" as `run_command` does."""
+        """Return the command that injects these flips together.
+
+        Return "" if the options cannot express the topology.
+        """
         checksum = () if self.checksum == DEFAULT_CHECKSUM else ("--checksum", self.checksum)
         return self._command("replay", *map(str, flips), *checksum)
 

@@ -61,7 +61,7 @@ class ClusterSystem(OperatedSystem):
         keys: str = "",
     ) -> None:
         self.backend = cluster
-        # Custom traffic can report checks of any name, so none are listed for it.
+        # Custom traffic can report checks of any name, so leave the list empty in that case.
         self.checks = () if traffic else (*DEFENCES, *LUCK, "client:checksum", "md5", *ALGORITHMS)
         self.trials = Trials(self)
         self.with_blocks = WithBlocks()
@@ -135,7 +135,7 @@ class ClusterSystem(OperatedSystem):
         return (*probe_steady(self._cluster), *self._cluster.marks())
 
     def apart(self) -> ClusterSystem:
-        """Return a copy for one trial, because `prepare` changes the object."""
+        """Return a copy for one trial, because `prepare` mutates the system."""
         return copy(self)
 
     def replay_command(self, flips: Sequence[Flip], budgets: Mapping[str, float]) -> str:
@@ -157,7 +157,7 @@ class ClusterSystem(OperatedSystem):
         return settings.replay_command(flips)
 
     def prepare(self, flips: Sequence[Flip]) -> Iterable[str]:
-        """Set up the traffic and the observers of a trial, and return why it cannot begin."""
+        """Set up a trial's traffic and observers. Return any reasons why it cannot begin."""
         targets_http = any(self._wires[str(flip.link)] == "http1" for flip in flips)
         obstacles = self._find_obstacles()
         if targets_http and not obstacles:
@@ -212,7 +212,7 @@ class ClusterSystem(OperatedSystem):
         if check in DEFENCES:
             return "" if check in defences else f"The defence {check} is off."
 
-        # What remains are upload checksums, which matter only in trials on HTTP links.
+        # The remaining checks are upload checksums, which matter only in trials on HTTP links.
         if check not in CHECKSUMS or self._monitor is None:
             return ""
         if "content-checksum" not in defences:
@@ -225,7 +225,7 @@ class ClusterSystem(OperatedSystem):
         )
 
     def steady(self) -> Iterable[str]:
-        """Return what is wrong, ignoring services that a test paused or stopped."""
+        """Return the cluster's problems, ignoring services that a test paused or stopped."""
         if self._custom_probe:
             return self._custom_probe(self._cluster)
         return probe_steady(self._cluster, tolerate_away=True)
@@ -244,17 +244,17 @@ class ClusterSystem(OperatedSystem):
         yield from read_rotten_objects(self._cluster, since=self._first_host_fault)
 
     def golden(self) -> State:
-        """Return the baseline state, which has no facts because `state` lists only wrong values."""
+        """Return an empty state for each service, since `state` lists only wrong values."""
         return {name: {} for name in service_names(self._cluster.topology)}
 
     def state(self) -> State:
-        """Return, for each service, the values in its view that their owners never announced."""
+        """Return the wrong values in each service's view."""
         views = self._cluster.views()
         unresponsive = [name for name, view in views.items() if isinstance(view, NodeSilentError)]
         return wrong_state(self.golden(), self._cluster.wrong(views), silent=unresponsive)
 
     def notices(self) -> Iterable[Notice]:
-        """Return what nodes rejected or could not parse, according to their logs."""
+        """Return the rejections and parse errors that nodes have logged since the last call."""
         return self._logs.new_notices()
 
     def felt(self, receipt: Receipt) -> float | None:

@@ -23,12 +23,12 @@ BUCKET = "straybit-trial"
 OBJECT_BYTES = 512
 """Size of the objects that a trial writes, in bytes.
 
-It leaves enough bits to flip, and keeps a hexdump short.
+This size leaves enough bits to flip, and keeps a hexdump short.
 """
 CLIENTS_PER_BALANCER = 3
-"""`bad-digest-alarm` ignores the rejections of the worst client, so it needs more than one."""
+"""Several clients are needed, because `bad-digest-alarm` ignores the worst client's rejections."""
 UNPROCESSED_CODES = frozenset({"ServiceUnavailable", "SlowDown", "400"})
-"""Error codes that mean that the request was not processed.
+"""Error codes for requests that were not processed.
 
 boto3 reports the code `400` if a node could not even parse the request.
 """
@@ -46,7 +46,7 @@ class Traffic(Protocol):
         """Send a little traffic, and return the answers that its clients got."""
 
     def reread(self) -> Iterable[Answer]:
-        """Read again what was written, after the fault was removed."""
+        """Read the written data back after the fault was removed."""
 
 
 class GossipTraffic:
@@ -70,10 +70,10 @@ class GossipTraffic:
 
 
 class S3Traffic:
-    """Writes and reads of new keys through the given balancers in turn, with unmodified boto3.
+    """Writes and reads new keys with unmodified boto3, using the given balancers in turn.
 
     `name` is the prefix of every key, and must be used only once in a cluster's life.
-    The bodies do not depend on it, so a replay flips the same bit of the same body.
+    The bodies do not depend on `name`, so a replay flips the same bit of the same body.
     The clients send `checksum`. Each `client` number has its own connections.
     """
 
@@ -143,9 +143,9 @@ class S3Traffic:
 
 
 class CustomerTraffic:
-    """Traffic of several clients through several balancers, so that these can be compared.
+    """Traffic from several clients through several balancers, for comparing the balancers.
 
-    It uses the balancers in the region of `balancer`, or all balancers if that one is alone there.
+    Uses the balancers in the region of `balancer`, or all balancers if that region has only one.
     `name` is the key prefix, as in `S3Traffic`.
     Each step uses the next client and the next storage node,
     so that a few steps use every link of a balancer.

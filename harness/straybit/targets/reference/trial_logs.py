@@ -18,7 +18,7 @@ from straybit_faults.receipt import Receipt
 
 
 class TrialLogs:
-    """The nodes' log lines and received gossip frames, from the last `skip_past` on."""
+    """The nodes' log lines and received gossip frames, since the last call to `skip_past`."""
 
     def __init__(self, cluster: Cluster) -> None:
         self._cluster = cluster
@@ -46,10 +46,11 @@ class TrialLogs:
 
     def when_request_was_read(self, receipt: Receipt) -> float | None:
         """Return when the receiver read an HTTP request, or None if no log shows it."""
-        return request_read_at(receipt, self._cluster.observers.seen(since=self._first_line))
+        lines = self._cluster.observers.seen(since=self._first_line)
+        return request_read_at(receipt, lines)
 
     def when_frame_was_read(self, receipt: Receipt) -> float:
-        """Return when the receiver read a gossip frame, or infinity if it does not list it."""
+        """Return when the receiver read a gossip frame, or infinity if it has no record of it."""
         read_at = frame_read_at(receipt, self._frames_of(receiver_of(receipt)))
         return math.inf if read_at is None else read_at
 

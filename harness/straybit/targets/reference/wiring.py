@@ -1,4 +1,4 @@
-"""Pure functions that assign a cluster's ports, and derive its proxies and node configurations."""
+"""Assign a cluster's ports, and derive its proxies and node configurations."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ HOST = "127.0.0.1"
 class Ports(msgspec.Struct, frozen=True):
     """The ports of one service.
 
-    Only a balancer has `gossip`, because it accepts gossip on a separate port.
+    `gossip` is set only for a balancer, which accepts gossip on a separate port.
     """
 
     listen: int

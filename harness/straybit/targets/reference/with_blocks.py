@@ -19,7 +19,7 @@ class WithBlocks:
         self._unentered: dict[AbstractContextManager[object], str] = {}
 
     def track(self, method: str, manager: AbstractContextManager[T]) -> AbstractContextManager[T]:
-        """Return `manager`, wrapped to record that it was entered. `method` created it."""
+        """Wrap `manager` to record whether it is entered. `method` names its cluster method."""
 
         @contextmanager
         def tracked() -> Iterator[T]:

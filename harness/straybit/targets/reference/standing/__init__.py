@@ -1,6 +1,6 @@
 """Standing clusters, which outlive the command that started them.
 
-A background process, the *keeper*, runs each one. Its folder identifies it.
+A background process, the *keeper*, runs each cluster. A cluster is identified by its folder.
 """
 
 from straybit.targets.reference.standing.cluster_file import (

@@ -1,4 +1,7 @@
-"""Read and write `cluster.json`, the *card* with a standing cluster's addresses and settings."""
+"""Read and write `cluster.json`, which has a standing cluster's addresses and settings.
+
+In function and variable names, this file is called the cluster's *card*.
+"""
 
 from __future__ import annotations
 
@@ -19,15 +22,15 @@ KEYS = ("straybit", "straybit-secret")
 
 
 class NoClusterError(BackendError):
-    """There is no cluster in that folder, or it is gone."""
+    """No running cluster was found."""
 
 
 class ClusterFile(msgspec.Struct, frozen=True, kw_only=True):
     """The contents of `cluster.json`.
 
-    `wanted` are the settings with which the cluster was started.
-    `keeper` is the address of the keeper process;
-    `token` gives access to it and to every control port.
+    `wanted` holds the settings with which the cluster was started.
+    `keeper` is the address of the background process that runs the cluster.
+    `token` gives access to the keeper and to every control port.
     Ask the keeper for the control ports, since they change when a container restarts.
     `network` is the real Toxiproxy in front of `proxy`, if there is one.
     `run` is the label of the containers, if any.
@@ -58,7 +61,7 @@ _CARD = msgspec.json.Decoder(ClusterFile)
 def make_card(
     cluster: Cluster, settings: Settings, keeper: tuple[str, int], token: str
 ) -> ClusterFile:
-    """Return the card of a running cluster."""
+    """Return the contents of `cluster.json` for a running cluster."""
     return ClusterFile(
         wanted=settings,
         pid=os.getpid(),
@@ -73,7 +76,7 @@ def make_card(
 
 
 def write_card(folder: Path, card: ClusterFile) -> None:
-    """Write the card, readable only by its owner. Raises OSError."""
+    """Write `cluster.json`, readable only by its owner. Raises OSError."""
     # Write and rename, so that readers never see half a file.
     temporary = folder / f"{FILE_NAME}.new"
     descriptor = os.open(temporary, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o600)
@@ -83,9 +86,9 @@ def write_card(folder: Path, card: ClusterFile) -> None:
 
 
 def read_cluster_file(folder: Path) -> ClusterFile:
-    """Return the card in `folder`. Raises NoClusterError.
+    """Read `cluster.json` in `folder`. Raises NoClusterError.
 
-    Raises BackendError for a card of another schema, because its cluster may still be running.
+    Raises BackendError if the file has another schema, because the cluster may still be running.
     """
     try:
         content = (folder / FILE_NAME).read_bytes()
@@ -113,5 +116,5 @@ def read_cluster_file(folder: Path) -> ClusterFile:
 
 
 def remove_card(folder: Path) -> None:
-    """Remove the card of a cluster that has stopped."""
+    """Remove `cluster.json` after the cluster has stopped."""
     (folder / FILE_NAME).unlink(missing_ok=True)

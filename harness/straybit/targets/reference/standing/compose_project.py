@@ -1,6 +1,7 @@
 """Connect to a cluster that plain `docker compose up` started.
 
-It has no keeper and no `cluster.json`, so everything about it is read from the Docker engine.
+Unlike `straybit cluster up`, compose starts no supervisor process and writes no `cluster.json`.
+The cluster's settings and addresses are therefore read from the Docker engine.
 """
 
 from __future__ import annotations
@@ -22,9 +23,9 @@ from straybit.backends.containers.engine import (
 from straybit.backends.containers.owner import RUN
 from straybit.backends.readiness import await_call
 from straybit.targets.reference.cluster import Cluster, Spec
-from straybit.targets.reference.containers import RESTART_S
+from straybit.targets.reference.containers import RESTART_TIMEOUT_S
 from straybit.targets.reference.control import Control, NodeSilentError
-from straybit.targets.reference.on_containers import HOST, LOOK_EVERY_S, connect_cluster
+from straybit.targets.reference.on_containers import HOST, POLL_INTERVAL_S, connect_cluster
 from straybit.targets.reference.service_names import service_names
 from straybit.targets.reference.standing.cluster_file import NoClusterError
 from straybit.targets.reference.system import ClusterSystem
@@ -46,11 +47,11 @@ def project_name() -> str:
 def attach_project(project: str) -> Iterator[Cluster]:
     """Connect to the cluster of a compose project for the duration of the block.
 
-    It keeps running afterwards.
-    Only the last lines of its logs are copied, which suffices for a status and a restore,
-    but not for trials.
-    Raises NoClusterError if there is no engine or no such cluster,
-    and BackendError if it cannot be used.
+    The cluster keeps running afterwards.
+    Only the last lines of its logs are copied.
+    That is enough to show its status or restore it, but not to run trials.
+    Raises NoClusterError if Docker is unreachable or the project has no running cluster,
+    and BackendError if the cluster is unusable.
     """
     with ExitStack() as stack:
         engine = stack.enter_context(closing(_find_engine_of(project)))
@@ -62,7 +63,10 @@ def attach_project(project: str) -> Iterator[Cluster]:
 
 
 def _find_engine_of(project: str) -> Engine:
-    """Return the engine, if it runs a reference cluster as this project. The caller closes it."""
+    """Return the Docker engine that hosts the project. The caller must close it.
+
+    Raises NoClusterError if the project has no running cluster.
+    """
     try:
         engine = find_engine(any_clock=True)
     except EngineError:
@@ -74,14 +78,16 @@ def _find_engine_of(project: str) -> Engine:
             labels = container["Labels"]
             if RUN in labels:
                 states[labels.get(SERVICE)] = container["State"]
-        if not {FRONT, BACK} <= states.keys() or "running" not in states.values():
+        has_proxies = FRONT in states and BACK in states
+        any_running = "running" in states.values()
+        if not (has_proxies and any_running):
             raise NoClusterError(f"the compose project {project} runs no cluster")
         if clock_problem := explain_other_clock(engine.info()):
             raise EngineError(clock_problem)
         for proxy in (FRONT, BACK):
             if states[proxy] != "running":
                 problem = f"{proxy} of the compose project {project} is {states[proxy]}"
-                raise BackendError(f"{problem}; `docker compose restart {proxy}` starts it again")
+                raise BackendError(f"{problem}; run `docker compose restart {proxy}`")
         on_error.pop_all()
     return engine
 
@@ -103,7 +109,7 @@ class ProjectContainers(Containers):
     def environment(self) -> dict[str, str]:
         """Return the variables that describe the cluster.
 
-        They are read from straybit's proxy; all nodes have the same values.
+        All nodes have the same values, so they are read from the container of straybit's proxy.
         """
         pairs = (variable.partition("=") for variable in self.inspect(BACK)["Config"]["Env"])
         return {name: value for name, _, value in pairs}
@@ -115,12 +121,20 @@ class ProjectContainers(Containers):
     def start(self, name: str) -> None:
         """See Services.start.
 
-        In such a project, a node does not wait to be resumed by default.
+        By default, these nodes start running immediately, so wait for any reply, not for `held`.
+        Then resume the node, in case the project was configured to start nodes as `held`.
         """
         super().start(name)
         control = self.controls[name]
         control.move(self.control_address(name))
-        await_call(control.healthz, name, self, RESTART_S, LOOK_EVERY_S, NodeSilentError)
+        await_call(
+            control.healthz,
+            name,
+            self,
+            budget_s=RESTART_TIMEOUT_S,
+            every_s=POLL_INTERVAL_S,
+            error=NodeSilentError,
+        )
         control.resume()
 
     def end(self) -> None:
@@ -138,7 +152,7 @@ def _connect(containers: ProjectContainers, folder: Path) -> Cluster:
         problem = (
             f"the compose project {containers.project} has no container for {', '.join(missing)}"
         )
-        raise BackendError(f"{problem}; `docker compose up --wait` creates what is missing")
+        raise BackendError(f"{problem}; run `docker compose up --wait`")
     token = environment.get("STRAYBIT_TOKEN") or _read_shared_token(containers, names)
     containers.controls = {
         name: Control(name, containers.control_address(name), token) for name in names
@@ -168,11 +182,11 @@ def _read_spec(environment: Mapping[str, str]) -> Spec:
 
 
 def _read_shared_token(containers: ProjectContainers, names: list[str]) -> str:
-    """Return the token that the nodes have agreed on, from their volume."""
+    """Read the control token from the nodes' shared volume."""
     running = [name for name in names if containers.running(name)]
     if not running:
         problem = f"no node of the compose project {containers.project} is running"
-        raise BackendError(f"{problem}; `docker compose up --wait` starts them")
+        raise BackendError(f"{problem}; run `docker compose up --wait`")
     return containers.execute(running[0], ["cat", f"{DATA}/token"])
 
 

@@ -1,11 +1,11 @@
-"""The keeper: a process that starts a standing cluster, controls it for others, and stops it.
+"""The keeper: a supervisor process that runs a standing cluster and accepts remote commands.
 
 Run it as `python -m straybit.targets.reference.standing.keeper FOLDER`,
 with the settings as JSON on standard input.
-It prints one line, `ready` or the reason for a failure, and nothing after that.
+The keeper prints exactly one line: `ready`, or the reason for a failure.
 
-It survives the terminal that started it, and callers that hang or send invalid requests.
-If it dies, even by SIGKILL, the cluster's processes die with it;
+It keeps running if its terminal closes, or if callers hang or send invalid requests.
+If the keeper dies, even by SIGKILL, the cluster's processes exit too;
 containers stay until `straybit sweep` removes them.
 """
 
@@ -64,11 +64,11 @@ _CALL = msgspec.json.Decoder(KeeperCall)
 
 
 class KeeperServer(socketserver.ThreadingTCPServer):
-    """Answers callers that know the token. Closing it waits until every answer was sent.
+    """Serves requests that carry the token. Closing the server waits for pending replies.
 
     `stop_requested` is set when a caller asks to stop the cluster,
-    and `stopped` when it has stopped.
-    `cleanup_error` is the error message if it could not be removed completely.
+    and `stopped` when the cluster has stopped.
+    `cleanup_error` is the error message if the cluster could not be removed completely.
     """
 
     def __init__(self) -> None:
@@ -81,7 +81,8 @@ class KeeperServer(socketserver.ThreadingTCPServer):
 
     def open(self, token: str, answer: Callable[[KeeperCall], Any]) -> None:
         """Answer calls on other threads, until `shutdown`."""
-        self.token, self.answer = token, answer
+        self.token = token
+        self.answer = answer
         threading.Thread(
             target=self.serve_forever, args=(STOP_POLL_S,), name="straybit-keeper", daemon=True
         ).start()
@@ -161,11 +162,12 @@ def _dispatch(cluster: Cluster, request: KeeperCall) -> object:
         case "restart":
             cluster.restart(*request.names)
             return cluster.control(*request.names).address
-    return getattr(cluster, request.call)(*request.names)
+    method = getattr(cluster, request.call)
+    return method(*request.names)
 
 
 def main(arguments: list[str]) -> int:
-    """Run the cluster that standard input describes, in the folder that the only argument names."""
+    """Read the settings from standard input, and run the cluster in the folder `arguments[0]`."""
     settings = msgspec.json.Decoder(Settings).decode(sys.stdin.buffer.read())
     try:
         keep(settings, Path(arguments[0]), _report_to_parent)

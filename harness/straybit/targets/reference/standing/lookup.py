@@ -15,7 +15,7 @@ from straybit.targets.reference.standing.remote import attach
 def find_cluster(folder: Path, say: Callable[[str], None]) -> Iterator[Cluster]:
     """Connect to the cluster in `folder` for the duration of the block.
 
-    If that is the default folder and has no cluster, connect to the compose project instead,
+    If `folder` is the default and has no cluster, connect to the compose project instead,
     and report this through `say`.
     Raises NoClusterError and BackendError.
     """
@@ -25,7 +25,7 @@ def find_cluster(folder: Path, say: Callable[[str], None]) -> Iterator[Cluster]:
         except NoClusterError as not_in_folder:
             if folder != FOLDER:
                 raise
-            from straybit.targets.reference.standing import compose_project  # noqa: PLC0415 - the Docker SDK is slow
+            from straybit.targets.reference.standing import compose_project  # noqa: PLC0415 - the Docker SDK is slow to import
 
             project = compose_project.project_name()
             try:

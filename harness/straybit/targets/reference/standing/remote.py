@@ -1,4 +1,8 @@
-"""Start, use and stop a standing cluster from another process, through its keeper."""
+"""Start, use and stop a standing cluster from another process.
+
+All calls go to the *keeper*, the supervisor process in `keeper.py`.
+A `card` is the content of the cluster's `cluster.json`, which has the keeper's address.
+"""
 
 from __future__ import annotations
 
@@ -28,10 +32,10 @@ from straybit.targets.reference.standing.cluster_file import (
 from straybit.targets.reference.system import ClusterSystem
 from straybit_faults.client import ProxyServer
 
-ANSWER_S = 60.0
+CALL_TIMEOUT_S = 60.0
 """Time limit for the slowest calls.
 
-A restart stops a container, at worst after 13 s, and waits up to 20 s for the next.
+A restart takes up to 13 s to stop a container, and up to 20 s to start it again.
 Stopping 21 containers takes 5 s, and much longer on a busy machine.
 """
 
@@ -54,18 +58,19 @@ class KeeperReply(msgspec.Struct, frozen=True):
 _REPLY = msgspec.json.Decoder(KeeperReply)
 
 
-def ask(card: ClusterFile, call: str, *names: str, within_s: float = ANSWER_S) -> Any:  # noqa: ANN401 - depends on the call
+def ask(card: ClusterFile, call: str, *names: str, within_s: float = CALL_TIMEOUT_S) -> Any:  # noqa: ANN401 - depends on the call
     """Make one call to the keeper, and return its result, decoded from JSON.
 
     Raises NoClusterError if the keeper is gone.
-    Raises BackendError if it refuses or does not answer in `within_s` seconds.
+    Raises BackendError if the call fails or takes longer than `within_s` seconds.
     """
     try:
         with (
             socket.create_connection(card.keeper, within_s) as connection,
             connection.makefile("rb") as replies,
         ):
-            connection.sendall(msgspec.json.encode(KeeperCall(card.token, call, names)) + b"\n")
+            request = KeeperCall(card.token, call, names)
+            connection.sendall(msgspec.json.encode(request) + b"\n")
             reply = _REPLY.decode(replies.readline())
     except TimeoutError:
         message = (
@@ -142,7 +147,7 @@ def _prepare_folder(folder: Path) -> None:
 def end(folder: Path) -> ClusterFile:
     """Stop the cluster in `folder`, and return when it is gone.
 
-    Raises BackendError if anything is left.
+    Raises BackendError if cleanup fails.
     """
     card = read_cluster_file(folder)
     try:
@@ -187,7 +192,7 @@ def attach(folder: Path) -> Cluster:
 
 
 def _connect_toxiproxy(host: str, port: int) -> ProxyServer:
-    from straybit.backends.containers.toxiproxy_client import ToxiproxyServer  # noqa: PLC0415 - requests is slow
+    from straybit.backends.containers.toxiproxy_client import ToxiproxyServer  # noqa: PLC0415 - requests is slow to import
 
     return ToxiproxyServer(host, port)
 

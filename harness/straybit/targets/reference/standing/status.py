@@ -1,4 +1,4 @@
-"""The status of a cluster: every node, views that disagree, alarms."""
+"""Report the status of a cluster: the state of each node, inconsistent views, and alarms."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ from straybit_nodes.topology import Service
 
 TAIL_BYTES = 1 << 20
 """Number of bytes at the end of each log that are searched for alarms."""
-RECENT_S = 60.0
+MAX_ALARM_AGE_S = 60.0
 """Older alarms do not affect the status."""
 
 
@@ -75,7 +75,7 @@ def read_status(cluster: Cluster) -> Status:
     alarms = (*logged_alarms, *_balancer_alarms(cluster))
     disagreements = cluster.disagreements(tolerate_away=True)
 
-    has_recent_alarm = any(alarm.ago_s <= RECENT_S for alarm in alarms)
+    has_recent_alarm = any(alarm.ago_s <= MAX_ALARM_AGE_S for alarm in alarms)
     all_running = all(node.state == "running" for node in nodes)
     return Status(
         ok=all_running and not disagreements and not has_recent_alarm,
@@ -98,7 +98,8 @@ def read_alarms(logs: Path, services: Iterable[str], now: float) -> tuple[Raised
     last_raised: dict[tuple[str, str], dict[str, float]] = {}
     for line in observers.seen("alarm"):
         key = str(line.fields.get("defence")), str(line.fields.get("culprit"))
-        last_raised.setdefault(key, {})[line.source] = line.t
+        times = last_raised.setdefault(key, {})
+        times[line.source] = line.t
 
     alarms = []
     for (name, culprit), times in sorted(last_raised.items()):

@@ -1,9 +1,10 @@
 """Gossip cores on the simulator's loop and links, without the node programs around them.
 
 Theory of operation.
-A core is called with what arrived and the time, and the effects that it returns are executed.
+A core is a node's gossip state machine, without I/O.
+This module passes it each event with the current time, and executes the resulting effects.
 Messages travel as objects.
-Only on a link with a toxic do they travel as bytes, through a `VirtualLine`.
+They are encoded as bytes only on a link with a toxic, where they pass through a `VirtualLine`.
 
 Stepped trials have the same outcomes on whole node programs (`on_cluster.py`),
 but take four times as long there.
@@ -63,9 +64,9 @@ class CoreHost:
 class Cores:
     """The running gossip nodes of `topology`.
 
-    Without `ticks`, they only talk when `begin_exchange` tells them to.
-    `sent` collects the messages of the link and direction that are `watched`.
-    `done` has the exchanges that ended.
+    If `ticks` is false, nodes gossip only when `begin_exchange` is called.
+    `sent` collects the messages on the link and direction in `watched`.
+    `done` collects the finished exchanges.
     """
 
     def __init__(
@@ -77,7 +78,7 @@ class Cores:
         seed: int = 0,
         ticks: bool = True,
     ) -> None:
-        self.loop = _StrictLoop()  # type: ignore[abstract]  # it lacks what no program here asks for
+        self.loop = _StrictLoop()  # type: ignore[abstract]  # unused loop methods are not implemented
         self.proxies = VirtualProxies()
         self.log: list[Observation] = []
         self.done: list[fx.Done] = []
@@ -96,7 +97,7 @@ class Cores:
             self._boot(Origin(name=name, address=address, generation=GENERATION, key=key_of(seed)))
 
     def begin_exchange(self, name: str, peer: str) -> None:
-        """Start one exchange, if the caller is up."""
+        """Start an exchange from `name` to `peer`, if `name` is up."""
         self.call(self.hosts[name], lambda core, now: core.jobs.round(now, peer, done=1))
 
     def kill(self, name: str) -> None:

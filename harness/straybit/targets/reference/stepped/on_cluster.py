@@ -1,4 +1,4 @@
-"""Stepped gossip nodes on a real cluster, through its control ports and its proxy alone.
+"""Run stepped gossip on a real cluster, using only its control ports and its proxy.
 
 Between trials, all members are stopped, cleared and resumed.
 """
@@ -24,10 +24,10 @@ from straybit_faults.wire import Direction
 from straybit_nodes.gossip.messages import UP
 from straybit_nodes.topology import GENERATION, Service
 
-SETTLE_S = 5.0
+SETTLE_TIMEOUT_S = 5.0
 """Time limit for everything that an exchange triggers.
 
-It is ten times the timeout of an unreachable peer.
+This is ten times the timeout for an unreachable peer.
 """
 POLL_INTERVAL_S = 0.002
 
@@ -49,7 +49,7 @@ class ClusterMembers:
     # Resetting between trials
 
     def prove_clean(self) -> bool:
-        """Clear every member, and return whether all of them are as good as new."""
+        """Clear every member, and return whether all are back in their initial state."""
         try:
             return not self._clear()
         except (ControlError, ProxyError, BackendError, OSError):
@@ -116,9 +116,10 @@ class ClusterMembers:
         self.backend.restart(name)
 
     def _settle(self) -> None:
-        """Wait until all members are idle. Once one was seen busy, all must be idle twice in a row.
+        """Wait until all members are idle.
 
-        One exchange may start another on a member that was already checked.
+        If any member was busy, require two idle checks in a row,
+        because an exchange may start another one on a member that was already checked.
         """
         idle_checks_needed = 1
 
@@ -131,8 +132,8 @@ class ClusterMembers:
                 idle_checks_needed -= 1
             return idle_checks_needed == 0
 
-        if not self.backend.clock.wait_until(is_settled, SETTLE_S, every_s=POLL_INTERVAL_S):
-            raise BackendError(f"the cluster did not become idle within {SETTLE_S:g} s")
+        if not self.backend.clock.wait_until(is_settled, SETTLE_TIMEOUT_S, every_s=POLL_INTERVAL_S):
+            raise BackendError(f"the cluster did not become idle within {SETTLE_TIMEOUT_S:g} s")
 
     # Observations
 
@@ -163,7 +164,7 @@ class ClusterMembers:
         )
 
     def came(self) -> Mapping[str, int]:
-        """See Members. The receiver counts them."""
+        """See Members. The counts come from the receiver's list of frames."""
         return Counter(
             frame.kind or "unreadable"
             for frame in self._received_frames()
@@ -181,7 +182,7 @@ class ClusterMembers:
             return ()
 
     def notices(self) -> list[Notice]:
-        """See Members. They come from the members' logs."""
+        """See Members. The notices are read from the members' logs."""
         lines = self.backend.observers.seen(since=self._first_unread_line)
         self._first_unread_line += len(lines)
         return notices_in(lines, is_sure=True)
@@ -192,9 +193,6 @@ def _is_freshly_started(member: Service, view: View) -> bool:
     if view.state != "running" or view.marked or view.entries.keys() != {member.name}:
         return False
     own = view.entries[member.name]
-    return (own.address, own.status, own.generation, own.version) == (
-        member.address,
-        UP,
-        GENERATION,
-        0,
-    )
+    actual = (own.address, own.status, own.generation, own.version)
+    initial = (member.address, UP, GENERATION, 0)
+    return actual == initial

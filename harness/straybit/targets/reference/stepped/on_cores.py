@@ -20,14 +20,14 @@ from straybit_faults.wire import Direction
 from straybit_nodes.gossip.messages import KIND_OF
 from straybit_nodes.topology import Topology
 
-SETTLE_S = 600.0
+SETTLE_TIMEOUT_S = 600.0
 """Time limit for everything that a step triggers, in virtual seconds."""
 
 
 class CoreMembers:
-    """`nodes` gossip cores without timers.
+    """A cluster of `nodes` gossip cores whose timers are off.
 
-    Implements `Members`, and is its own `Backend` and `Time`.
+    Implements the protocols `Members`, `Backend` and `Time`.
     """
 
     fronted = False
@@ -73,7 +73,8 @@ class CoreMembers:
         self.cores.done.clear()
         self.cores.begin_exchange(caller, peer)
         self._settle()
-        return [done.error for done in self.cores.done] == [None]
+        finished = self.cores.done
+        return len(finished) == 1 and finished[0].error is None
 
     def heartbeat(self, name: str) -> None:
         """See Members."""
@@ -90,8 +91,10 @@ class CoreMembers:
         self._settle()
 
     def _settle(self) -> None:
-        if not self.cores.loop.run_until(self.now() + SETTLE_S):
-            raise RuntimeError(f"the cores did not become idle within {SETTLE_S:g} virtual seconds")
+        if not self.cores.loop.run_until(self.now() + SETTLE_TIMEOUT_S):
+            raise RuntimeError(
+                f"the cores did not become idle within {SETTLE_TIMEOUT_S:g} virtual seconds"
+            )
 
     # Observations
 
@@ -104,11 +107,11 @@ class CoreMembers:
         return ()
 
     def doubts(self) -> tuple[str, ...]:
-        """See Backend: none, since every trial has new cores."""
+        """See Backend. Always empty, because every trial has new cores."""
         return ()
 
     def exits(self) -> tuple[Exit, ...]:
-        """See Backend: none, since an exception in a node's code is raised."""
+        """See Backend. Always empty, because exceptions in node code propagate to the caller."""
         return ()
 
     def views(self) -> Mapping[str, Beliefs]:
@@ -130,7 +133,7 @@ class CoreMembers:
         }
 
     def silent(self) -> tuple[str, ...]:
-        """See Members: none, since no code here waits for anything."""
+        """See Members. Always empty, because a core never blocks."""
         return ()
 
     def came(self) -> Mapping[str, int]:
@@ -139,7 +142,8 @@ class CoreMembers:
 
     def felt(self, receipt: Receipt) -> float | None:
         """See Members."""
-        return self.cores.hosts[receiver_of(receipt)].frames.get(receipt.crc or "")
+        receiver = self.cores.hosts[receiver_of(receipt)]
+        return receiver.frames.get(receipt.crc or "")
 
     def notices(self) -> list[Notice]:
         """See Members."""

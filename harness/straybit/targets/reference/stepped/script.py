@@ -1,4 +1,4 @@
-"""Pure functions that derive the order of a stepped trial's exchanges from the seed."""
+"""Derive the order of a stepped trial's exchanges from the seed."""
 
 from __future__ import annotations
 
@@ -24,7 +24,7 @@ In a cluster of three nodes, these are all other members.
 
 
 def introductions(members: Sequence[str]) -> tuple[Pair, ...]:
-    """Return exchanges after which all members know each other: each one calls the first, twice."""
+    """Return exchanges that introduce all members: every other member calls the first one twice."""
     first, *others = members
     return tuple((name, first) for name in (*others, *others))
 
@@ -32,7 +32,7 @@ def introductions(members: Sequence[str]) -> tuple[Pair, ...]:
 def initial_heartbeats(members: Sequence[str]) -> dict[str, int]:
     """Return each member's number of heartbeats before the flip.
 
-    They differ, so that no two entries are equal.
+    The numbers differ, so that no two entries are equal.
     """
     return {name: number + 2 for number, name in enumerate(members, 1)}
 

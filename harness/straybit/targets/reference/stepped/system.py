@@ -1,14 +1,15 @@
 """A gossip-only reference cluster that follows the same script of steps on every backend.
 
 Theory of operation.
-A message is identical in two runs only if everything before it was, so the order is fixed:
+Each message depends on all earlier events. To make runs repeatable, the order is fixed:
 
 1. Members are cleared, introduced to each other, and given heartbeats.
 2. One exchange carries the flip.
-3. Rings of exchanges, in an order drawn from the seed, let the damage spread.
+3. Gossip rounds, in a seeded random order, let the damage spread.
    All views are checked after each exchange.
-4. One more heartbeat of every owner shows whether it repeats a wrong value that it has adopted.
-5. The exchanges that requests depend on show which requests would fail.
+4. Each member sends another heartbeat.
+   This shows whether it has adopted a corrupted value about itself and now announces it.
+5. The exchanges that client requests need are run. A failed exchange counts as a failed request.
 6. If there is damage, a rolling restart shows whether it survives.
    Otherwise an *aftershock* reveals latent damage: the receiver is restarted, then all others.
 """
@@ -52,7 +53,7 @@ class Members(Protocol):
         """The backend on which the members run."""
 
     def watch(self, link: Link, direction: Direction) -> None:
-        """Start counting notices, and the messages on the link and direction to be flipped."""
+        """Start recording rejections. Also count the messages on `link` in `direction`."""
 
     def exchange(self, caller: str, peer: str) -> bool:
         """Run one exchange and everything that it triggers; return whether it succeeded."""
@@ -64,7 +65,7 @@ class Members(Protocol):
         """Kill a member immediately, as SIGKILL does."""
 
     def start(self, name: str) -> None:
-        """Start a member again: same disk, empty memory."""
+        """Start a killed member again. Its disk is kept, but its memory is lost."""
 
     def views(self) -> Mapping[str, Beliefs]:
         """Return the view of each running member."""
@@ -82,17 +83,20 @@ class Members(Protocol):
         """Return when the receiver read the flipped frame, or None if it never did."""
 
     def notices(self) -> list[Notice]:
-        """Return what members have rejected or could not parse since the last call."""
+        """Return the rejections and parse errors since the last call."""
 
 
 class SteppedSystem(System):
-    """Gossip nodes that are stepped through the script. `members` must be as good as new.
+    """Runs gossip nodes through the script. `members` must be in their initial state.
 
-    `seed` determines the order of the exchanges. After the flip, there are `rounds` rounds of them.
-    With `aftershock`, a trial that shows no damage ends with restarts that reveal latent damage.
+    `seed` determines the order of the exchanges.
+    `rounds` is the number of gossip rounds after the flip.
+    If `aftershock` is true, a trial without visible damage ends with restarts.
+    These may reveal latent damage.
     """
 
-    is_own = is_stepped = True
+    is_own = True
+    is_stepped = True
 
     def __init__(
         self, members: Members, *, seed: int = 0, rounds: int = 2, aftershock: bool = True
@@ -111,7 +115,10 @@ class SteppedSystem(System):
         self._flipped_exchange: Step = ()
 
     def prepare(self, flips: Sequence[Flip]) -> Iterable[str]:
-        """Run the script up to the exchange that carries the first flip."""
+        """Run the script up to the exchange that carries the first flip.
+
+        Return the wrong values that exist before the flip.
+        """
         link = flips[0].link
         self._receiver = flips[0].receiver
         for pair in script.introductions(self._names):
@@ -131,15 +138,15 @@ class SteppedSystem(System):
         return ()
 
     def golden(self) -> State:
-        """Return no facts for any member, since `state` lists only wrong values."""
+        """Return an empty state for each member, since `state` lists only wrong values."""
         return {name: {} for name in self._names}
 
     def state(self) -> State:
-        """Return the values that a member holds and that their owners never announced."""
+        """Return the wrong values in each member's view."""
         return wrong_state(self._names, self._wrong_values(), silent=self.members.silent())
 
     def steady(self) -> Iterable[str]:
-        """Return the members that do not answer, or have marked a healthy peer as failed."""
+        """Yield a line for each unresponsive member, and for each peer marked as failed."""
         for name in self.members.silent():
             yield f"{name} does not answer"
         for name, marked in self.members.marked().items():
@@ -147,7 +154,7 @@ class SteppedSystem(System):
                 yield f"{name} has marked {peer} as failed"
 
     def notices(self) -> Iterable[Notice]:
-        """Return what members rejected, which only the flips can have caused."""
+        """Return the members' rejections. Only a flip can cause one."""
         return self.members.notices()
 
     def felt(self, receipt: Receipt) -> float | None:
@@ -160,16 +167,16 @@ class SteppedSystem(System):
         return ", ".join(f"{count} {kind}" for kind, count in counts) or "nothing"
 
     def go_on(self) -> Iterator[Step]:
-        """Run rings of exchanges, then a heartbeat of every owner, then one more ring.
+        """Run the gossip rounds, then a heartbeat on every member, then one more round.
 
         The first step is the exchange that carried the flip.
         """
         yield self._flipped_exchange
         for number in range(self._rounds):
-            yield from self._ring(number)
+            yield from self._gossip_round(number)
         for name in self._names:
             self._heartbeat(name)
-        yield from self._ring(self._rounds)
+        yield from self._gossip_round(self._rounds)
 
     def reread(self) -> Iterable[Answer]:
         """Run the exchanges that requests would depend on."""
@@ -195,7 +202,7 @@ class SteppedSystem(System):
         yield self._start(self._receiver)
         yield self._exchange(self._receiver, others[0])
         yield from self._restart(others)
-        yield from self._ring(self._rounds + 1)
+        yield from self._gossip_round(self._rounds + 1)
 
     def _restart(self, names: Sequence[str]) -> Iterator[Step]:
         """Restart one member after another. Each then calls the next two members."""
@@ -208,7 +215,7 @@ class SteppedSystem(System):
                 if peer != name:
                     yield self._exchange(name, peer)
 
-    def _ring(self, number: int) -> Iterator[Step]:
+    def _gossip_round(self, number: int) -> Iterator[Step]:
         for caller, peer in script.ring(self._names, self._seed, number):
             yield self._exchange(caller, peer)
 

@@ -21,13 +21,13 @@ from straybit.targets.reference.virtual.clock import SimClock
 from straybit.targets.reference.virtual.services import SimControl, SimServices
 from straybit.targets.reference.wiring import assign_ports, configs, ports_needed
 
-AGREE_S = 30.0
+AGREEMENT_TIMEOUT_S = 30.0
 """Time limit, in virtual seconds, until all views list all members."""
 FIRST_PORT = 10_000
 """The first port; simulated ports exist only in memory, so all are free."""
 TOKEN = "sim"
 GC_THRESHOLD = 50_000
-"""New objects between two garbage collections.
+"""Number of allocations between two garbage collections.
 
 With Python's default of 700, requests in flight are scanned again and again.
 """
@@ -38,13 +38,13 @@ DEFAULT_GC_THRESHOLD = gc.get_threshold()
 class SimBackend(ClusterBackend):
     """Runs one simulated cluster at a time. Virtual time continues from one to the next.
 
-    A new cluster has `agree_s` virtual seconds until all views must list all members.
+    `agree_s` is the timeout, in virtual seconds, for a new cluster's views to list all members.
     """
 
     name = "sim"
     clock: SimClock
 
-    def __init__(self, noise: Noise = FAIR, *, agree_s: float = AGREE_S) -> None:
+    def __init__(self, noise: Noise = FAIR, *, agree_s: float = AGREEMENT_TIMEOUT_S) -> None:
         super().__init__()
         self.clock = SimClock()
         self._noise = noise
@@ -63,7 +63,7 @@ class SimBackend(ClusterBackend):
         network = VirtualNetwork(tasks.loop, wiring.routes(), self._noise, seed=spec.seed)
         tasks.loop.network = network
 
-        # The nodes skip signatures, because boto3 signs with the real date, not the virtual one.
+        # Turn signature checks off, because boto3 signs with the real date, not the virtual one.
         spec_without_keys = msgspec.structs.replace(spec, keys=("", ""))
         services = SimServices(
             network,
@@ -82,7 +82,7 @@ class SimBackend(ClusterBackend):
             clock=self.clock,
         )
         if spec.topology.storage:
-            from straybit.targets.reference.virtual.s3_transport import send_request  # noqa: PLC0415 - botocore is slow
+            from straybit.targets.reference.virtual.s3_transport import send_request  # noqa: PLC0415 - botocore is slow to import
 
             cluster.s3_network = partial(send_request, tasks, spec.rules.deadline_s)
         with clean_up_on_error(cluster.close):

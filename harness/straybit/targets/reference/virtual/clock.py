@@ -15,7 +15,7 @@ class SimClock(Clock):
     """Virtual time, which continues from one cluster of a backend to the next."""
 
     def __init__(self) -> None:
-        self.tasks = Tasks(VirtualLoop())  # type: ignore[abstract]  # it omits methods that no program here calls
+        self.tasks = Tasks(VirtualLoop())  # type: ignore[abstract]  # unused loop methods are not implemented
 
     def now(self) -> float:
         """See Clock."""

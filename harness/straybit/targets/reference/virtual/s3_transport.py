@@ -2,8 +2,8 @@
 
 Only the network is replaced.
 boto3 itself still produces the headers, digests, checks and errors.
-Headers that tell when, by whom and on which machine a request was made are replaced by constants,
-so that two runs of a seed send the same bytes.
+The date, signature and invocation ID headers are replaced by constants,
+so that two runs with the same seed send the same bytes.
 """
 
 from __future__ import annotations
@@ -38,10 +38,10 @@ CONNECTION_HEADERS = {*FRAMING_BY_HEADER, "expect", "connection"}
 """Headers that the connection adds itself, or does not need."""
 
 
-def send_request(tasks: Tasks, deadline_s: float, prepared: AWSPreparedRequest) -> AWSResponse:
+def send_request(tasks: Tasks, timeout_s: float, prepared: AWSPreparedRequest) -> AWSResponse:
     """Send a client's request to its balancer, and return the reply.
 
-    Raises botocore's errors if there is none.
+    Raises a botocore exception on timeout or connection failure.
     """
     url = urlsplit(prepared.url)
     target = f"{url.path}?{url.query}" if url.query else url.path
@@ -55,12 +55,11 @@ def send_request(tasks: Tasks, deadline_s: float, prepared: AWSPreparedRequest) 
     )
 
     async def call() -> HttpReply:
-        return await talk(
-            await asyncio.open_connection(url.hostname, url.port), request, MAX_REPLY_BYTES
-        )
+        connection = await asyncio.open_connection(url.hostname, url.port)
+        return await talk(connection, request, MAX_REPLY_BYTES)
 
     try:
-        reply = tasks.run(call(), within_s=deadline_s)
+        reply = tasks.run(call(), within_s=timeout_s)
     except TimeoutError:
         raise ReadTimeoutError(endpoint_url=prepared.url) from None
     except OSError as error:

@@ -18,17 +18,22 @@ from straybit.backends.virtual.loop import Process
 from straybit.backends.virtual.network import VirtualNetwork
 from straybit.backends.virtual.tasks import Tasks, VirtualWorkers
 from straybit.target import Exit
-from straybit.targets.reference.control import ANSWER_S, Control, NodeRefusedError, NodeSilentError
+from straybit.targets.reference.control import (
+    REPLY_TIMEOUT_S,
+    Control,
+    NodeRefusedError,
+    NodeSilentError,
+)
 from straybit_nodes.config import NodeConfig
 from straybit_nodes.control import Ask, BadCommandError
 from straybit_nodes.machine import MACHINE, Machine
 from straybit_nodes.serve import RunningNode, start_node
 from straybit_nodes.topology import GENERATION
 
-START_S = 0.2
-"""Time that a service takes to start, about as long as a forked process."""
+START_DURATION_S = 0.2
+"""Simulated startup time of a service, similar to that of a forked process."""
 GRACE_S = 2.0
-"""Time from asking a service to stop until it is killed."""
+"""Grace period between asking a service to stop and killing it."""
 
 
 class SimMachine(Machine):
@@ -84,7 +89,7 @@ class SimServices:
         self._start_count = 0
 
     def boot(self, name: str, *, held: bool = True) -> None:
-        """Start a service; it listens when this returns. Raises BackendError."""
+        """Start a service, and return once it is listening. Raises BackendError."""
         config = msgspec.structs.replace(self._configs[name], held=held)
         process = Process()
         self._start_count += 1
@@ -111,7 +116,7 @@ class SimServices:
         """See Services."""
         if not self._services[name].process.ended:
             raise BackendError(f"{name} is still running; stop it first")
-        self._tasks.pause(START_S)
+        self._tasks.pause(START_DURATION_S)
         self.boot(name, held=False)
 
     def kill(self, name: str) -> None:
@@ -182,7 +187,9 @@ class SimControl(Control):
         url = urlsplit(path)
         ask = Ask({**dict(parse_qsl(url.query)), **(body or {})})
         try:
-            return self._services.ask(self.name, method, url.path, ask, within_s=wait_s or ANSWER_S)
+            return self._services.ask(
+                self.name, method, url.path, ask, within_s=wait_s or REPLY_TIMEOUT_S
+            )
         except BadCommandError as error:
             message = f"{self.name}: {method} {path} was refused with {error.status}: {error}"
             raise NodeRefusedError(message, error.status) from None
