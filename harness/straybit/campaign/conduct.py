@@ -1,8 +1,8 @@
-"""Conduct a campaign: play the trials that have no result yet, and record each one at once.
+"""Conduct a campaign: run the trials that have no result yet, and record each one at once.
 
 Two baseline runs come first, to show that the system is steady without a fault.
-Each session writes a journal.
-A resumed campaign plays only the trials that no journal has, even after a SIGKILL.
+A session is one invocation of the campaign. Each session writes its own journal.
+A resumed campaign skips the trials that are already in a journal, even after a SIGKILL.
 """
 
 from __future__ import annotations
@@ -32,7 +32,8 @@ from straybit.outcome import DANGEROUS, Outcome
 class Tally(msgspec.Struct, frozen=True):
     """The progress of a campaign: `done` of `planned` trials have a result.
 
-    `played` and `elapsed_s` are about this session. `stopped` says why it stopped early, if it did.
+    `played` is the number of trials run in this session, and `elapsed_s` is its duration.
+    `stopped` is the reason why the session stopped early, or an empty string.
     """
 
     planned: int
@@ -67,14 +68,14 @@ def conduct(
     command: str = "",
     progress: Callable[[Tally], None] = lambda _: None,
 ) -> Tally:
-    """Play the trials that have no result yet, until all are done or `stop` applies.
+    """Run the trials that have no result yet, until all are done or `stop` applies.
 
     Finished trials are saved even if an exception is raised, and a later call continues after them.
     `baseline` is the map that the campaign is judged against from now on.
     Raises ExecutorError, BackendError and OSError.
     """
     if store.done and not journal_paths(folder):
-        # The trials are only in the database, which `save` replaces.
+        # The trials exist only in the database. Copy them to a journal before `save` replaces it.
         with _open_journal(store, folder, command) as journal:
             for trial in store.trials():
                 journal.write(trial)
@@ -131,7 +132,8 @@ def _open_journal(store: Store, folder: Path, command: str) -> Iterator[Journal]
             journal.write(records.Interrupted())
             raise
         except Exception as error:
-            journal.write(records.Error(what=" ".join(f"{type(error).__name__}: {error}".split())))
+            description = f"{type(error).__name__}: {error}"
+            journal.write(records.Error(what=" ".join(description.split())))
             raise
         finally:
             journal.write(records.RunEnded())
@@ -139,10 +141,10 @@ def _open_journal(store: Store, folder: Path, command: str) -> Iterator[Journal]
 
 
 def play_baseline_runs(plan: Plan, lanes: Lanes, backend: str) -> None:
-    """Play two baseline runs: the plan's first trial, which is a control.
+    """Run the plan's first trial twice as a baseline. That trial is always a control.
 
-    Raises BackendError if a run is not MASKED, loses a request, or sends another message than
-    the recorded one, or if the two runs differ in the simulator.
+    Raises BackendError if a run is not MASKED, loses a request, or sends a message that differs
+    from the recorded one. In the simulator, the two runs must also be identical.
     """
     specs = [
         TrialSpec(id=f"baseline-{number}", flips=plan.flips[:1], setup=plan.setup)

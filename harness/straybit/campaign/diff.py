@@ -1,4 +1,4 @@
-"""Compare two maps and find what got worse. Pure."""
+"""Compare two maps to find the bits that became dangerous or safe."""
 
 from __future__ import annotations
 
@@ -16,9 +16,9 @@ class MapError(ValueError):
 
 
 class FieldChange(msgspec.Struct, frozen=True):
-    """The bits of one field that became dangerous (`more`), or stopped being so (`less`).
+    """The bits of one field that became dangerous (`more`) or safe (`less`).
 
-    `field` is the name without its owner's.
+    `field` is the name without the owner prefix, such as `version` for `gossip-1.version`.
     """
 
     field: str
@@ -84,8 +84,8 @@ _MAP = msgspec.json.Decoder(Map)
 def newly_dangerous(old: Map | None, new: Map) -> frozenset[tuple[str, int]]:
     """Return the bits, as (field, bit), that are dangerous in `new` but not in `old`.
 
-    Without `old`, return all.
-    A bit that `old` did not try is left out, unless `old` does not have the field at all.
+    If `old` is None, return all dangerous bits.
+    Bits that `old` did not try are skipped. If `old` lacks a field, all its dangerous bits count.
     """
     safe_before: dict[str, set[int]] = {}
     if old is not None:
@@ -104,7 +104,7 @@ def newly_dangerous(old: Map | None, new: Map) -> frozenset[tuple[str, int]]:
 def check_comparable(old: Map, message: str) -> None:
     """Raise MapError unless `old` is a map of the same kind of message as `message`.
 
-    `message` is written as in `Map.message`.
+    `message` has the same format as `Map.message`.
     """
     if _message_kind(old.message) != _message_kind(message):
         raise MapError(
@@ -113,7 +113,7 @@ def check_comparable(old: Map, message: str) -> None:
 
 
 def compare(old: Map, new: Map) -> Diff:
-    """Return the bits that became dangerous from `old` to `new`, or stopped being so, by field.
+    """Return the bits that became dangerous or safe between `old` and `new`, grouped by field.
 
     Only bits that both maps tried are compared.
     If only one map has a field, all its dangerous bits count.
@@ -145,6 +145,7 @@ def _change(
 
 
 def _message_kind(message: str) -> str:
+    """Return KIND from `LINK/DIRECTION/KIND/ORDINAL`."""
     return message.split("/")[2]
 
 

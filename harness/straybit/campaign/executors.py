@@ -1,4 +1,7 @@
-"""Where a campaign plays its trials: in this process, in a pool of processes, or on Dask."""
+"""Executors that run a campaign's trials: in this process, in a process pool, or on Dask.
+
+A lane is a worker process that runs one trial at a time.
+"""
 
 from __future__ import annotations
 
@@ -11,7 +14,13 @@ from typing import Any, cast
 
 from straybit.backends import clean_up_on_error
 from straybit.campaign.spec import TrialSpec
-from straybit.campaign.worker import NewPlayer, Records, WorkerDriver, close_player, this_version
+from straybit.campaign.worker import (
+    NewPlayer,
+    Records,
+    WorkerDriver,
+    close_player,
+    installed_version,
+)
 from straybit.experiment.confirm import once
 from straybit.experiment.loop import NO_LIMITS, ExperimentLimits, run_experiment, run_inline
 from straybit.experiment.model import Executor, Probe
@@ -20,16 +29,16 @@ from straybit.journal.records import Trial
 from straybit.outcome import Outcome
 
 SIMULATED_TRIALS_PER_LANE = 4
-"""Simulated trials are so short that a lane needs a queue, or it would mostly wait for the next."""
+"""Queue depth per lane. Simulated trials are so short that a lane would otherwise be idle."""
 CONNECT_TIMEOUT_S = 10.0
 
 
 class ExecutorError(RuntimeError):
-    """No worker can play trials. The message says why and what to do."""
+    """No worker can run trials. The message says why and what to do."""
 
 
 class Lanes:
-    """Plays trials with the players that `new_player` creates, one in each process."""
+    """Runs trials with the players that `new_player` creates, one in each process."""
 
     def __init__(self, new_player: NewPlayer) -> None:
         self._new_player = new_player
@@ -42,9 +51,9 @@ class Lanes:
         limits: ExperimentLimits = NO_LIMITS,
         on_result: Callable[[Records], None] = lambda _: None,
     ) -> list[Records]:
-        """Play each spec, and return the results in the order in which they finished.
+        """Run each spec, and return the results in the order in which they finished.
 
-        `specs` is read lazily, and `on_result` gets each result at once.
+        `specs` is read lazily, and `on_result` is called as soon as each result arrives.
         """
         probes = (Probe(spec.setup.target or "reference", spec) for spec in specs)
         return run_experiment(
@@ -65,7 +74,7 @@ class Lanes:
 
 
 class InlineLane(Lanes):
-    """Plays trials one after the other, in this process."""
+    """Runs trials one after the other, in this process."""
 
     def close(self) -> None:
         """Stop the systems that were started."""
@@ -76,7 +85,7 @@ class InlineLane(Lanes):
 
 
 class ProcessLanes(Lanes):
-    """Plays trials in `lanes` processes. A trial that keeps killing its process is INVALID."""
+    """Runs trials in `lanes` processes. A trial that keeps killing its process is INVALID."""
 
     def __init__(self, new_player: NewPlayer, lanes: int) -> None:
         super().__init__(new_player)
@@ -93,7 +102,7 @@ class ProcessLanes(Lanes):
         return self._pool
 
     def _open_pool(self) -> futures.Executor:
-        # A fork would copy the locks that our threads hold.
+        # Use spawn, because a fork would copy the locks that our threads hold.
         context = multiprocessing.get_context("spawn")
         return futures.ProcessPoolExecutor(self.lanes, mp_context=context)
 
@@ -105,10 +114,10 @@ def _give_up(probe: Probe[TrialSpec]) -> Records:
 
 
 class Dask(ProcessLanes):
-    """Plays trials on the workers of the Dask cluster whose scheduler is at `address`.
+    """Runs trials on the workers of the Dask cluster whose scheduler is at `address`.
 
     Raises ExecutorError if the scheduler does not answer within `connect_s` seconds,
-    if it has no workers, or if a worker has another version of straybit.
+    if it has no workers, or if a worker has a different version of straybit.
     """
 
     def __init__(
@@ -121,16 +130,16 @@ class Dask(ProcessLanes):
         try:
             self._client: Any = Client(address, timeout=connect_s, set_as_default=False)
         except (OSError, ValueError) as error:
-            why = " ".join(str(error).split())
+            reason = " ".join(str(error).split())
             raise ExecutorError(
-                f"no Dask scheduler answers at {address} ({why}); `dask scheduler` starts one"
+                f"no Dask scheduler answers at {address} ({reason}); `dask scheduler` starts one"
             ) from None
         with clean_up_on_error(self._client.close):
             super().__init__(new_player, self._check_workers(address))
 
     def close(self) -> None:
         """Disconnect, and leave the cluster as it was."""
-        with suppress(Exception):  # a worker that is gone has closed everything
+        with suppress(Exception):  # a dead worker has nothing left to close
             self._client.run(close_player, self._new_player)
         self._client.close()
 
@@ -139,7 +148,7 @@ class Dask(ProcessLanes):
 
     def _check_workers(self, address: str) -> int:
         """Check that all workers have this version of straybit, and return their number."""
-        versions = self._client.run(this_version, on_error="return")
+        versions = self._client.run(installed_version, on_error="return")
         if not versions:
             raise ExecutorError(
                 f"the Dask scheduler at {address} has no worker; `dask worker {address}` starts one"

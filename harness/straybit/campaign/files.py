@@ -21,7 +21,10 @@ MAX_REPORTED_TRIALS = 10_000
 
 
 def is_campaign(folder: Path) -> bool:
-    """Return whether a folder belongs to a campaign. Raises JournalRefused for another schema."""
+    """Return whether a folder belongs to a campaign.
+
+    Raises JournalRefused if a journal has an unsupported schema.
+    """
     if (folder / DATABASE).is_file():
         return True
     for path in journal_paths(folder):
@@ -52,15 +55,16 @@ def write_files(folder: Path) -> tuple[Map, RunResult]:
 
 
 def _result_of(store: Store, bit_map: Map, folder: Path) -> RunResult:
-    """Return the result of the trials that count, with the verdict of a campaign.
+    """Return the run result, built from the final record of each trial.
 
-    Unlike other runs, a campaign tolerates a few INVALID trials, and the danger in its baseline.
+    Unlike other runs, a campaign tolerates a few INVALID trials.
+    It also tolerates bits that were already dangerous in the baseline map.
     """
     doubt = explain_no_all_clear(bit_map, store.baseline, store.pending_fields())
     reasons = (doubt,) if doubt else ()
     expected = tuple(expectations(bit_map, store.baseline))
     verdict = decide(expected, reasons)
-    if doubt:  # what was not tried has not been shown to be fine
+    if doubt:  # the results are incomplete, so report only the expectations that failed
         expected = tuple(expectation for expectation in expected if not expectation.met)
 
     head = store.first_session or store.describe_session(folder, command="")

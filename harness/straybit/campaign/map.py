@@ -1,4 +1,4 @@
-"""The map of a message: the outcome of every flip, by field and bit, and the totals. Pure.
+"""The map of a message: the outcome of every flip, by field and bit, and the totals.
 
 The number of dangerous bits comes first and percentages second:
 padding a message improves only the percentages (Schirmeier et al., DSN 2015).
@@ -23,7 +23,9 @@ SCHEMA = 1
 class BitCell(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     """One bit that was tried, and the outcome.
 
-    After the flip, `lost` of `legs` request legs failed.
+    `by` names the checks that detected the flip.
+    `legs` counts the request legs (exchanges that client requests need) after the flip,
+    and `lost` counts those that failed.
     """
 
     bit: int
@@ -46,7 +48,7 @@ class BitCell(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
 
     @property
     def caught(self) -> bool:
-        """Whether a named check refused the message, not by luck, and the flip had no effect."""
+        """Whether a check rejected the message by design, so that the flip had no effect."""
         return self.outcome is Outcome.DETECTED and not self.by_luck
 
 
@@ -54,7 +56,8 @@ class FieldRow(MessageField, frozen=True, kw_only=True):
     """One field: its position in the message, how many of its bits were tried, and their outcomes.
 
     `uncaught` counts bits that no check refused:
-    they were dangerous, had no effect, or were noticed by luck.
+    they were dangerous, had no effect, or were detected by chance.
+    `takes_requests` counts bits whose flip made a request fail.
     """
 
     guard: bool
@@ -74,7 +77,7 @@ class Dangerous(msgspec.Struct, frozen=True, kw_only=True):
     For a sample, `count` is an estimate between `low` and `high`.
     `low` and `high` are Wilson's 95% interval.
     If no dangerous bit was seen, `high` is the upper bound.
-    A census has no interval.
+    A complete census is `exact`, and all three numbers are equal.
     """
 
     count: float
@@ -84,7 +87,7 @@ class Dangerous(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class TwoByTwo(msgspec.Struct, frozen=True, kw_only=True):
-    """Trials by whether a bit was flipped and whether that was detected.
+    """The confusion matrix: trials with and without a flip, detected and not detected.
 
     `control_detected` are false alarms.
     """
@@ -126,7 +129,7 @@ class Map(msgspec.Struct, frozen=True, kw_only=True):
 
     @property
     def complete(self) -> bool:
-        """Whether every flip of the plan has a row."""
+        """Whether every planned trial has a result."""
         return self.tried + self.invalid + self.controls + self.controls_invalid >= self.planned
 
 
@@ -158,7 +161,7 @@ def draw_map(plan: Plan, trials: Iterable[Trial], *, backend: str, defended: str
         defended=defended,
         seed=plan.setup.seed,
         repair=plan.repair,
-        dangerous=_dangerous(plan, cells, ended=len(trials) >= len(plan.flips)),
+        dangerous=_count_dangerous(plan, cells, is_finished=len(trials) >= len(plan.flips)),
         outcomes=outcomes,
         intervals={outcome: interval(count, len(valid)) for outcome, count in outcomes.items()},
         invalid=len(faults) - len(valid),
@@ -196,9 +199,9 @@ def _row(field: RecordedField, tried: Iterable[tuple[str, BitCell]]) -> FieldRow
 
 
 def _cell(trial: Trial) -> tuple[str, BitCell]:
-    """Return the field and the bit that a trial flipped.
+    """Return the name of the field that a trial flipped, and the cell for the flipped bit.
 
-    Raises TypeError if the flip names no field.
+    Raises TypeError if the flip does not target a field.
     """
     aim = Flip.parse(trial.flips[0]).aim
     if not isinstance(aim, FieldAim):
@@ -219,22 +222,24 @@ def _cell(trial: Trial) -> tuple[str, BitCell]:
     )
 
 
-def _dangerous(plan: Plan, tried: Sequence[tuple[str, BitCell]], *, ended: bool) -> Dangerous:
+def _count_dangerous(
+    plan: Plan, tried: Sequence[tuple[str, BitCell]], *, is_finished: bool
+) -> Dangerous:
     """Count the dangerous bits of a complete census, or else estimate their number.
 
-    Each trial is weighted by its field's number of bits, divided by how many the plan draws.
+    Each trial is weighted by its field's number of bits, divided by the number of bits sampled.
     The interval is Wilson's for the weighted share, with Kish's effective number of trials:
     (sum w)^2 / sum w^2.
-    The estimate ignores the last trial of a campaign that ended early,
-    since it may be what ended it (`--stop-at`).
-    The bits that were seen to be dangerous, or not dangerous, limit the estimate and the interval.
+    If the campaign stopped early, the last trial is ignored:
+    it may have triggered `--stop-at`, and would bias the estimate.
+    The estimate and the interval are clamped to agree with the bits that were tried.
     """
     bits = sum(plan.sizes.values())
-    seen = sum(cell.dangerous for _, cell in tried)
+    observed = sum(cell.dangerous for _, cell in tried)
     if plan.whole and len(tried) == bits:
-        return Dangerous(count=seen, low=seen, high=seen, exact=True)
+        return Dangerous(count=observed, low=observed, high=observed, exact=True)
 
-    counted = tried if ended else tried[:-1]
+    counted = tried if is_finished else tried[:-1]
     weights = [(plan.sizes[name] / plan.drawn[name], cell.dangerous) for name, cell in counted]
     share = 0.0
     effective_trials = 0
@@ -244,10 +249,10 @@ def _dangerous(plan: Plan, tried: Sequence[tuple[str, BitCell]], *, ended: bool)
         effective_trials = int(total**2 / sum(weight**2 for weight, _ in weights))
     low, high = interval(round(share * effective_trials), effective_trials)
 
-    at_most = bits - len(tried) + seen
+    at_most = bits - len(tried) + observed
     return Dangerous(
-        count=round(min(max(share * bits, seen), at_most), 1),
-        low=round(max(min(low, share) * bits, seen), 1),
+        count=round(min(max(share * bits, observed), at_most), 1),
+        low=round(max(min(low, share) * bits, observed), 1),
         high=round(min(high * bits, at_most), 1),
         exact=False,
     )

@@ -21,7 +21,7 @@ _NOT_TESTED = (
 )
 
 BYTES_PER_LINE = 40
-"""As many as fit the width of a page. All other sizes are in pixels."""
+"""Number of bytes that fit across the page. The sizes below are in pixels."""
 CELL_WIDTH = 24
 CELL_HEIGHT = 11
 LABEL_HEIGHT = 30
@@ -30,9 +30,9 @@ PAGE_WIDTH = BYTES_PER_LINE * CELL_WIDTH
 
 
 def map_html(bit_map: Map, *, replay: str = "") -> str:
-    """Return the page.
+    """Return the HTML page of a map. The output is deterministic.
 
-    The same map gives the same bytes. `replay` is the command for a trial, with `ID` for its id.
+    `replay` is the command that replays a trial, with `ID` as a placeholder for the trial's id.
     """
     return template("map.html.j2").render(
         map=bit_map,

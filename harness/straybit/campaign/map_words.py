@@ -1,4 +1,4 @@
-"""Describe a map in words: as text for a terminal, and in phrases that its page also uses. Pure."""
+"""Format a map as text for a terminal. The HTML page reuses some of these functions."""
 
 from __future__ import annotations
 
@@ -42,12 +42,15 @@ def setting(bit_map: Map) -> str:
 
 
 def danger_first(bit_map: Map) -> tuple[FieldRow, ...]:
-    """Return the fields, those with the most dangerous bits first, and otherwise in order."""
+    """Return the fields, sorted by number of dangerous bits (most first), then by offset."""
     return tuple(sorted(bit_map.fields, key=lambda row: (-row.dangerous, row.at)))
 
 
 def share_of(bit_map: Map, outcome: Outcome) -> str:
-    """Return the count, share and interval of an outcome; if the count is 0, its upper bound."""
+    """Format an outcome's count, percentage and confidence interval.
+
+    If the count is 0, show only the upper bound.
+    """
     count = bit_map.outcomes[outcome]
     tried = bit_map.tried
     low, high = bit_map.intervals[outcome]
@@ -124,8 +127,8 @@ def _summary_lines(bit_map: Map) -> Iterator[str]:
 
 
 def _describe_tried(bit_map: Map) -> str:
-    how = "census" if bit_map.whole else "sample"
-    return f"{how}: {bit_map.tried} of {bit_map.bits} bits tried"
+    method = "census" if bit_map.whole else "sample"
+    return f"{method}: {bit_map.tried} of {bit_map.bits} bits tried"
 
 
 def _table(bit_map: Map) -> Iterator[str]:
@@ -145,7 +148,7 @@ def _table(bit_map: Map) -> Iterator[str]:
 
 
 def _letter_lines(row: FieldRow) -> Iterator[str]:
-    """Yield lines of letters, one per bit, with eight groups of eight."""
+    """Yield one letter per bit, in groups of eight, with 64 bits per line."""
     tried = {cell.bit: LETTERS[cell.outcome] for cell in row.cells}
     letters = "".join(tried.get(bit, " ") for bit in reversed(range(row.bits)))
     groups = [letters[at : at + 8] for at in range(0, len(letters), 8)]

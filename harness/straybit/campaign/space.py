@@ -1,4 +1,7 @@
-"""The bits of a message, by field and class, and which of them a census or a sample tries. Pure."""
+"""List the bits of a message by field, and plan which of them to flip.
+
+A census flips every bit. A sample flips a random subset.
+"""
 
 from __future__ import annotations
 
@@ -16,9 +19,9 @@ from straybit_faults.wire import GUARD_CLASSES, FieldClass
 
 FLIPS_PER_CONTROL = 10
 MAX_FLIPS_WITHOUT_LIMIT = 50_000
-"""Maximum number of flips of a campaign that cannot end early.
+"""Maximum number of flips in a campaign without a stop condition.
 
-Their records and map fit into 300 MB of memory.
+The records and the map of this many flips fit into 300 MB of memory.
 """
 
 
@@ -40,12 +43,15 @@ class MessageField(msgspec.Struct, frozen=True, kw_only=True):
 
     @property
     def bare(self) -> str:
-        """The field's name without its owner's."""
+        """The name without the owner prefix, such as `version` for `gossip-1.version`."""
         return self.name.rpartition(".")[2]
 
 
 class RecordedField(MessageField, frozen=True, kw_only=True):
-    """One field of a recorded message. `value` is its bytes as hex."""
+    """One field of a recorded message.
+
+    `number` is true for a numeric field. `value` is the field's bytes as hex.
+    """
 
     number: bool
     value: str
@@ -80,7 +86,8 @@ class Plan(msgspec.Struct, frozen=True, kw_only=True):
 
     The order is random, so a campaign that ends early is a fair sample.
     `whole` means that every bit is tried.
-    `sizes` has the number of bits by field, `drawn` how many of them are tried.
+    `sizes` maps each field to its number of bits, and `drawn` to the number that are tried.
+    `repair` means that checksums are recomputed after the flip.
     """
 
     message: RecordedMessage
@@ -103,7 +110,7 @@ class Plan(msgspec.Struct, frozen=True, kw_only=True):
 def describe_message(
     aimed: MessageSelector, message: wire.Message, frame: bytes, crc: str = ""
 ) -> RecordedMessage:
-    """Return what a wire parsed from `frame`, without the fields whose length is unknown."""
+    """Return the record of `message`, parsed from `frame`. Fields without a length are omitted."""
     fields = tuple(
         RecordedField(
             name=field.name,
@@ -129,9 +136,9 @@ def census(
 ) -> Plan:
     """Plan to try every bit once, with controls.
 
-    `fields` limits it to these, by full name or without the owner's.
+    `fields` limits the plan to the named fields. The owner prefix of a name is optional.
     Raises ValueError if the message lacks one of the fields,
-    or has too many bits for a campaign that does not end early.
+    or if it has too many bits and `ends_early` is false.
     """
     chosen = _select_fields(message, fields)
     return _plan(message, setup, chosen, _count_bits(chosen), repair=repair, ends_early=ends_early)
@@ -149,7 +156,7 @@ def sample(
 ) -> Plan:
     """Plan to try as many bits as `margin` needs, or `size` bits.
 
-    They are drawn with the setup's seed, and stratified by field.
+    The bits are drawn with the setup's seed, and stratified by field.
     A sample that would be as large as the message becomes a census.
     Raises ValueError as `census` does, and for an invalid margin.
     """
@@ -167,8 +174,7 @@ def _count_bits(fields: Iterable[RecordedField]) -> int:
 def _draw(fields: Sequence[RecordedField], wanted: int, seed: int) -> list[tuple[str, int]]:
     """Return `wanted` bits, as (field, bit): all of them, or a share of each field.
 
-    A sample that is too small to have a bit of each field is drawn
-    from all bits with equal probability.
+    If there are fewer draws than fields, draw uniformly from all bits.
     """
     all_bits = [(field.name, bit) for field in fields for bit in range(field.bits)]
     if wanted == len(all_bits):

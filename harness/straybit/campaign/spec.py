@@ -1,4 +1,4 @@
-"""Everything that decides the outcome of a trial, small enough to send to another machine."""
+"""Specifications of trials: self-contained, and small enough to send to another machine."""
 
 from __future__ import annotations
 
@@ -12,14 +12,14 @@ from straybit_faults.wire import Direction
 
 
 class NeverCameError(ValueError):
-    """The message to flip was not seen. The error lists the messages that were."""
+    """The message to flip was not seen. The error lists the messages seen instead."""
 
 
 class Setup(msgspec.Struct, frozen=True, kw_only=True):
     """The system of a trial: a `target`, or a gossip-only cluster with these nodes and defences.
 
-    After the flip, `rounds` quiet rounds follow.
-    `aftershock` looks for latent damage if no effect was seen.
+    `rounds` is the number of gossip rounds after the flip.
+    If `aftershock` is true and no effect was seen, the trial also looks for latent damage.
     """
 
     nodes: int = 3
@@ -81,9 +81,9 @@ def describe_unseen(selector: MessageSelector, seen: Iterable[str]) -> str:
 
 
 def trial_id_prefix(setup: Setup, flips: Iterable[str]) -> str:
-    """Return six hex digits that identify a setup and a plan. They begin each trial's id."""
+    """Return six hex digits that identify a setup and a plan. Trial ids start with them."""
     members = msgspec.to_builtins(setup)
     if not setup.target:
-        del members["target"]  # ids from before there were targets stay valid
+        del members["target"]  # keep the ids stable for campaigns saved without this key
     text = "\n".join([msgspec.json.encode(members).decode(), *flips])
     return hashlib.blake2b(text.encode(), digest_size=3).hexdigest()

@@ -1,4 +1,4 @@
-"""Conditions that end a campaign early: a number of outcomes of a kind, or a time limit. Pure."""
+"""Conditions that end a campaign early: a number of outcomes of a kind, or a time limit."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from straybit.outcome import Outcome
 class Stop(msgspec.Struct, frozen=True):
     """Limits by outcome, and a time limit in seconds.
 
-    Without limits, a campaign plays its whole plan.
+    Without limits, a campaign runs its whole plan.
     """
 
     limits: dict[Outcome, int] = {}
@@ -30,7 +30,7 @@ class Stop(msgspec.Struct, frozen=True):
 
 
 def read_stop(texts: Iterable[str], within_s: float | None) -> Stop:
-    """Parse outcomes, such as `SPREAD` (the first) or `SPREAD=10`. Raises ValueError."""
+    """Parse limits such as `SPREAD=10`. `SPREAD` alone means `SPREAD=1`. Raises ValueError."""
     limits: dict[Outcome, int] = {}
     for text in texts:
         name, _, number = text.partition("=")

@@ -31,13 +31,13 @@ CREATE TABLE trials (
 
 
 class StoreError(RuntimeError):
-    """A folder has no campaign, or already has one. The message says why and what to do."""
+    """A folder lacks a campaign, or already contains one. The message says why and what to do."""
 
 
 class Store:
     """The trials of a plan that have a result, each counted once.
 
-    `counts` has their outcomes, without controls.
+    `counts` has the number of trials with each outcome, excluding controls.
     `baseline` is the map that the latest session was judged against, if any.
     """
 
@@ -50,7 +50,7 @@ class Store:
         self._trials: dict[int, Trial] = {}
 
     def put(self, trial: Trial) -> None:
-        """Keep the last verdict of each trial.
+        """Store a trial's record, replacing any earlier record of the same trial.
 
         An INVALID attempt does not replace an earlier result.
         """
@@ -99,8 +99,9 @@ class Store:
         return tuple(trial for _, trial in sorted(self._trials.items()))
 
     def save(self, folder: Path) -> None:
-        """Write the database again, with a row for each trial; straybit itself never reads it.
+        """Rewrite the database, with one row per trial.
 
+        The database is an export for other programs; straybit reads the journals.
         Raises OSError.
         """
         new = folder / f"{DATABASE}.new"
@@ -109,7 +110,7 @@ class Store:
             database.execute(_TABLE)
             rows = (_row(number, trial) for number, trial in sorted(self._trials.items()))
             database.executemany("INSERT INTO trials VALUES (?, ?, ?, ?, ?, ?, ?)", rows)
-        for suffix in ("-wal", "-shm"):  # of a database that an older straybit wrote
+        for suffix in ("-wal", "-shm"):  # older versions of straybit leave these files
             (folder / f"{DATABASE}{suffix}").unlink(missing_ok=True)
         new.replace(folder / DATABASE)
 
@@ -125,7 +126,7 @@ def _row(number: int, trial: Trial) -> tuple[object, ...]:
 
 
 def baseline_record(baseline: Map) -> Detail:
-    """Return the record that keeps a session's baseline in its journal."""
+    """Return the journal record that stores a session's baseline map."""
     return Detail(of="campaign", data={"baseline": msgspec.to_builtins(baseline)})
 
 
@@ -149,7 +150,7 @@ def read_campaign(folder: Path) -> Store:
             if store is None:
                 store = Store(msgspec.convert(record.plan, Plan), record.backend)
                 store.first_session = session
-            store.baseline = None  # each session names its own
+            store.baseline = None  # each session records its own baseline
         elif store is not None and isinstance(record, Detail):
             store.baseline = msgspec.convert(record.data["baseline"], Map)
         elif store is not None and isinstance(record, Trial):

@@ -1,4 +1,4 @@
-"""Campaigns on a target: record the message to flip, and play trials on a running system."""
+"""Campaigns on a target: record the message to flip, and run trials on a running system."""
 
 from __future__ import annotations
 
@@ -31,11 +31,11 @@ from straybit_faults.wire import Message
 HARMLESS = Outcome.MASKED
 """The outcome of a flip that had no visible effect, but may have one later."""
 MAX_TRIALS_PER_SYSTEM = 10
-"""If damage shows up late, all trials on a system may have to be repeated."""
+"""Kept low, because a delayed effect may force all trials on a system to be repeated."""
 
 
 class PlayedTrial(msgspec.Struct, frozen=True):
-    """A trial that was played on the running system, and when it began, on the system's clock."""
+    """A finished trial on the running system. `began` is its start time on the system's clock."""
 
     spec: TrialSpec
     record: Record
@@ -43,7 +43,7 @@ class PlayedTrial(msgspec.Struct, frozen=True):
 
 
 class TargetPlayer:
-    """Plays trials on targets.
+    """Runs trials on targets.
 
     A system is used for up to `MAX_TRIALS_PER_SYSTEM` trials, unless one damages it.
     """
@@ -71,7 +71,7 @@ class TargetPlayer:
         return reusable.system
 
     def play(self, spec: TrialSpec, *, watch_s: float = 0.0) -> Record:
-        """Play a trial once, and watch the system for `watch_s` more seconds.
+        """Run a trial once, and watch the system for `watch_s` more seconds.
 
         Raises TargetError, BackendError, ProxyError and FlipIdError.
         """
@@ -97,14 +97,14 @@ class TargetPlayer:
     def attribute(self, spec: TrialSpec) -> tuple[Record, ...]:
         """Return corrected records if an earlier flip may have caused the effect of `spec`.
 
-        `spec` must be the trial that was played last.
+        `spec` must be the trial that was run last.
         """
         if self._system is None or not self._played or self._played[-1].spec is not spec:
             return ()
         return attribute_effect(self._played, self._system.backend.clock.now(), self._play_alone)
 
     def _play_alone(self, spec: TrialSpec, watch_s: float) -> Record:
-        """Play a trial on a new system, as `play` does. If that fails, it is INVALID."""
+        """Call `play` on a new system. If the host fails, return an INVALID record."""
         self._pool.forget((spec.setup.target, spec.setup.seed))
         try:
             return self.play(spec, watch_s=watch_s)
@@ -122,16 +122,16 @@ def attribute_effect(
 ) -> tuple[Record, ...]:
     """Check that the last trial's effect comes from its own flip, and return corrected records.
 
-    The trial is repeated on a new system if nobody noticed an earlier flip on the same one.
-    A dangerous outcome is repeated after any earlier flip,
-    since one that was detected may have left damage too.
+    If an earlier flip on the same system went undetected, repeat the last trial on a new system.
+    If the last outcome is dangerous, suspect detected flips too: they may also have left damage.
 
-    If the repeated trial ends better, the earlier trials are repeated as well to find the cause,
-    newest first. Each is watched for as long as it took until the effect was seen, at `until`.
+    If the repeated trial has a milder outcome, repeat the suspects too, newest first.
+    Watch each suspect for as long as the time from its original start to `until`,
+    which is when the effect was seen.
 
     The result has the record of the cause, if one was found, and then that of the last trial.
-    It is empty if nothing was in doubt.
-    `play_alone` plays a trial on a new system, and watches it for a number of seconds.
+    The result is empty if there were no suspects, or no effect.
+    `play_alone` runs a trial on a new system, and watches it for a number of seconds.
     """
     *earlier, last = played
     suspects = [trial for trial in earlier if trial.record.kind is TrialKind.FAULT]
@@ -166,7 +166,7 @@ def _add_doubt(record: Record, doubt: str) -> Record:
 
 
 def record_message(system: System, selector: MessageSelector) -> RecordedMessage:
-    """Return the message that `selector` names. Connections on its link are opened again.
+    """Return the message that `selector` names. This forces its link to reconnect.
 
     Raises NeverCameError, and FlipIdError for an unknown link.
     """
@@ -176,9 +176,9 @@ def record_message(system: System, selector: MessageSelector) -> RecordedMessage
     by_kind: dict[str, list[CapturedMessage]] = {}
     next_event = 0
 
-    def drive_and_look() -> bool:
+    def drive_and_check() -> bool:
         nonlocal next_event
-        list(system.drive(link))  # it may be a generator
+        list(system.drive(link))  # `drive` may be a generator, so consume it
         events = backend.proxy.traffic(next_event).passages
         if events:
             next_event = events[-1].seq + 1
@@ -190,7 +190,7 @@ def record_message(system: System, selector: MessageSelector) -> RecordedMessage
 
     with backend.proxy.observe(link):
         backend.proxy.cut(link)
-        was_seen = backend.clock.wait_until(drive_and_look, 2 * system.sent_within_s)
+        was_seen = backend.clock.wait_until(drive_and_check, 2 * system.sent_within_s)
     if not was_seen:
         seen = [f"{kind} ({len(messages)})" for kind, messages in by_kind.items()]
         raise NeverCameError(describe_unseen(selector, seen))

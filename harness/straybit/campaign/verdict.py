@@ -1,4 +1,4 @@
-"""The verdict of a campaign, from its map and an optional baseline map. Pure."""
+"""The verdict of a campaign, from its map and an optional baseline map."""
 
 from __future__ import annotations
 

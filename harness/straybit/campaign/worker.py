@@ -1,4 +1,4 @@
-"""Play trials on a worker: in this process, in a process of a pool, or on a Dask cluster."""
+"""Run trials on a worker: in this process, in a process of a pool, or on a Dask cluster."""
 
 from __future__ import annotations
 
@@ -19,35 +19,35 @@ Records = tuple[Trial, ...]
 
 
 class TrialPlayer(Protocol):
-    """Plays trials on systems that keep running between trials."""
+    """Runs trials on systems that keep running between trials."""
 
     def attempts(self, backend: str, spec: TrialSpec) -> Records:
-        """Play a trial and return all attempts. The last one counts."""
+        """Run a trial and return all attempts. The last one counts."""
 
     def close(self) -> None:
         """Stop all systems."""
 
 
 NewPlayer = Callable[[], TrialPlayer]
-"""Creates a player: a class or function of a module that workers can import."""
+"""A factory of players. It must be a module-level class or function that workers can import."""
 
 _TRIAL_LOCK = threading.Lock()
-"""A Dask worker may have several threads, but a system can play only one trial at a time."""
+"""A Dask worker may have several threads, but a system can run only one trial at a time."""
 
 
 @dataclass(frozen=True)
 class WorkerDriver:
     """Passes each trial to the player of the process in which the driver runs.
 
-    The player also decides what to repeat: only it knows which earlier flips its system has seen,
-    and a late effect makes it correct their records, too.
+    The player decides which trials to repeat, because only the player knows its system's history.
+    After a delayed effect, the player also corrects the records of earlier trials.
     """
 
     new_player: NewPlayer
     backend: str
 
     def run(self, probe: Probe[TrialSpec], /) -> Records:
-        """Play one trial. Raises FlipIdError and BackendError."""
+        """Run one trial. Raises FlipIdError and BackendError."""
         with _TRIAL_LOCK:
             return _player(self.new_player).attempts(self.backend, probe.fault)
 
@@ -56,7 +56,7 @@ class WorkerDriver:
 def _player(new_player: NewPlayer) -> TrialPlayer:
     """Return this process's player."""
     player = new_player()
-    # The processes of a pool exit without running atexit handlers.
+    # Use Finalize, because pool processes exit without running atexit handlers.
     util.Finalize(player, player.close, exitpriority=100)
     return player
 
@@ -66,6 +66,6 @@ def close_player(new_player: NewPlayer) -> None:
     _player(new_player).close()
 
 
-def this_version() -> str:
+def installed_version() -> str:
     """Return the version of straybit on the machine that runs this function."""
     return version("straybit")

@@ -15,7 +15,7 @@ _JSON = msgspec.json.Decoder()
 
 
 def records_of(database: Path) -> Iterator[JournalRecord]:
-    """Yield the plan and the trials of a campaign's database, as its journal has them.
+    """Yield the plan and the trials of a campaign's database, as journal records.
 
     A database of version 0.1 can be read without the journal.
     Later databases contain no plan, so nothing is yielded for them.

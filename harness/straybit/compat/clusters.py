@@ -22,7 +22,10 @@ class ClusterMethods:
         return self.clock
 
     def originated(self: Any, *, fresh: bool = True) -> dict[str, Any]:
-        """Return what each member last said about itself. With `fresh`, ask them first."""
+        """Return the state that each member last announced about itself.
+
+        If `fresh` is true, query the members first.
+        """
         if fresh:
             self.views()
         return dict(self.said)
@@ -39,7 +42,7 @@ def compares_versions(method: Callable[..., T]) -> Callable[..., T]:
 
 
 class RunAttributes:
-    """0.1: `run.pace`, by which a scenario extended its own times."""
+    """0.1: `run.pace`, the factor by which a scenario scaled its own timeouts."""
 
     @property
     def pace(self: Any) -> float:
@@ -57,7 +60,7 @@ class WatchAttributes:
 
 
 def _system_of(cluster: Any, traffic: Any, steady: Any) -> Any:
-    """Return the cluster's system, or a variant of it with other traffic or another probe."""
+    """Return the cluster's system, or a copy with the given `traffic` and `steady` probe."""
     default = cluster.system
     if traffic is None and steady is None:
         return default

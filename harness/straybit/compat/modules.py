@@ -69,11 +69,11 @@ RENAMED = {
 
 
 def finder_of(module: str) -> Callable[[str], object]:
-    """Return a `__getattr__` for a module of `MOVED`, which finds its earlier names."""
+    """Return a module-level `__getattr__` that resolves the old names of a module in `MOVED`."""
 
     def find(name: str) -> object:
         current_name = RENAMED.get(f"{module}.{name}", name)
-        # Python asks for names such as `__path__`, which must not come from another module.
+        # Skip dunder names such as `__path__`, which must not come from another module.
         if not name.startswith("__"):
             for path in MOVED[module].split():
                 current_module = import_module(f"straybit.{path}")

@@ -22,7 +22,7 @@ class Clusters:
         self._clusters.close()
 
     def get(self, topology: Any, backend: str, defences: str, seed: int) -> Any:
-        """Return the running cluster if it is of this kind and clean.
+        """Return the running cluster if it matches the arguments and is undamaged.
 
         Otherwise, start a new one.
         """

@@ -1,4 +1,7 @@
-"""`straybit.traffic` of 0.1, in which traffic kept its answers and had `scan` for `reread`."""
+"""The module `straybit.traffic` of version 0.1.
+
+In that version, a traffic object stored its answers, and `reread` was called `scan`.
+"""
 
 from __future__ import annotations
 
@@ -38,7 +41,7 @@ class Traffic(Protocol):
 
 
 class _FromOldInterface:
-    """Gives traffic that was written for 0.1 the current interface."""
+    """Adapts a traffic object written for 0.1 to the current interface."""
 
     def __init__(self, traffic: Any) -> None:
         self._traffic = traffic
@@ -77,7 +80,7 @@ def _convert_answer(answer: Any) -> target.Answer:
 
 
 class _ToOldInterface:
-    """Gives current traffic the interface of 0.1."""
+    """Adapts a current traffic object to the interface of 0.1."""
 
     def __init__(self, traffic: Any) -> None:
         self._traffic = traffic

@@ -15,14 +15,14 @@ RULES_ADDED_AFTER_0_1 = (
     "no trial has an unexpected dangerous outcome",
     "every control trial is INVALID",
 )
-"""How the expectations and reasons begin that version 0.1 did not have."""
+"""Prefixes of the expectations and reasons that were added after version 0.1."""
 
 
 def as_judged(result: R, started: RunStarted, damage: str) -> R:
     """Return the result with the verdict that the run had when it ended.
 
     `damage` describes what is wrong with the journal, if anything.
-    In 0.1, only the scenario's own expectations decided, even if another trial was INVALID.
+    In 0.1, only the scenario's own expectations decided the verdict, even if a trial was INVALID.
     """
     if started.services or not started.servers:  # later versions also list the services
         return result
@@ -58,7 +58,7 @@ class _FlipPosition(msgspec.Struct, frozen=True):
 
 
 class Kept(msgspec.Struct, frozen=True):
-    """A flip, and what noticed it."""
+    """A flip stored in a baseline file, and the check that detected it."""
 
     shot: _FlipPosition  # the key in the stored file
     noticed_by: str
@@ -73,9 +73,9 @@ _BASELINE = msgspec.json.Decoder(_Baseline)
 
 
 def read_flips(data: bytes) -> tuple[Kept, ...]:
-    """Return the flips of a baseline; none for any other file.
+    """Return the flips in a baseline file of 0.2, or an empty tuple for any other data.
 
-    0.2: a baseline kept the flips that a check had noticed, instead of values.
+    In 0.2, a baseline stored the detected flips. Later versions store values.
     """
     try:
         baseline = _BASELINE.decode(data)

@@ -1,6 +1,6 @@
 """A flip during an ordinary network fault: a defence must detect flips on a bad link too.
 
-If a real Toxiproxy runs in front of straybit's proxy, it applies the network's toxics,
+If a real Toxiproxy runs in front of straybit's proxy, Toxiproxy applies the network faults,
 and straybit's proxy only flips bits.
 """
 
@@ -25,7 +25,7 @@ JITTER_MS = 10
 SLOW_LINK_MS = 20
 """Latency on every link at once.
 
-A request crosses a dozen links in turn, and its client waits for one second.
+Kept low, because a request crosses a dozen links and its client times out after one second.
 """
 MAX_TABLE_ROWS = 3
 """Maximum number of rows in a table of toxics. The toxic is the same on every link."""
@@ -40,7 +40,7 @@ _GENERATION_FLIP = BitFlip(LINK, message="state", field="generation", bit=40)
 def _record_toxics(run: Run, toxics: Sequence[ListedToxic], links: Iterable[str]) -> None:
     """Record which toxics were active, as reported by the server that applied them.
 
-    It must list every link.
+    Also expect that server to list a toxic on each of `links`.
     """
     server = "straybit's own proxy"
     if run.cluster.fronted:
@@ -104,7 +104,7 @@ def _run_restore(run: Run) -> None:
             "every server's state is correct while the links are still slow", not trial.look()
         )
     with run.phase("fast links"):
-        is_steady, problem = _await_steady(run)
+        is_steady, problem = _wait_for_recovery(run)
         run.expect(
             "every request succeeds, and every server's state is correct", is_steady, problem
         )
@@ -112,7 +112,8 @@ def _run_restore(run: Run) -> None:
     run.record(trial.finish())
 
 
-def _await_steady(run: Run) -> tuple[bool, str]:
+def _wait_for_recovery(run: Run) -> tuple[bool, str]:
+    """Wait for the cluster to recover. Return whether it did, and the problem if it did not."""
     try:
         wait_steady(run.cluster, budget_s=run.budgets["recovered"])
     except NotSteadyError as error:

@@ -31,7 +31,7 @@ DEBUG_VARIABLE = "STRAYBIT_DEBUG"
 _EXPECTED_ERRORS = (BackendError, ControlError, ProxyError, OSError)
 """Errors whose messages are written for users."""
 PACES = {1.0: "at full speed", 2.0: "at half speed", 4.0: "at a quarter of the speed"}
-"""The paces of the first attempt and of two retries, with their descriptions.
+"""Slowdown factors for the first attempt and two retries, with their descriptions.
 
 In slow motion, a stall of the host matters less.
 A host that stalls every time is unsuitable for measurements.
@@ -124,7 +124,7 @@ def perform_attempts(
 
     Each retry is reported through `say` and in the journal of the last attempt.
     Full speed is skipped if it would overload the machine anyway.
-    The last attempt's files are in `folder`, those of earlier attempts in `folder/try-N`.
+    The last attempt's files are in `folder`, and earlier attempts are in `folder/try-N`.
     Raises the same errors as `perform`.
     """
     notes: list[records.LogLine] = []
@@ -149,7 +149,7 @@ def perform_attempts(
             break
 
         subfolder = f"try-{attempt}"
-        _set_aside(folder, existing, subfolder)
+        _archive_attempt(folder, existing, subfolder)
         next_speed = PACES[paces[attempt]]
         note = f"{subfolder} had no verdict, and was repeated {next_speed}: {host_problem}"
         notes.append(records.LogLine(at_s=0.0, service="host", what=note))
@@ -160,8 +160,8 @@ def perform_attempts(
     return result
 
 
-def _set_aside(folder: Path, existing: set[Path], name: str) -> None:
-    """Move the files of an attempt, all but the `existing` ones, into the subfolder `name`."""
+def _archive_attempt(folder: Path, existing: set[Path], name: str) -> None:
+    """Move the files in `folder`, except those in `existing`, into the subfolder `name`."""
     new_paths = [path for path in folder.iterdir() if path not in existing]
     (folder / name).mkdir()
     for path in new_paths:
@@ -172,8 +172,8 @@ def _set_aside(folder: Path, existing: set[Path], name: str) -> None:
 def record_errors(journal: Journal, what: str) -> Iterator[None]:
     """Record errors of the block in the journal, and suppress them.
 
-    `what` names the running code in the message of an unexpected error.
-    KeyboardInterrupt is re-raised, as is an error that occurs while cleaning up after one.
+    `what` is the name of the running code. It starts the message of an unexpected error.
+    KeyboardInterrupt is re-raised. So is an error during the cleanup after an interrupt.
     """
     try:
         yield
@@ -192,10 +192,10 @@ def record_errors(journal: Journal, what: str) -> Iterator[None]:
         journal.write(records.RunEnded())
 
 
-def _error_record(error: BaseException, what: str) -> records.Error:
+def _error_record(error: BaseException, source: str) -> records.Error:
     """Return the record of an error.
 
-    If the error is unexpected, it names the file and line that raised it.
+    For an unexpected error, the record includes the file and line that raised it.
     """
     text = f"{type(error).__name__}: {error}"
     if isinstance(error, _EXPECTED_ERRORS):
@@ -205,12 +205,12 @@ def _error_record(error: BaseException, what: str) -> records.Error:
     frame = traceback.extract_tb(error.__traceback__)[-1]
     line = text.replace("\n", " ")
     return records.Error(
-        what=f"{what} raised {line} ({Path(frame.filename).name}, line {frame.lineno})"
+        what=f"{source} raised {line} ({Path(frame.filename).name}, line {frame.lineno})"
     )
 
 
 def _run_scenario(scenario: Scenario, run: Run) -> None:
-    """Call the scenario, then record forgotten trials, unexpected exits and gaps in the logs."""
+    """Call the scenario, then report unrecorded trials, unexpected exits and gaps in the logs."""
     try:
         scenario.play(run)
         for trial_id in run.unrecorded():

@@ -38,10 +38,10 @@ BIN_S = 0.5
 """Width, in seconds, of the bins in which successful requests are counted."""
 SCAN_CLIENTS = 6
 """Number of clients that scan concurrently."""
-RETRY_FOR_S = 5.0
+RETRY_TIMEOUT_S = 5.0
 """Time limit for reading a key or creating a bucket.
 
-Errors are retried, since they do not show what is stored.
+Errors are retried, because an error does not tell whether the object is intact.
 """
 
 
@@ -92,7 +92,7 @@ class Run(RunAttributes):
         return seconds * self._pace
 
     def watch_host(self) -> HostWatch:
-        """Return a context manager that notices when the machine stalls."""
+        """Return a context manager that detects stalls of the machine."""
         return self.cluster.watch_host()
 
     @property
@@ -158,7 +158,7 @@ class Run(RunAttributes):
     def client(self, balancer: str, mode: str = "today-default") -> LedgerClient:
         """Return a client for this load balancer.
 
-        It remembers what it wrote, to check what is read.
+        The client records its writes in the ledger, and checks its reads against it.
         """
         with self._lock:
             if (balancer, mode) not in self._clients:
@@ -172,14 +172,17 @@ class Run(RunAttributes):
         Raises RuntimeError if that fails for 5 seconds.
         """
         for region in self.regions():
-            client = self.client(self.balancers(region)[0])
-            if not self.wait_until(lambda client=client: client.create_bucket().ok, RETRY_FOR_S):  # type: ignore[misc]
-                raise RuntimeError(
-                    f"region {region} could not create the bucket {BUCKET} within {RETRY_FOR_S:g} s"
-                )
+            self._create_bucket(region)
+
+    def _create_bucket(self, region: str) -> None:
+        client = self.client(self.balancers(region)[0])
+        if not self.wait_until(lambda: client.create_bucket().ok, RETRY_TIMEOUT_S):
+            raise RuntimeError(
+                f"region {region} could not create the bucket {BUCKET} within {RETRY_TIMEOUT_S:g} s"
+            )
 
     def put(self, key: str, body: bytes, *, balancer: str, mode: str = "today-default") -> Reply:
-        """Write an object through this load balancer, and remember it."""
+        """Write an object through this load balancer, and record it in the ledger."""
         self._region_by_key[key] = self.topology.service(balancer).region
         return self.client(balancer, mode).put(key, body)
 
@@ -201,7 +204,7 @@ class Run(RunAttributes):
                 attempts.append(self.get(key, balancer=balancer))
                 return attempts[-1].verdict != "error"
 
-            self.wait_until(try_read, RETRY_FOR_S, every_s=0.1)
+            self.wait_until(try_read, RETRY_TIMEOUT_S, every_s=0.1)
             return attempts[-1]
 
         reads = [partial(read_with_retries, key, balancer) for key, balancer in keys]

@@ -17,7 +17,7 @@ COMPARISON = "compared with 2008"
 UNSTEADY = "the baseline run was not steady"
 """Start of the error message if requests failed before any fault.
 
-A slow machine can cause that, so it is retried.
+A slow machine can cause such failures, so the run is retried.
 """
 
 

@@ -20,7 +20,7 @@ class RefusedError(OSError):
 
 
 class Client:
-    """A connection to a port of loopback, which is opened again after an error.
+    """A client of a server on a loopback port. It reconnects after an error.
 
     Methods raise OSError.
     """
@@ -91,7 +91,7 @@ class RespClient(Client):
     """A client of Valkey or Redis."""
 
     def ask(self, *words: str) -> Any:  # noqa: ANN401 - text, None, or a list of them
-        """Send a command, and return the reply; without words, return the next message."""
+        """Send a command and return the reply. If `words` is empty, read the next message."""
         request = b"*%d\r\n" % len(words)
         for word in words:
             request += b"$%d\r\n%s\r\n" % (len(word), word.encode("latin-1"))
@@ -108,7 +108,8 @@ class RespClient(Client):
             case "$", "-1":
                 return None
             case "$", size:
-                return self._read(int(size) + 2)[:-2].decode("latin-1")
+                with_crlf = self._read(int(size) + 2)
+                return with_crlf[:-2].decode("latin-1")
         return line[1:]
 
 
@@ -116,7 +117,7 @@ class PostgresClient(Client):
     """A client of a PostgreSQL server that trusts the user `postgres`."""
 
     def ask(self, sql: str) -> str:
-        """Run statements, and return the value of the last row, which must have one column."""
+        """Run `sql`, and return the value in the last row. The result must have one column."""
         body = sql.encode() + b"\0"
         with self._request(b"Q" + (len(body) + 4).to_bytes(4) + body):
             return self._reply()
@@ -132,7 +133,8 @@ class PostgresClient(Client):
             kind, size = struct.unpack("!cI", self._read(5))
             body = self._read(size - 4)
             if kind == b"E":  # ErrorResponse; its field M is the message
-                message = body.partition(b"\0M")[2].partition(b"\0")[0]
+                _, _, rest = body.partition(b"\0M")
+                message, _, _ = rest.partition(b"\0")
                 raise RefusedError(message.decode(errors="replace"))
             if kind == b"D":  # DataRow: the number of columns, a length, and the value
                 value = body[6:]
@@ -152,7 +154,8 @@ class NatsClient(Client):
         request = f"SUB {inbox} 1\r\nUNSUB 1 1\r\nPUB {subject} {inbox} {len(text)}\r\n{text}\r\n"
         with self._request(request.encode()):
             line = self._read_until_message()
-            data = self._read(int(line.split()[-1]) + 2)
+            size = int(line.split()[-1])
+            data = self._read(size + len(b"\r\n"))
             try:
                 reply = json.loads(data)
             except ValueError:

@@ -1,4 +1,4 @@
-"""Three members of etcd.
+"""A three-member etcd cluster.
 
 Clients talk to a follower, so that their requests travel to the leader and back.
 """
@@ -40,7 +40,9 @@ OTHER_MESSAGES = (
 class Etcd(Replicated):
     """A cluster of etcd. Settings are options of `etcd`."""
 
-    program = Program(("etcd",), "apt install etcd-server, or brew install etcd", (3, 4, 10), 3)
+    program = Program(
+        ("etcd",), "apt install etcd-server, or brew install etcd", oldest=(3, 4, 10), newest=3
+    )
     servers = ("etcd-1", "etcd-2", "etcd-3")
     wires = ("straybit.systems.wires.etcd_raft:WIRE",)
     usual = tuple(f"any:any/down/{kind}" for kind in (*DATA_MESSAGES, *OTHER_MESSAGES))
@@ -62,7 +64,7 @@ class Etcd(Replicated):
             client_url = f"http://{HOST}:{client.port}"
             options = {
                 "name": name,
-                # On disk: each member reserves 128 MB for its log, which is slow in memory.
+                # Keep the data on disk: preallocating the 128 MB log is slow in memory.
                 "data-dir": host.home / name,
                 "logger": "zap",
                 "unsafe-no-fsync": "true",
@@ -77,15 +79,14 @@ class Etcd(Replicated):
             host.run(name, [self.program.path, *words], env={"GOMAXPROCS": "1"}, errors=ERRORS)
 
     def problems(self) -> Iterator[str]:
-        """Find the leader and a follower."""
+        """Find the leader and a follower. Yield a problem if the members disagree on the leader."""
         states = {
             client: client.ask("/v3/maintenance/status", {}) for client in self.clients.values()
         }
         self.ids = {client: state["header"]["member_id"] for client, state in states.items()}
         leaders = {state.get("leader") for state in states.values()}
-        self.follower, _, self.leader = sorted(
-            states, key=lambda client: self.ids[client] in leaders
-        )
+        leader_last = sorted(states, key=lambda client: self.ids[client] in leaders)
+        self.follower, _, self.leader = leader_last
         if leaders != {self.ids[self.leader]}:
             yield "the members do not agree on a leader"
 
@@ -97,7 +98,7 @@ class Etcd(Replicated):
             self.follower.ask("/v3/kv/put", {"key": _encode(key), "value": _encode(value)})
 
     def read(self, server: str) -> Contents:
-        """Use a serializable read, which involves no other member."""
+        """Return the server's data. A serializable read does not involve other members."""
         reply = self.clients[server].ask("/v3/kv/range", {**ALL_KEYS, "serializable": True})
         contents = {}
         for row in reply.get("kvs", ()):
@@ -106,7 +107,7 @@ class Etcd(Replicated):
         return contents
 
     def use(self) -> Iterator[Answer]:
-        """Make an ordinary read, for which the follower asks the leader what is committed."""
+        """Make a linearizable read, so that the follower asks the leader for the commit index."""
         self.follower.ask("/v3/kv/range", ALL_KEYS)
         yield Answer(request="a read")
 

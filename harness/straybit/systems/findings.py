@@ -1,4 +1,4 @@
-"""The findings of a system's check, field by field; pure."""
+"""The findings of a system's check, field by field."""
 
 from __future__ import annotations
 
@@ -66,7 +66,7 @@ def _severity(trial: Trial) -> tuple[bool, int, bool, str]:
 def _explain(trial: Trial) -> str:
     parts = [trial.why]
     if trial.detections and trial.outcome is not Outcome.CRASH:
-        # The receiver's own log says most about the flipped message.
+        # Prefer the receiver's log line, because it is the most specific.
         receivers = set(map(receiver_of, trial.receipts))
         detection = min(trial.detections, key=lambda other: other.service not in receivers)
         parts.append(f"{detection.service} logged: {detection.detail}")
@@ -83,7 +83,7 @@ def describe_fields(version: str, table: Table) -> Iterator[str]:
     yield f"{version}: one flipped bit did harm in {len(harmful)} of {_count_fields(judged)}."
     yield ""
 
-    # Whoever asks for a single field wants its details, even if the flip did no harm.
+    # If only one field was checked, show its details even if the flip did no harm.
     shown = findings if len(findings) == 1 else harmful
     for finding in shown:
         yield f"{finding.outcome:<9}{finding.name} ({finding.flips} flips)"
@@ -111,16 +111,16 @@ def _count_fields(count: int) -> str:
 def conclude(trials: Sequence[Trial], untried: Sequence[str] = ()) -> Iterator[JournalRecord]:
     """Yield the records that decide the verdict.
 
-    `untried` has the name of the field or client of each planned trial that was not played.
+    `untried` has a field or client name for each planned trial that was not run.
     Untried flips rule out an all-clear. A control with an effect rules out any verdict.
     """
     for trial in trials:
         if trial.kind is TrialKind.CONTROL and trial.outcome is not Outcome.MASKED:
-            what = (
+            message = (
                 f"a trial without a flip ended {trial.outcome} ({trial.why}); "
                 "try again on an idle machine"
             )
-            yield Error(what=what, host=True)
+            yield Error(what=message, host=True)
 
     if untried:
         planned = len(trials) + len(untried)

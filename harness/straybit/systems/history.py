@@ -1,9 +1,9 @@
-"""The writes to a replicated system, and the values that each server may hold as a result; pure.
+"""The writes to a replicated system, and the values that each server may hold as a result.
 
 Theory of operation.
 Servers apply writes in order, and no write repeats an earlier one.
-So the newest write that a server holds shows how far it has got.
-If it lacks an earlier write, it is wrong. If it lacks only later ones, it is late.
+So the newest write that a server holds shows the server's position in the history.
+A server that lacks an earlier write is wrong. A server that lacks only later writes is lagging.
 No clock is involved, so a slow machine cannot make a server look wrong.
 A write that was not acknowledged may be applied at any time, or never.
 """
@@ -16,9 +16,9 @@ from typing import NamedTuple
 
 
 class StoredValue(NamedTuple):
-    """A value, and what the system added to it, such as a revision.
+    """A value and its metadata.
 
-    All servers must have the same `stamp`.
+    `stamp` is metadata that the system adds, such as a revision. All servers must agree on it.
     """
 
     value: str
@@ -40,14 +40,16 @@ class History(list[ClientWrite]):
     """All writes, in order."""
 
     def position(self, held: Contents) -> int:
-        """Return the number of writes up to the newest acknowledged one that a server holds."""
-        applied = {ClientWrite(key, stored.value, True) for key, stored in held.items()}
+        """Return the 1-based number of the newest acknowledged write in `held`, or 0 if none is."""
+        applied = {
+            ClientWrite(key, stored.value, is_acknowledged=True) for key, stored in held.items()
+        }
         return max((number for number, write in enumerate(self, 1) if write in applied), default=0)
 
     def compare(self, held: Contents) -> dict[str, str]:
-        """Return what is wrong at a server, by key, as in `99.99 instead of 19.99`."""
+        """Describe each wrong value in `held`, by key, as in `99.99 instead of 19.99`."""
         position = self.position(held)
-        due = {write.key: write.value for write in self[:position] if write.is_acknowledged}
+        expected = {write.key: write.value for write in self[:position] if write.is_acknowledged}
         possible = {
             (write.key, write.value)
             for index, write in enumerate(self)
@@ -55,15 +57,18 @@ class History(list[ClientWrite]):
         }
 
         wrong = {}
-        for key in (*held, *due):
+        for key in (*held, *expected):
             value = held[key].value if key in held else None
-            if value != due.get(key) and (key, value) not in possible:
-                wrong[key] = f"{_format_value(value)} instead of {_format_value(due.get(key))}"
+            if value != expected.get(key) and (key, value) not in possible:
+                wrong[key] = f"{_format_value(value)} instead of {_format_value(expected.get(key))}"
         return wrong
 
 
 def compare_stamps(held: Contents, everywhere: list[Contents]) -> dict[str, str]:
-    """Return the stamps at a server that differ from those of the same value on most servers."""
+    """Describe each stamp in `held` that differs from the majority's stamp for the same value.
+
+    `everywhere` has the contents of all servers.
+    """
     wrong = {}
     for key, (value, stamp) in held.items():
         copies = [contents[key] for contents in everywhere if key in contents]

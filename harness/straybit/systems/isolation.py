@@ -1,4 +1,4 @@
-"""A network namespace with only loopback, in which a changed address reaches nobody.
+"""A loopback-only network namespace, so that a corrupted address cannot reach another host.
 
 See unshare(2), netdevice(7).
 """
@@ -31,7 +31,7 @@ def isolate() -> None:
     group = os.getegid()
     is_root = user == 0
     flags = _CLONE_NEWNET | _CLONE_NEWIPC
-    if not is_root:  # others may create these namespaces only inside a user namespace
+    if not is_root:  # other users need a user namespace to create these namespaces
         flags |= _CLONE_NEWUSER
     if ctypes.CDLL(None, use_errno=True).unshare(flags) != 0:
         raise OSError(ctypes.get_errno(), "cannot create a network namespace")
@@ -47,7 +47,7 @@ def isolate() -> None:
 def can_isolate() -> bool:
     """Return whether `isolate` works here.
 
-    Another process tries it, since a failure can leave no network at all.
+    The attempt is made in a subprocess, because a failure can leave a process without a network.
     """
     attempt = subprocess.run([sys.executable, "-I", __file__], capture_output=True, check=False)
     return attempt.returncode == 0

@@ -1,4 +1,4 @@
-"""A lane: a process that plays trials on a ready-made system.
+"""A lane: a process that runs trials on a ready-made system.
 
 Each trial gets new servers, so that no flip is blamed for the damage of another.
 """
@@ -37,7 +37,7 @@ SCAN_INTERVAL_S = 4.0
 RECORDING_S = 2.5
 """How long the traffic is recorded; periodic messages must be sent within that time."""
 READ_TIMEOUT_S = 0.5
-"""How long a trial waits for a server to read a message, since no server reports that."""
+"""How long a trial waits for a server to read a message. Servers do not report their reads."""
 MAX_ERROR_LENGTH = 200
 
 _PR_SET_PDEATHSIG = 1  # see prctl(2)
@@ -55,7 +55,10 @@ class SystemConfig(NamedTuple):
 
 
 def enter_lane(parent: int, is_isolated: bool) -> None:
-    """Prepare a new lane. It exits with its parent, and the fork server then stops all servers."""
+    """Initialize a new lane process.
+
+    The lane exits when its parent does. The lane's fork server then stops all servers.
+    """
     signal.signal(signal.SIGINT, signal.SIG_IGN)
     for number in STOP_SIGNALS:
         if callable(signal.getsignal(number)):  # the parent's handler, after a fork
@@ -74,14 +77,17 @@ def _fork_server() -> ForkServer:
 
 
 class _LaneHost(ProcessHost):
-    """Scans the machine's processes less often: every lane scans them, and there are hundreds."""
+    """A host that scans the process table less often.
+
+    Every lane scans the table, which has hundreds of entries during a check.
+    """
 
     def watch_host(self) -> HostWatch:
         return HostWatch(STALL_S, look_s=SCAN_INTERVAL_S)
 
 
 class _ObservedHost(ProcessHost):
-    """Records every link from its first byte."""
+    """A host that records the traffic on every link from the first byte."""
 
     def link(self, name: str, to: Address, wire: str) -> Address:
         address = super().link(name, to, wire)
@@ -92,7 +98,7 @@ class _ObservedHost(ProcessHost):
 
 @contextmanager
 def _start_system(config: SystemConfig, host_class: type[ProcessHost]) -> Iterator[Replicated]:
-    gate.learn_environment(config.settings.items())  # a spawned lane has its own gate
+    gate.learn_environment(config.settings.items())  # a spawned lane does not know the secrets yet
     with (
         closing(host_class(_fork_server(), wires=config.system.wires)) as host,
         closing(config.system(config.settings)) as system,
@@ -113,7 +119,7 @@ def _start_system(config: SystemConfig, host_class: type[ProcessHost]) -> Iterat
 
 
 def record_traffic(config: SystemConfig) -> tuple[CapturedMessage, ...]:
-    """Return what the servers send each other once they are running.
+    """Start the system, and return the messages that its servers exchange after startup.
 
     Raises BackendError, ProxyError and OSError.
     """
@@ -135,7 +141,7 @@ def record_traffic(config: SystemConfig) -> tuple[CapturedMessage, ...]:
 
 
 def system_driver(config: SystemConfig) -> TrialDriver[Replicated]:
-    """Return a driver that starts new servers for each trial, and ends it with a restart.
+    """Return a driver that starts new servers for each trial, and restarts them at the end.
 
     A trial is INVALID if the system does not start.
     """
@@ -149,22 +155,22 @@ def system_driver(config: SystemConfig) -> TrialDriver[Replicated]:
 
 
 def _explain(trial: Trial, system: Replicated) -> str:
-    """Return the reason for an outcome, with the effect of the restart and a crash's last error."""
-    why = trial.why
+    """Return the reason for an outcome. Mention the restart, and the last error of a crash."""
+    reason = trial.why
     if trial.outcome is Outcome.CRASH:
         service = system.backend.exits()[0].service
-        why = f"{service} exited: {_last_error(system.backend.log(service))}"
+        reason = f"{service} exited: {_last_error(system.backend.log(service))}"
     if trial.outcome in (Outcome.LATENT, Outcome.CRASH, Outcome.HANG) and system.has_restarted:
-        return f"after a restart, {why}"
+        return f"after a restart, {reason}"
     if trial.survives_restart and trial.outcome is not Outcome.INVALID:
-        return f"{why}, also after a restart"
-    return why
+        return f"{reason}, also after a restart"
+    return reason
 
 
 def _last_error(log: str) -> str:
-    """Return the line that says why a server exited.
+    """Return the log line that says why a server exited.
 
-    After a panic or a usage error, that is not the last line.
+    Search for a fatal error first, because more output follows a panic or a usage error.
     """
     lines: list[str] = _FATAL_ERROR.findall(log) or log.strip().splitlines()
     if not lines:

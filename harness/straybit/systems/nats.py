@@ -1,4 +1,4 @@
-"""Three NATS servers with one stream of JetStream on all of them.
+"""Three NATS servers that replicate one JetStream stream.
 
 The client talks to a follower.
 """
@@ -42,8 +42,8 @@ class Nats(Replicated):
     program = Program(
         ("nats-server", "/usr/sbin/nats-server"),
         "apt install, or brew install, nats-server",
-        (2, 9),
-        2,
+        oldest=(2, 9),
+        newest=2,
     )
     servers = ("nats-1", "nats-2", "nats-3")
     wires = ("straybit.systems.wires.nats_route:WIRE",)
@@ -82,7 +82,7 @@ class Nats(Replicated):
             "routes": [f"nats://{address}" for peer, address in routes.items() if peer != name],
         }
         if self.program.version >= (2, 10):
-            # Newer servers would compress, and open several connections to each other.
+            # Turn off route compression and connection pooling, which newer servers default to.
             cluster |= {"pool_size": -1, "compression": "off"}
         options = {
             "server_name": name,
@@ -96,7 +96,10 @@ class Nats(Replicated):
         return "".join(f"{key}: {value}\n" for key, value in lines.items())
 
     def problems(self) -> Iterator[str]:
-        """Create the stream as soon as that is possible, and find a follower."""
+        """Yield a problem unless all servers agree on the stream's leader.
+
+        Also create the stream once the cluster is ready, and choose a follower.
+        """
         states = [monitor.ask("/jsz?streams=true") for monitor in self.monitors.values()]
         streams = []
         for state in states:
@@ -126,7 +129,7 @@ class Nats(Replicated):
             yield Answer(request="", wrong=wrong)
 
     def read(self, server: str) -> Contents:
-        """Read the server's files: a client cannot choose which server answers it."""
+        """Read the server's files directly, because a client cannot choose which server replies."""
         contents: dict[str, StoredValue] = {}
         for path in (self.backend.folder / server).glob("jetstream/*/streams/ORDERS/msgs/*.blk"):
             contents.update(_read_block(path.read_bytes()))

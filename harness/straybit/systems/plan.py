@@ -1,4 +1,4 @@
-"""Choose the flips of a system's check: a few bits in each field of each kind of message; pure.
+"""Choose the flips of a system's check: a few bits in each field of each kind of message.
 
 The choice depends on the seed and on the layout of messages,
 but not on values that differ from run to run.
@@ -20,15 +20,18 @@ from straybit_faults.identity import matches
 from straybit_faults.wire import Field, FieldClass, Form
 
 MAX_LENGTH_BITS = 12
-"""Only these low bits of a length are flipped: a server may allocate what a length announces."""
+"""Number of low bits that may be flipped in a length field.
+
+Higher bits could make a server allocate a huge buffer.
+"""
 MAX_OPEN_BYTES = 64
-"""Only these first bytes are flipped in a field that does not announce its length."""
+"""Number of leading bytes that may be flipped in a field of unknown length."""
 _SKIPPED_FIELDS = re.compile(r"gossip[2-9]\.|.*\.unused$")
 """Fields that repeat an earlier one, and padding."""
 
 
 class FieldPlan(msgspec.Struct, frozen=True):
-    """The flips of a check, and what they leave out."""
+    """The flips of a check, and the messages and fields that are skipped."""
 
     flips: tuple[Flip, ...]
     missing: tuple[str, ...]
@@ -39,7 +42,7 @@ class FieldPlan(msgspec.Struct, frozen=True):
     """Fields with addresses, which are flipped only in a network namespace."""
 
     def describe_omissions(self) -> list[str]:
-        """Return a sentence for each kind of thing that is left out."""
+        """Return a sentence for each category of skipped messages or fields."""
         omissions = {
             "Messages that were not seen": self.missing,
             "Messages that are not flipped": self.others,
@@ -56,9 +59,9 @@ def plan_flips(
     seed: int,
     is_isolated: bool,
 ) -> FieldPlan:
-    """Plan `bits` flips in each field of `messages`, which are written as in `Replicated.usual`.
+    """Plan `bits` flips in each field of `messages`, given in the format of `Replicated.usual`.
 
-    A field gets half as many if it is always zero, or if an earlier message uses it too.
+    A field gets half as many flips if it is always zero, or was planned for an earlier message.
     """
     flips: list[Flip] = []
     missing: list[str] = []
@@ -97,7 +100,7 @@ def plan_flips(
 
 
 def select_fields(flips: Sequence[Flip], patterns: Sequence[str]) -> list[Flip]:
-    """Return the flips in the fields that match a pattern, or all flips if there is none.
+    """Return the flips in the fields that match a pattern, or all if `patterns` is empty.
 
     Raises ValueError if a pattern matches no field.
     """
@@ -153,12 +156,12 @@ def _short_identity(aim: FieldAim) -> str:
 
 
 def _is_selected(flip: Flip, pattern: str) -> bool:
-    """Return whether a pattern matches a field, alone or with any name of its message."""
+    """Return whether `pattern` matches the flip's field, as FIELD or as MESSAGE/FIELD."""
     aim = aim_of(flip)
     names = [aim.field, name_field(flip), f"{aim.kind}/{aim.field}"]
     if identity := _short_identity(aim):
         names.append(f"{identity}/{aim.field}")
-    # A name may contain characters that have a meaning in patterns, such as brackets.
+    # Try an exact match first, because a name may contain glob characters such as brackets.
     return pattern in names or any(fnmatchcase(name, pattern) for name in names)
 
 
@@ -178,7 +181,8 @@ def _nonzero_fields(samples: Iterable[CapturedMessage]) -> set[str]:
     names = set()
     for sample in samples:
         for field in sample.fields:
-            if any(sample.data[field.at :][: field.length]):
+            value = sample.data[field.at :][: field.length]
+            if any(value):
                 names.add(field.name)
     return names
 
@@ -197,7 +201,7 @@ def _common_fields(samples: Sequence[CapturedMessage]) -> list[Field]:
 
 
 def _flippable_fields(message: CapturedMessage) -> Iterator[Field]:
-    """Yield the fields that are not empty and contain no others, each with a length."""
+    """Yield the non-empty leaf fields. A field of unknown length gets `MAX_OPEN_BYTES`."""
     for field, following in zip_longest(message.fields, message.fields[1:]):
         length = MAX_OPEN_BYTES if field.length is None else field.length
         contains_others = following is not None and following.at == field.at
@@ -208,8 +212,8 @@ def _flippable_fields(message: CapturedMessage) -> Iterator[Field]:
 def _order_bits(field: Field, rng: random.Random) -> list[int]:
     """Return the bits of a field in the order in which they are tried.
 
-    In a number, a high bit comes first, which makes it far too large,
-    and then a low bit, which leaves it nearly right.
+    For a number, start with a high bit, which changes the value a lot.
+    Then try a low bit, which leaves the value nearly right.
     """
     size = 7 if field.form is Form.VARINT else 8 * (field.length or 0)
     if field.is_number:

@@ -1,4 +1,4 @@
-"""A PostgreSQL primary with a subscriber, which gets rows, and a replica, which gets the log."""
+"""A PostgreSQL primary with a logical subscriber and a physical replica."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from straybit.systems.programs import Program
 from straybit.systems.replicated import Replicated
 
 USER = "nobody"
-"""PostgreSQL refuses to run as root."""
+"""The user that runs the servers if straybit runs as root, which PostgreSQL does not allow."""
 CREATE_TABLE = "CREATE TABLE orders (id text PRIMARY KEY, price numeric)"
 OPTIONS = {
     "listen_addresses": HOST,
@@ -51,13 +51,16 @@ class PostgresReplication(Replicated):
     """A primary, a subscriber and a replica. Settings are parameters of `postgres`."""
 
     program = Program(
-        ("postgres", "/usr/lib/postgresql/*/bin/postgres"), "apt install postgresql", (13, 0), 18
+        ("postgres", "/usr/lib/postgresql/*/bin/postgres"),
+        "apt install postgresql",
+        oldest=(13, 0),
+        newest=18,
     )
     servers = ("primary", "subscriber", "replica")
     restarted_first = ("subscriber", "replica")
     lanes = 8
     usual = (
-        *(f"subscriber:primary/down/copy_data={what}" for what in CHANGES),
+        *(f"subscriber:primary/down/copy_data={change}" for change in CHANGES),
         "replica:primary/down/copy_data=WAL",
         *(f"{name}:primary/up/copy_data=STATUS" for name in servers[1:]),
     )
@@ -68,7 +71,7 @@ class PostgresReplication(Replicated):
 
     @classmethod
     def preload(cls) -> None:
-        """Run initdb."""
+        """Run initdb once, and cache the data folder."""
         _initial_data(cls.program.path)
 
     def launch(self) -> None:
@@ -131,7 +134,7 @@ class PostgresReplication(Replicated):
         return {key: StoredValue(value) for key, value in json.loads(rows or "{}").items()}
 
     def rearrange(self) -> None:
-        """Change the table, so that it is described to the subscriber again."""
+        """Alter the table, so that the primary sends the subscriber a new RELATION message."""
         self.clients["primary"].ask("ALTER TABLE orders SET (fillfactor = 90)")
 
 

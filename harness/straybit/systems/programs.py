@@ -18,8 +18,9 @@ VERSION_TIMEOUT_S = 30.0
 class Program:
     """A program that has one of these `names`.
 
-    A name with a slash is a pattern for a place outside of PATH.
-    `install` says how to get it. `oldest` and `newest` limit its version; `newest` is a major one.
+    A name that starts with a slash is a glob pattern for a location outside PATH.
+    `install` tells the user how to install the program.
+    `oldest` is the oldest supported version, and `newest` is the newest supported major version.
     """
 
     names: tuple[str, ...]
@@ -29,7 +30,7 @@ class Program:
 
     @cached_property
     def path(self) -> str:
-        """Where the program is. Raises BackendError if it is missing."""
+        """The path of the program. Raises BackendError if it is missing."""
         for name in self.names:
             if name.startswith("/"):
                 path = max(Path("/").glob(name[1:]), default=None)
@@ -43,7 +44,7 @@ class Program:
     def version(self) -> tuple[int, ...]:
         """The version that the program reports.
 
-        Raises BackendError if straybit does not support it.
+        Raises BackendError if the program does not run, or its version is not supported.
         """
         try:
             output = subprocess.run(

@@ -1,4 +1,4 @@
-"""The base of ready-made systems: servers that replicate keys, and a shop that writes prices."""
+"""The base class of ready-made systems: servers that replicate a shop's prices, stored by key."""
 
 from __future__ import annotations
 
@@ -19,16 +19,20 @@ C = TypeVar("C", bound=Client)
 
 PRICE = "19.99"
 OTHER_PRICE = "24.50"
-PERIOD_S = 0.3
-"""Pause between two rounds of traffic that wait for a periodic message."""
+POLL_INTERVAL_S = 0.3
+"""Pause between rounds of traffic while waiting for a periodic message."""
 
 
 class Replicated(System, ABC):
-    """A target, and the running system. `settings` are the user's options for its servers.
+    """A replicated system, which also serves as its own `Target`.
 
-    `usual` has the messages that ordinary traffic causes, `rare` those that need `rearrange`,
-    and `rejoining` those that come when a server leaves and comes back.
-    All are written as in flip ids: `LINK/up|down/KIND`, or `LINK/up|down/KIND=IDENTITY`.
+    `settings` are the user's options for the servers. Three attributes list the messages to flip:
+
+    - `usual` messages are sent during ordinary traffic.
+    - `rare` messages are sent only after `rearrange`.
+    - `rejoining` messages are sent when a server leaves and rejoins.
+
+    The format is that of flip ids: `LINK/up|down/KIND`, or `LINK/up|down/KIND=IDENTITY`.
     `holders` are the `servers` that hold the data, by default all.
     The methods of a subclass may raise OSError.
     """
@@ -45,16 +49,16 @@ class Replicated(System, ABC):
     holders: ClassVar[Sequence[str]] = ()
     wires: ClassVar[Sequence[str]] = ()
     restarted_first: ClassVar[Sequence[str]] = ()
-    """Servers that restart alone before all do, to reveal damage in the memory of the others."""
+    """Servers to restart before the full restart, to reveal damage in the other servers' memory."""
     can_change: ClassVar[bool] = True
     """Whether values can be replaced and deleted."""
     lanes: ClassVar[int] = 2
     """Number of trials that can share one processor, since they mostly wait."""
 
     recovery_s: ClassVar[float] = 5.0
-    """Time in which the system should recover.
+    """Time limit for recovery.
 
-    A server that is still behind after twice that time hangs.
+    A server that still lags after twice this time counts as hung.
     """
 
     backend: ProcessHost
@@ -67,9 +71,10 @@ class Replicated(System, ABC):
         self.has_restarted = False
         self._history = History()
         self._key_numbers = itertools.count(1000)
-        self._due_writes = 1  # number of writes that every server must have applied
-        self._drives = 0
-        self._cause_message: Callable[[], None] | None = None  # if ordinary traffic does not
+        self._required_writes = 1  # number of writes that every server must have applied
+        self._drive_count = 0
+        # Triggers the message to flip, if ordinary traffic does not send it.
+        self._trigger_message: Callable[[], None] | None = None
         self._clients = ExitStack()
 
     # -- what a system provides --------------------------------------------------------------------
@@ -80,18 +85,18 @@ class Replicated(System, ABC):
 
     @abstractmethod
     def write(self, key: str, value: str | None) -> None:
-        """Store a value, or delete the key if it is None."""
+        """Store a value, or delete the key if `value` is None."""
 
     @abstractmethod
     def read(self, server: str) -> Contents:
-        """Return what this server itself holds, at one moment."""
+        """Return a snapshot of the data that this server stores locally."""
 
     @classmethod
     def preload(cls) -> None:
         """Fill caches that `launch` uses, so that the processes of a check can inherit them."""
 
     def problems(self) -> Iterable[str]:
-        """Return a line for everything that keeps the servers from working."""
+        """Return a description of each problem that keeps the servers from working."""
         return ()
 
     def view(self, server: str) -> Mapping[str, object]:
@@ -103,12 +108,12 @@ class Replicated(System, ABC):
         return ()
 
     def rearrange(self) -> None:
-        """Cause an ordinary event that needs the `rare` messages, such as a new leader."""
+        """Trigger the `rare` messages with a routine event, such as a change of leader."""
 
     # -- common behaviour --------------------------------------------------------------------------
 
     def connect(self, client: type[C]) -> dict[str, C]:
-        """Return a client with a free port for each server; it is closed with the system."""
+        """Return a client for each server, on a free port. `close` closes the clients."""
         return {
             name: self._clients.enter_context(closing(client(self.backend.port())))
             for name in self.servers
@@ -123,21 +128,21 @@ class Replicated(System, ABC):
 
     def prepare(self, flips: Sequence[Flip]) -> Iterable[str]:
         """See System."""
-        self._drives = 0
-        self._cause_message = self._find_cause(flips)
+        self._drive_count = 0
+        self._trigger_message = self._find_trigger(flips)
         return self.steady()
 
     def steady(self) -> Iterable[str]:
-        """Check that every server has all writes.
+        """Return the system's problems, such as servers that lack a write.
 
-        If not, write again, to distinguish a lost write from a late one.
+        If a server lags, write again, to distinguish a lost write from a late one.
         """
         try:
             if problems := list(self.problems()):
                 return problems
             if self._lagging_servers():
                 self._write(self._new_key(), PRICE)
-                self.backend.clock.wait_until(lambda: not self._lagging_servers(), PERIOD_S)
+                self.backend.clock.wait_until(lambda: not self._lagging_servers(), POLL_INTERVAL_S)
             return [f"{name} is behind" for name in self._lagging_servers()]
         except OSError as error:
             return [f"a request failed: {error}"]
@@ -147,11 +152,11 @@ class Replicated(System, ABC):
 
         Each call uses new keys, so later writes cannot hide a flip's damage.
         """
-        self._drives += 1
-        if self._cause_message is not None and self._drives == 1:
-            self._run_event(self._cause_message)
-        elif self._drives > 2:
-            self.backend.clock.pause(PERIOD_S)
+        self._drive_count += 1
+        if self._trigger_message is not None and self._drive_count == 1:
+            self._run_event(self._trigger_message)
+        elif self._drive_count > 2:
+            self.backend.clock.pause(POLL_INTERVAL_S)
 
         kept, changed, deleted, last = (self._new_key() for _ in range(4))
         writes: list[tuple[str, str | None]] = [(kept, PRICE)]
@@ -160,7 +165,7 @@ class Replicated(System, ABC):
         writes.append((last, PRICE))
         try:
             for key, value in writes:
-                self._due_writes = len(self._history) + 1
+                self._required_writes = len(self._history) + 1
                 self._write(key, value)
             return [*self.use()]
         except OSError:
@@ -181,14 +186,14 @@ class Replicated(System, ABC):
             if view is None:
                 continue
             wrong = self._history.compare(contents) or compare_stamps(contents, [*held.values()])
-            if wrong or self._history.position(contents) >= self._due_writes:
+            if wrong or self._history.position(contents) >= self._required_writes:
                 state[name] = {**view, **wrong}
             else:
                 state[name] = Late()
         return state
 
     def aftershock(self) -> Iterator[Step]:
-        """Restart the servers, unless the system fails to come back after `restarted_first`."""
+        """Restart the servers in `restarted_first`. If the system recovers, restart all servers."""
         self.has_restarted = True
         if not self.restarted_first or self._restart(self.restarted_first):
             self._restart(self.servers)
@@ -206,7 +211,7 @@ class Replicated(System, ABC):
         """Close the clients."""
         self._clients.close()
 
-    def _find_cause(self, flips: Sequence[Flip]) -> Callable[[], None] | None:
+    def _find_trigger(self, flips: Sequence[Flip]) -> Callable[[], None] | None:
         """Return the event that causes the message of a flip, if it needs one."""
         events = dict.fromkeys(self.rare, self.rearrange)
         events.update(dict.fromkeys(self.rejoining, self.rejoin))
@@ -217,28 +222,28 @@ class Replicated(System, ABC):
         return None
 
     def _run_event(self, event: Callable[[], None]) -> None:
-        with suppress(OSError):  # what counts is whether the system works afterwards
+        with suppress(OSError):  # ignore errors; the system's health is checked next
             event()
-        if self._await_steady(self.restart_within_s / 2):
-            # A server may have only a copy so far. Wait until it follows new writes, too.
-            self._due_writes = len(self._history) + 1
-            self._await_steady(self.restart_within_s / 8)
+        if self._wait_until_steady(self.restart_within_s / 2):
+            # A server may only have a snapshot so far. Wait until it replicates a new write.
+            self._required_writes = len(self._history) + 1
+            self._wait_until_steady(self.restart_within_s / 8)
 
     def _restart(self, servers: Sequence[str]) -> bool:
         """Stop these servers and start them again.
 
-        Return whether every server then gets a new write.
+        Return whether a new write then reaches every server.
         """
         host = self.backend
-        self._due_writes = len(self._history) + 1
+        self._required_writes = len(self._history) + 1
         for name in reversed(servers):
             host.terminate(name)
         for name in servers:
             host.start(name)
-        return self._await_steady(self.restart_within_s)
+        return self._wait_until_steady(self.restart_within_s)
 
-    def _await_steady(self, within_s: float) -> bool:
-        """Return whether the system becomes steady in time and no server exits."""
+    def _wait_until_steady(self, within_s: float) -> bool:
+        """Wait until the system is steady. Return False on timeout, or if a server exits."""
         host = self.backend
         is_over = host.clock.wait_until(
             lambda: bool(host.exits()) or not self.steady(), within_s, every_s=0.15
@@ -257,5 +262,5 @@ class Replicated(System, ABC):
         return [
             name
             for name in self.holders or self.servers
-            if self._history.position(self.read(name)) < self._due_writes
+            if self._history.position(self.read(name)) < self._required_writes
         ]

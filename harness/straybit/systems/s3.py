@@ -34,20 +34,24 @@ CLIENTS = {
     "none": "today-off",
     "multipart": "today-default",
 }
-"""The mode of each client. A client is the caller of its own link."""
+"""The mode of each client. Each client has its own link, `CLIENT:s3`."""
 OBJECT_BYTES = 1024
 _MESSAGES = (("up", "request", "PUT *"), ("down", "reply", "GET *"))
 """The direction, kind and identity of the messages that are flipped."""
 
 RCLONE = Program(
-    ("rclone",), "brew install rclone; or name your endpoint: straybit check s3 URL", (1, 65), 1
+    ("rclone",),
+    "brew install rclone; or name your endpoint: straybit check s3 URL",
+    oldest=(1, 65),
+    newest=1,
 )
 
 
 class Endpoint(System):
-    """Writes a new key of `bucket` in each trial, and adds it to `keys`.
+    """An S3 endpoint under test.
 
-    `direct` reads without checks or a proxy.
+    Each trial writes a new key to `bucket`, and appends the key to `keys`.
+    `direct` is a client that bypasses the proxy and does not verify checksums.
     """
 
     is_stepped = True
@@ -67,12 +71,12 @@ class Endpoint(System):
         self._is_stored = False
 
     def driver(self) -> TrialDriver[Self]:
-        """Return a driver that plays each trial on this endpoint, with a new key."""
+        """Return a driver that runs each trial on this endpoint, with a new key."""
         return TrialDriver(supply_system=self._with_new_key, budgets={"detected": 0.05})
 
     def steady(self) -> list[str]:
         """See System."""
-        if self._direct.look_for(self._bucket).ok:
+        if self._direct.probe_bucket(self._bucket).ok:
             return []
         return ["the bucket cannot be listed"]
 
@@ -90,7 +94,7 @@ class Endpoint(System):
                 yield from self._download(client)
 
     def reread(self) -> Iterator[Answer]:
-        """Read what the server holds: it may have stored an upload that it refused."""
+        """Read the object directly, because the server may have stored a rejected upload."""
         return self._download(self._direct)
 
     def go_on(self) -> Iterator[Step]:
@@ -152,8 +156,9 @@ def open_endpoint(
 ) -> Iterator[tuple[str, Endpoint]]:
     """Yield the name of an endpoint, and the system with a new bucket there.
 
-    `words` are its URL, or a command with {port} and {folder}, or none for rclone.
-    `settings` are added to a command. Raises ValueError and BackendError.
+    `words` is either the endpoint's URL, or a server command with {port} and {folder} placeholders.
+    If `words` is empty, rclone is started.
+    `settings` are appended to the command as options. Raises ValueError and BackendError.
     """
     is_url = len(words) == 1 and re.search(r"://|:\d", words[0]) is not None
     if is_url and settings:
@@ -195,6 +200,6 @@ def _start_server(
     environment["RCLONE_AUTH_KEY"] = f'"{access_key},{secret_key}"'
 
     def is_ready() -> bool:
-        return 0 < client.look_for("straybit").status < 500
+        return 0 < client.probe_bucket("straybit").status < 500
 
     host.run("s3", command, env=environment, ready=is_ready, errors="")

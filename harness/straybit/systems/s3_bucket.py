@@ -15,12 +15,12 @@ from straybit.quoting import gate
 from straybit.target import Address
 from straybit.workload.s3_clients import MODES, S3, Reply
 
-DEADLINE_S = 10.0
+REQUEST_TIMEOUT_S = 10.0
 KEY_VARIABLES = ("AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY")
 
 
 def find_keys() -> tuple[str, str]:
-    """Return the access key and the secret key. The defaults suit a server that accepts any."""
+    """Return the access key and the secret key. The defaults work if any keys are accepted."""
     access_variable, secret_variable = KEY_VARIABLES
     if secret_variable in os.environ:
         gate.learn(secret_variable, os.environ[secret_variable])
@@ -57,7 +57,11 @@ class BucketClient(S3):
             os.environ.get("AWS_REGION") or os.environ.get("AWS_DEFAULT_REGION") or "us-east-1"
         )
         super().__init__(
-            self.url, MODES[mode], deadline_s=DEADLINE_S, keys=find_keys(), region=self._region
+            self.url,
+            MODES[mode],
+            deadline_s=REQUEST_TIMEOUT_S,
+            keys=find_keys(),
+            region=self._region,
         )
 
     def put_in_parts(self, bucket: str, key: str, body: bytes) -> Reply:
@@ -88,10 +92,10 @@ class BucketClient(S3):
 
         return self._call(upload)
 
-    def look_for(self, bucket: str) -> Reply:
-        """List a bucket; unlike HEAD, that returns an error code.
+    def probe_bucket(self, bucket: str) -> Reply:
+        """Check that a bucket exists by listing it. Unlike HEAD, a listing returns an error code.
 
-        A reply that is a web page counts as a failure.
+        A reply without the bucket's name, such as a web page, counts as a failure.
         """
         return self._call(
             lambda: {"ETag": self._client.list_objects(Bucket=bucket, MaxKeys=1)["Name"]}
@@ -104,7 +108,7 @@ class BucketClient(S3):
         Raises BackendError.
         """
         name = name or f"straybit-{secrets.token_hex(6)}"
-        listing = self.look_for(name)
+        listing = self.probe_bucket(name)
         if listing.code != "NoSuchBucket":
             raise BackendError(self._explain(name, listing))
 

@@ -1,4 +1,4 @@
-"""The findings of the check of an S3 endpoint, client by client; pure."""
+"""The findings of the check of an S3 endpoint, client by client."""
 
 from __future__ import annotations
 
@@ -11,7 +11,7 @@ from straybit.systems.s3 import CLIENTS
 from straybit_faults.flip import Flip
 from straybit_faults.wire import Direction
 
-_WORDS = {
+_OUTCOME_LABELS = {
     Direction.UP: {
         Outcome.DETECTED: "refused",
         Outcome.NOTICED: "STORED, but noticed",
@@ -40,7 +40,7 @@ def name_transfer(flip: Flip) -> str:
 
 def tabulate_clients(trials: Sequence[Trial]) -> Table:
     """Return a row for each client, with the worst trial in each direction."""
-    # A control matters only if it had an effect, and then more than any flip.
+    # Skip controls without an effect. A control with an effect ranks above every flip.
     relevant = [
         trial
         for trial in trials
@@ -69,7 +69,7 @@ def _describe_trial(trial: Trial, flip: Flip) -> str:
     if flip.control:
         text = "fails without a flip"
     else:
-        text = _WORDS[flip.direction].get(trial.outcome, str(trial.outcome))
+        text = _OUTCOME_LABELS[flip.direction].get(trial.outcome, str(trial.outcome))
     if not trial.detected_by:
         return text
     check = trial.detected_by[0].rpartition(":")[2]

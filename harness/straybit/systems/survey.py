@@ -21,7 +21,7 @@ MAX_DEFAULT_LANES = 16
 
 
 class Survey:
-    """The processes that play the trials of one check. `notes` says what the plan leaves out."""
+    """The processes that run the trials of one check. `notes` lists what the plan skips."""
 
     def __init__(self, config: SystemConfig, lanes: int | None = None) -> None:
         self.version = str(config.system.program)

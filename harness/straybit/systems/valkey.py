@@ -1,6 +1,6 @@
 """A Valkey cluster of three primaries.
 
-The first one holds all keys of the shop, and `valkey-4` is its replica.
+The first primary holds all keys of the shop, and `valkey-4` is its replica.
 """
 
 from __future__ import annotations
@@ -23,7 +23,7 @@ ROLES = (
     f"slave {IDS['valkey-1']} 0 0 1 connected",
 )
 KEY = "b"
-"""The hash with all prices; its slot is 3300."""
+"""The key of the hash that holds all prices. Its slot, 3300, belongs to the first primary."""
 IMPLAUSIBLE_EPOCH = 10
 """No trial has enough elections to reach this epoch."""
 OPTIONS = {
@@ -48,8 +48,8 @@ class ValkeyCluster(Replicated):
     program = Program(
         ("valkey-server", "redis-server"),
         "apt install valkey-server, or brew install valkey",
-        (7, 0),
-        9,
+        oldest=(7, 0),
+        newest=9,
     )
     servers = tuple(IDS)
     holders = ("valkey-1", "valkey-4")
@@ -71,7 +71,7 @@ class ValkeyCluster(Replicated):
     away_s = 7.0
 
     def launch(self) -> None:
-        """Write each node's list of nodes, so that the cluster is complete when it starts."""
+        """Start the servers, each with a prepared nodes.conf, so that the cluster forms at once."""
         host = self.backend
         self.clients = self.connect(RespClient)
         ports = {name: client.port for name, client in self.clients.items()}
@@ -113,7 +113,7 @@ class ValkeyCluster(Replicated):
     def view(self, server: str) -> dict[str, object]:
         """Return the address and the slots of each node.
 
-        A primary and its replica may change roles.
+        The replica's slots are reported as its primary's, because the two may swap roles.
         """
         client = self.clients[server]
         facts: dict[str, object] = {}
@@ -172,5 +172,5 @@ def _list_nodes(myself: str, ports: dict[str, int], bus_ports: dict[str, int]) -
 
 
 def _describe_epoch(text: str) -> str:
-    """Return the same text for all plausible epochs, since an election changes the epoch."""
+    """Format an epoch. All plausible epochs look the same, so that an election is no change."""
     return text if int(text) >= IMPLAUSIBLE_EPOCH else f"less than {IMPLAUSIBLE_EPOCH}"

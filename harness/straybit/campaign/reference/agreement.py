@@ -18,9 +18,9 @@ from straybit_faults.flip import Flip
 from straybit_nodes.defences import GROUPS
 
 MAX_SAME_OUTCOME_SHARE = 0.6
-"""Largest share of flips that may have the same outcome.
+"""Largest share of the sample that any single outcome may account for.
 
-With more, agreement would prove little.
+If one outcome dominates, the backends could agree by chance.
 """
 
 
@@ -41,18 +41,22 @@ MIX = (
     FlipGroup(aimed="gossip-1:gossip-2/state", defences=GROUPS["2008"], share=0.40, repair=True),
     FlipGroup(aimed="gossip-2:gossip-3/state", defences=GROUPS["all"], share=0.05, repair=True),
 )
-"""Half of the flips face no defences, the rest those of 2008 or all.
+"""The groups of gossip flips to sample from.
 
-Repaired flips pass checksums, for variety.
+Half of the flips run without defences. The rest run with the defences of 2008, or with all.
+Some groups repair the checksum after the flip, which gives a wider range of outcomes.
 """
 
 
-_WRITE = {"method": 24, "target": 200, "header.x-amz-checksum-crc32": 64, "body": 4096}
-_READ = {"status": 24, "header.etag": 272, "body": 4096}
+_WRITE_FIELD_BITS = {"method": 24, "target": 200, "header.x-amz-checksum-crc32": 64, "body": 4096}
+_READ_FIELD_BITS = {"status": 24, "header.etag": 272, "body": 4096}
 
 
 def _list_served_fields() -> Iterator[tuple[str, int, frozenset[str]]]:
-    messages = {"lb-1:storage-1/up/request/0": _WRITE, "lb-1:storage-2/down/reply/1": _READ}
+    messages = {
+        "lb-1:storage-1/up/request/0": _WRITE_FIELD_BITS,
+        "lb-1:storage-2/down/reply/1": _READ_FIELD_BITS,
+    }
     for message, fields in messages.items():
         for field, bits in fields.items():
             for defended in ("none", "all"):
@@ -72,14 +76,15 @@ def choose_trials(
 ) -> tuple[TrialSpec, ...]:
     """Return `size` flips from `MIX`, stratified by field; small samples get a few more.
 
-    Ids are `a-0`, ...
-    With `served`, half of them come from `SERVED_MIX` instead.
+    The trial ids are `a-0`, `a-1`, and so on.
+    If `served` is true, half of the flips come from `SERVED_MIX` instead.
     Raises ValueError if there are fewer flips than groups.
     """
-    gossip = size - size // 2 if served else size
-    if gossip < len(MIX):
+    gossip_count = size - size // 2 if served else size
+    if gossip_count < len(MIX):
         raise ValueError(f"a sample of {size} cannot cover {len(MIX)} groups of flips; use more")
-    flips = [*_gossip_flips(gossip, nodes, seed), *_served_flips(size - gossip, nodes, seed)]
+    served_count = size - gossip_count
+    flips = [*_gossip_flips(gossip_count, nodes, seed), *_served_flips(served_count, nodes, seed)]
     return tuple(
         TrialSpec(id=f"a-{n}", flips=(flip,), setup=setup) for n, (flip, setup) in enumerate(flips)
     )
@@ -110,7 +115,10 @@ def _gossip_flips(size: int, nodes: int, seed: int) -> Iterator[tuple[str, Setup
 
 
 class GroupAgreement(msgspec.Struct, frozen=True, kw_only=True):
-    """The flips with one outcome: how many had it on all backends, with a 95% Wilson interval."""
+    """The agreement for one outcome: `same` of its `flips` had that outcome on all backends.
+
+    `low` and `high` are the 95% Wilson interval of that share.
+    """
 
     name: str
     flips: int
@@ -119,7 +127,7 @@ class GroupAgreement(msgspec.Struct, frozen=True, kw_only=True):
     high: float
 
 
-class Differing(msgspec.Struct, frozen=True, kw_only=True):
+class OutcomeMismatch(msgspec.Struct, frozen=True, kw_only=True):
     """A flip whose outcome differed, with the full record from each backend."""
 
     flip: str
@@ -131,7 +139,7 @@ class Agreement(msgspec.Struct, frozen=True, kw_only=True):
     """The result of the comparison.
 
     A flip that was INVALID on any backend is in `invalid` and `differing` only.
-    One that was not played on every backend is in `untried` only.
+    A flip that was not run on every backend is in `untried` only.
     """
 
     backends: tuple[str, ...]
@@ -141,7 +149,7 @@ class Agreement(msgspec.Struct, frozen=True, kw_only=True):
     rows: tuple[GroupAgreement, ...]
     undefended: int
     invalid: int
-    differing: tuple[Differing, ...]
+    differing: tuple[OutcomeMismatch, ...]
     untried: tuple[str, ...] = ()
 
     @property
@@ -151,7 +159,7 @@ class Agreement(msgspec.Struct, frozen=True, kw_only=True):
 
     @property
     def lopsided(self) -> str:
-        """A line about the outcome that too many flips share, or an empty string."""
+        """A description of the outcome that dominates the sample, or an empty string."""
         for row in self.rows:
             if row.flips > MAX_SAME_OUTCOME_SHARE * self.overall.flips:
                 return f"{row.flips} of {self.overall.flips} flips ended {row.name}"
@@ -159,7 +167,10 @@ class Agreement(msgspec.Struct, frozen=True, kw_only=True):
 
 
 def agreement(specs: Sequence[TrialSpec], played: dict[str, dict[str, Trial]]) -> Agreement:
-    """Compare the trials in `played`, given by backend and id, with those of the first backend."""
+    """Compare the outcomes on each backend with those on the first one.
+
+    `played` maps each backend to its trial records, by trial id.
+    """
     flips_by_outcome: Counter[Outcome] = Counter()
     same_by_outcome: Counter[Outcome] = Counter()
     undefended = 0
@@ -183,7 +194,7 @@ def agreement(specs: Sequence[TrialSpec], played: dict[str, dict[str, Trial]]) -
                 same_by_outcome[outcomes[0]] += 1
                 continue
         differing.append(
-            Differing(flip=spec.flips[0], defences=spec.setup.defences, trials=by_backend)
+            OutcomeMismatch(flip=spec.flips[0], defences=spec.setup.defences, trials=by_backend)
         )
 
     rows = [

@@ -1,4 +1,4 @@
-"""Report a comparison of backends: lines for a terminal, tables, and the verdict. Pure."""
+"""Report a comparison of backends: lines for a terminal, tables, and the verdict."""
 
 from __future__ import annotations
 
@@ -31,7 +31,7 @@ def describe_agreement(comparison: Agreement) -> Iterator[str]:
 
 
 def tabulate(comparison: Agreement) -> Iterator[Table]:
-    """Yield the agreement by outcome, and the flips whose outcomes differ."""
+    """Yield a table of the agreement by outcome, and a table of any flips that differ."""
     shares = [
         (row.name, _format_share(row), _format_interval(row))
         for row in (*comparison.rows, comparison.overall)
@@ -70,7 +70,7 @@ def conclude(comparison: Agreement, at_least: float) -> Iterator[JournalRecord]:
     for reason in reasons:
         yield Error(what=reason)
 
-    # The comparison fails only if it would fail even if all untried flips agreed.
+    # Count untried flips as agreeing, so that missing trials cannot cause a failure.
     comparable = overall.flips + untried
     has_failed = comparable > 0 and (overall.same + untried) / comparable < at_least
     if has_failed or not reasons:

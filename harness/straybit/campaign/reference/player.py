@@ -1,4 +1,4 @@
-"""Play the trials of campaigns on systems that keep running between trials."""
+"""Run the trials of campaigns on systems that keep running between trials."""
 
 from __future__ import annotations
 
@@ -38,30 +38,32 @@ from straybit_nodes.topology import Topology
 
 ATTEMPTS = MAX_INVALID_ATTEMPTS
 TIMEOUT_FACTOR = 4.0
-"""All timeouts are longer by this factor.
+"""Multiplier for the nodes' timeouts.
 
-No outcome here depends on them, but a late replica would be replaced by another.
+These trials do not test timeouts. With short ones, a slow replica would be replaced by another.
 """
 DELIVERY_TIMEOUT_S = 2.0
 MAX_RUNNING_CLUSTERS = 8
-"""Enough for one cluster of each kind that a campaign uses in turn."""
+"""Size of the cluster cache: enough for each configuration that a campaign uses."""
 
 SERVED = Topology.sized(eu=(3, 1), us=(3, 1))
 """The cluster for flips in requests: the smallest one that replicates in both regions."""
 
 
 class Player:
-    """Plays trials, each on a system that is as good as new."""
+    """Runs trials, each on a system that is in its initial state."""
 
     def __init__(self) -> None:
         self.clusters = Clusters(MAX_RUNNING_CLUSTERS)
         self._on_targets = TargetPlayer()
-        self._written: set[tuple[Path, str]] = set()
+        self._used_keys: set[tuple[Path, str]] = set()
 
     def attempts(self, backend: str, spec: TrialSpec) -> tuple[Record, ...]:
-        """Play a trial, and repeat it at most twice while it is INVALID; the last attempt counts.
+        """Run a trial, and retry up to twice if it is INVALID. Return the record of each attempt.
 
-        If damage showed up late on a target, the result also corrects an earlier trial.
+        The last attempt counts.
+        On a target, a flip may have a delayed effect.
+        The result then also includes a corrected record of the earlier trial that caused it.
         Raises FlipIdError, and BackendError for a backend that does not exist or cannot start.
         """
         if spec.setup.target:
@@ -98,7 +100,7 @@ class Player:
             yield ClusterMembers(cluster)
 
     def _play_served(self, backend: str, spec: TrialSpec, attempt: int) -> Record:
-        """Play a flip in a request or reply of a client, on a small cluster.
+        """Run a flip in a request or reply of a client, on a small cluster.
 
         Each trial has its own keys, and the seed determines the bytes,
         so a message is the same on every backend.
@@ -112,12 +114,13 @@ class Player:
         )
         config = (backend, cluster_spec)
         cluster = self.clusters.cluster(config)
-        keys = f"{spec.id.rpartition('-')[2]:0>6}-{attempt}"
-        if (cluster.folder, keys) in self._written:
-            # A repeated trial would read its own old objects.
+        trial_number = spec.id.rpartition("-")[2]
+        keys = f"{trial_number:0>6}-{attempt}"
+        if (cluster.folder, keys) in self._used_keys:
+            # Start a new cluster, or the repeated trial would read its own old objects.
             self.clusters.forget(config)
             cluster = self.clusters.cluster(config)
-        self._written.add((cluster.folder, keys))
+        self._used_keys.add((cluster.folder, keys))
 
         system = ClusterSystem(cluster, keys=keys)
         flips = spec.parsed()
@@ -152,9 +155,10 @@ class _NumberedAttempts:
 
 
 def play_until_valid(spec: TrialSpec, play: Callable[[int], Record]) -> tuple[Record, ...]:
-    """Play a trial, and repeat it while it is INVALID, up to `ATTEMPTS` times in total.
+    """Run a trial, and repeat it while it is INVALID, up to `ATTEMPTS` times in total.
 
-    `play` gets the number of the attempt, counted from 0. If the host fails, it is INVALID.
+    `play` is called with the attempt number, counted from 0.
+    If the host fails, the attempt is INVALID.
     """
     probe = Probe(spec.setup.target or "reference", spec)
     attempts = all_until_valid(probe, is_valid, attempts=ATTEMPTS)
@@ -162,7 +166,7 @@ def play_until_valid(spec: TrialSpec, play: Callable[[int], Record]) -> tuple[Re
 
 
 def play_steps(members: Members, spec: TrialSpec, backend: str = "sim") -> Record:
-    """Play a stepped trial on members that are as good as new.
+    """Run a stepped trial on members that are in their initial state.
 
     Raises FlipIdError for an impossible flip.
     """
@@ -175,7 +179,7 @@ def play_steps(members: Members, spec: TrialSpec, backend: str = "sim") -> Recor
     with trial.phases():
         trial.begin()
         arrived = trial.wait_delivered(0.0)
-        if not arrived and not trial.unsent():  # the message is still on its way
+        if not arrived and not trial.unsent():  # the message is still in flight
             arrived = trial.wait_delivered(DELIVERY_TIMEOUT_S)
         trial.revert()
         if arrived:
@@ -213,7 +217,7 @@ def stepped(
 
 
 def is_served(spec: TrialSpec) -> bool:
-    """Return whether all flips are in requests or replies, which gossip nodes alone do not have."""
+    """Return whether all flips target HTTP traffic, which a gossip-only cluster does not have."""
     try:
         return all(check_link(flip.link, SERVED) == "http1" for flip in spec.parsed())
     except FlipIdError:

@@ -1,4 +1,4 @@
-"""Record the message of a campaign, by playing the stepped script once in the simulator."""
+"""Record the message of a campaign, by running the stepped script once in the simulator."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ from straybit_nodes.topology import Topology
 def record_message(selector: MessageSelector, setup: Setup) -> RecordedMessage:
     """Return the message that a flip of `selector` would hit.
 
-    Raises NeverCameError, FlipIdError for an unknown link.
+    Raises NeverCameError if the message is not sent, and FlipIdError for an unknown link.
     """
     flip = Flip(Link.parse(selector.link), selector.direction, OffsetAim(0, 0, 0))
     check_link(flip.link, Topology.gossip_only(setup.nodes))
@@ -30,9 +30,8 @@ def record_message(selector: MessageSelector, setup: Setup) -> RecordedMessage:
     frames = [frame for frame in frames if _parse_frame(frame).kind == selector.kind]
     if selector.ordinal < len(frames):
         frame = frames[selector.ordinal]
-        return describe_message(
-            selector, _parse_frame(frame), frame, f"{google_crc32c.value(frame):08x}"
-        )
+        crc = f"{google_crc32c.value(frame):08x}"
+        return describe_message(selector, _parse_frame(frame), frame, crc)
 
     seen = []
     for kind, count in members.came().items():

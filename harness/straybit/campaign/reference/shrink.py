@@ -23,7 +23,7 @@ MAX_TRIALS = 500
 MAX_CANDIDATE_BITS = 3
 """A candidate keeps at most this many of a flip's bits; more are rarely needed."""
 MAX_REASON_LENGTH = 70
-_MEMBER = "gossip-"
+_MEMBER_PREFIX = "gossip-"
 
 
 class NothingToShrinkError(ValueError):
@@ -31,8 +31,9 @@ class NothingToShrinkError(ValueError):
 
 
 class ShrinkResult(msgspec.Struct, frozen=True, omit_defaults=True):
-    """The smallest trial found, its record, and the number of trials that were played.
+    """The smallest trial found, and its record.
 
+    `played` is the number of trials that were run.
     `untried` is the next candidate, if the search ran out of time.
     """
 
@@ -44,48 +45,50 @@ class ShrinkResult(msgspec.Struct, frozen=True, omit_defaults=True):
 
 def shrink(
     spec: TrialSpec,
-    play: Callable[[TrialSpec], Trial],
+    run_trial: Callable[[TrialSpec], Trial],
     *,
     time_s: float | None = None,
     on_step: Callable[[ShrinkResult], None] = lambda _: None,
 ) -> ShrinkResult:
-    """Return the smallest trial with the same outcome as `spec` that is found within `time_s`.
+    """Return the smallest trial with the same outcome as `spec`. Search for at most `time_s`.
 
-    `on_step` gets the original trial, and then each smaller one.
-    Raises NothingToShrinkError.
+    `on_step` is called with the original trial, and then with each smaller one.
+    Raises NothingToShrinkError if the original trial is INVALID.
     """
     began = time.monotonic()
-    original = play(spec)
+    original = run_trial(spec)
     if original.outcome is Outcome.INVALID:
         raise NothingToShrinkError(
             f"the trial is INVALID, and shrinking it proves nothing: {original.why}"
         )
-    played = 1
-    best = ShrinkResult(spec, original, played)
+    trial_count = 1
+    best = ShrinkResult(spec, original, trial_count)
     on_step(best)
 
     candidates = _candidates(spec)
-    while played < MAX_TRIALS:
+    while trial_count < MAX_TRIALS:
         candidate = next(candidates, None)
         if candidate is None:
             break
         if time_s is not None and time.monotonic() - began >= time_s:
-            return ShrinkResult(best.spec, best.trial, played, untried=candidate)
-        trial = play(candidate)
-        played += 1
+            return ShrinkResult(best.spec, best.trial, trial_count, untried=candidate)
+        trial = run_trial(candidate)
+        trial_count += 1
         if (trial.outcome, trial.detected_by) == (original.outcome, original.detected_by):
-            best = ShrinkResult(candidate, trial, played)
+            best = ShrinkResult(candidate, trial, trial_count)
             on_step(best)
             candidates = _candidates(candidate)
-    return ShrinkResult(best.spec, best.trial, played)
+    return ShrinkResult(best.spec, best.trial, trial_count)
 
 
 def _candidates(spec: TrialSpec) -> Iterator[TrialSpec]:
     """Yield smaller trials, the largest reduction first."""
     setup = spec.setup
     yield from _smaller_clusters(spec)
-    single = [(flip,) for flip in spec.flips] if len(spec.flips) > 1 else []
-    for flips in (*single, *_smaller_aims(spec)):
+    if len(spec.flips) > 1:
+        for flip in spec.flips:
+            yield msgspec.structs.replace(spec, flips=(flip,))
+    for flips in _smaller_aims(spec):
         yield msgspec.structs.replace(spec, flips=flips)
     if setup.aftershock:
         yield _replace_setup(spec, aftershock=False)
@@ -100,18 +103,24 @@ def _replace_setup(spec: TrialSpec, **changes: object) -> TrialSpec:
 def _smaller_clusters(spec: TrialSpec) -> Iterator[TrialSpec]:
     """Yield the same flips on fewer members, the fewest first.
 
-    The members that they name are numbered from 1.
+    Renumber the members used by the flips from 1, so that they exist in the smaller cluster.
     """
     flips = spec.parsed()
     names: dict[str, str] = {}
     for flip in flips:
-        owner = flip.aim.field.partition(".")[0] if isinstance(flip.aim, FieldAim) else ""
-        for name in (flip.link.caller, flip.link.callee, owner):
-            if name.startswith(_MEMBER) and name not in names:
-                names[name] = f"{_MEMBER}{len(names) + 1}"
+        for name in (flip.link.caller, flip.link.callee, _field_owner(flip)):
+            if name.startswith(_MEMBER_PREFIX) and name not in names:
+                names[name] = f"{_MEMBER_PREFIX}{len(names) + 1}"
     for nodes in range(max(2, len(names)), spec.setup.nodes):
         renamed = tuple(str(_rename_flip(flip, names)) for flip in flips)
         yield _replace_setup(msgspec.structs.replace(spec, flips=renamed), nodes=nodes)
+
+
+def _field_owner(flip: Flip) -> str:
+    """Return the first part of the flipped field's name: `gossip-1` for `gossip-1.version`."""
+    if not isinstance(flip.aim, FieldAim):
+        return ""
+    return flip.aim.field.partition(".")[0]
 
 
 def _rename_flip(flip: Flip, names: dict[str, str]) -> Flip:
@@ -124,7 +133,10 @@ def _rename_flip(flip: Flip, names: dict[str, str]) -> Flip:
 
 
 def _smaller_aims(spec: TrialSpec) -> Iterator[tuple[str, ...]]:
-    """Yield the flips with one aimed at an earlier message, and then with one at fewer bits."""
+    """Yield variants of the flips in which one flip is simplified.
+
+    Try earlier messages first, then fewer bits.
+    """
     aimed = [
         (index, flip, flip.aim)
         for index, flip in enumerate(spec.parsed())
@@ -145,9 +157,9 @@ def _replace_aim(spec: TrialSpec, index: int, flip: Flip, **changes: object) -> 
 
 
 def paste(shrunk: ShrinkResult) -> str:
-    """Return the source of a test of at most 15 lines.
+    """Return the source of a regression test, at most 15 lines long, for the user to paste.
 
-    The test fails while the outcome is dangerous, or once a harmless outcome changes.
+    For a dangerous outcome, the test asserts a safe one. Otherwise it asserts the same outcome.
     """
     spec = shrunk.spec
     trial = shrunk.trial
@@ -194,7 +206,7 @@ def _test_name(spec: TrialSpec) -> str:
     return "_".join(words).replace("-", "_").replace(".", "_")
 
 
-def _shorten(why: str) -> str:
-    if len(why) <= MAX_REASON_LENGTH:
-        return f"{why}."
-    return f"{why[: MAX_REASON_LENGTH - 3]}..."
+def _shorten(reason: str) -> str:
+    if len(reason) <= MAX_REASON_LENGTH:
+        return f"{reason}."
+    return f"{reason[: MAX_REASON_LENGTH - 3]}..."

@@ -1,4 +1,4 @@
-"""Pure functions that judge a run of July 2008, and compare it with the incident."""
+"""Judge a run of the July 2008 scenario, and compare it with the incident."""
 
 from __future__ import annotations
 
@@ -18,14 +18,13 @@ def expectations(
     overall_success: float,
     final_success: float,
 ) -> tuple[Expectation, ...]:
-    """Return what a cluster that withstands the flips must show.
+    """Return the expectations that a cluster must meet to withstand the flips.
 
     `detection_delays` has the seconds from sending each flip to its first detection,
-    None if nothing detected it.
+    or None for a flip that was not detected.
     `scanned` has the result of reading back every acknowledged object.
-    `overall_success` is the success rate of the whole run,
-    and `final_success` that of its final check.
-    Both are those of the worse region.
+    `overall_success` is the worse region's success rate during the whole run.
+    `final_success` is the same rate during the final check.
     """
     is_contained = trial.outcome in {Outcome.DETECTED, Outcome.MASKED, Outcome.DEGRADED}
     lost = sum(stored.verdict in {"wrong", "lost"} for stored in scanned)

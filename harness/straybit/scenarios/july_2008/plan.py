@@ -1,4 +1,7 @@
-"""Pure functions that choose the six flips of July 2008 from the topology and the seed."""
+"""Choose the six flips of the July 2008 scenario from the topology and the seed.
+
+A flip's owner is the member whose address the flip damages.
+"""
 
 from __future__ import annotations
 
@@ -14,7 +17,7 @@ MESSAGES_PER_OWNER = 2
 OWNERS_PER_REGION = {"eu": 1, "us": 2}
 """Number of owners whose address is damaged, by region.
 
-With more of them, quorums break even without a gossip storm,
+With more owners, quorums break even without a gossip storm,
 and removing a mechanism would prove nothing.
 """
 
@@ -22,7 +25,7 @@ and removing a mechanism would prove nothing.
 def owner_of(flip: Flip) -> str:
     """Return the member whose address the flip damages.
 
-    Raises TypeError if the flip names no field.
+    Raises TypeError if the flip does not target a field.
     """
     if not isinstance(flip.aim, FieldAim):
         raise TypeError(f"{flip} names no field")
@@ -33,13 +36,14 @@ def july_plan(topology: Topology, seed: int) -> tuple[Flip, ...]:
     """Draw six flips in `state` messages: two address bits for each of three owners.
 
     The flips of one owner are on different links.
-    Those of two owners can share a link, and then even a message.
+    The flips of different owners can share a link, and then even a message.
     Every bit changes from 0 to 1, so that the damaged value wins a tie.
-    Alone or together, the two flips of an owner lead to an address that no member has.
-    The senders are other servers or balancers in the owner's region,
-    and the receivers are other servers there,
-    because these links carry requests, and therefore state.
+    Alone or together, the two flips of an owner lead to an unused address.
+
+    The senders are servers or balancers in the owner's region, and the receivers are servers there.
+    These links are chosen because they carry requests, and therefore state.
     No owner is a sender or receiver, because nobody can reach an owner whose address is damaged.
+
     Raises ValueError if a region is too small.
     """
     rng = random.Random(f"july-2008/{seed}")

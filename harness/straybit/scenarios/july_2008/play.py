@@ -29,12 +29,12 @@ from straybit_faults.flip import Flip
 
 BASELINE_S = 2.0
 """Duration of the baseline load, which runs before any flip is armed."""
-TRIGGER_EVERY_S = 0.1
+TRIGGER_INTERVAL_S = 0.1
 """Interval between the exchanges that are triggered to get a flip delivered."""
-SEARCH_EVERY_S = 0.2
+SEARCH_INTERVAL_S = 0.2
 """Interval between searches for wrong values while the flips are being sent.
 
-The searches let the report say which servers accepted them.
+The searches let the report say which servers accepted wrong values.
 """
 DELIVERY_TIMEOUT_S = 12.0
 """Time limit for sending all six flips.
@@ -48,7 +48,7 @@ UP_SUCCESS_RATE = 0.4
 UP_S = 6.0
 """How long to watch the cluster after the last flip.
 
-It counts as up if every region reaches `UP_SUCCESS_RATE` during the second half of that time.
+The cluster counts as up if every region reaches `UP_SUCCESS_RATE` in the second half.
 
 A collapse is usually complete after 1.5 s, and in rare cases after 3.5 s."""
 VERIFY_S = 1.5
@@ -58,9 +58,9 @@ MIN_REQUESTS_PER_REGION = 40
 AFTERMATH_TIMEOUT_S = 25.0
 """Time limit for deciding whether the cluster is up or down after the last flip."""
 ROLLING_S = 5.0
-"""Time limit of the rolling restart that is tried first, as in 2008, and cannot help.
+"""Time limit for the rolling restart. It is extended if servers are slow to restart.
 
-Slow restarts get more time.
+As in 2008, a rolling restart is tried first, and does not help.
 """
 RELAPSE_TIMEOUT_S = 12.0
 """Time limit for the cluster to go down again after the rolling restart.
@@ -121,12 +121,12 @@ class July:
         return succeeded
 
     def deliver_flips(self, trial: Trial) -> bool:
-        """Get every flip delivered, and return whether that was in time.
+        """Trigger the message of every flip, and return whether all were delivered in time.
 
-        The sender of each planned message is told to ask the owner for news
+        The sender of each planned message is told to fetch the owner's state
         and to pass it on to the receiver.
         A wrong entry must reach its owner before the owner announces a new version;
-        otherwise, it dies out.
+        otherwise, the new version overwrites the entry.
         Natural traffic would do the same sooner or later,
         but the first flips would bring the cluster down long before the last message was sent.
         """
@@ -136,26 +136,26 @@ class July:
             finished.update(set(trial.flips) - set(trial.unsent()))
             return len(finished) == len(trial.flips)
 
-        def await_all_sent() -> bool:
+        def wait_until_all_sent() -> bool:
             try:
                 return self.run.wait_until(all_sent, self.delivery_timeout_s)
             finally:
                 finished.update(trial.flips)  # stops the senders
 
         senders = [partial(self.trigger_exchanges, flip, finished) for flip in trial.flips]
-        with self.run.cluster.clock.often(trial.look, SEARCH_EVERY_S):
-            in_time, *_ = self.run.together(await_all_sent, *senders)
+        with self.run.cluster.clock.often(trial.look, SEARCH_INTERVAL_S):
+            in_time, *_ = self.run.together(wait_until_all_sent, *senders)
         return in_time and trial.wait_delivered(self.delivery_timeout_s)
 
     def trigger_exchanges(self, flip: Flip, finished: Container[Flip]) -> bool:
-        """Make the sender ask the owner and tell the receiver, until `flip` is in `finished`.
+        """Make the sender gossip with the owner, then the receiver, until `flip` is in `finished`.
 
         An owner that no longer answers is not asked again: other members pass on its state.
         """
         control = self.run.cluster.control(flip.link.caller)
         owner_answers = True
         while not self.run.wait_until(
-            lambda: flip in finished, TRIGGER_EVERY_S, every_s=TRIGGER_EVERY_S
+            lambda: flip in finished, TRIGGER_INTERVAL_S, every_s=TRIGGER_INTERVAL_S
         ):
             with suppress(ControlError):
                 owner_answers = owner_answers and control.exchange(owner_of(flip)).ok
@@ -212,9 +212,9 @@ class July:
         return load.best(since_s, until_s) < DOWN_SUCCESS_RATE
 
     def recover(self, load: Load, trial: Trial) -> None:
-        """If the cluster is down, try a rolling restart first.
+        """Recover the cluster with the run's recovery method.
 
-        Then use the recovery that was asked for.
+        If the cluster is down, try a rolling restart first.
         """
         run = self.run
         if self.down:
@@ -249,8 +249,8 @@ class July:
     def may_be_host_fault(self) -> bool:
         """Whether a slow host may have caused the result.
 
-        Which wrong values servers hold does not depend on time.
-        A slow host is harmless if every flip was delivered, every request answered,
+        Timing does not affect which wrong values the servers hold.
+        So a slow host is harmless if every flip was delivered, every request answered,
         and every restore finished.
         """
         if self.is_late:

@@ -1,4 +1,4 @@
-"""Pure functions that judge a run of June 2008, and compare it with the incident."""
+"""Judge a run of the June 2008 scenario, and compare it with the incident."""
 
 from __future__ import annotations
 
@@ -24,20 +24,20 @@ WHOLE_RUN_ID = "the run"
 MIN_DAMAGED_OBJECTS = 20
 """Minimum number of damaged objects for a run that repeats June 2008."""
 DAMAGED_VERDICTS = frozenset({"wrong", "lost"})
-"""Verdicts of a read that was answered, but not with what had been acknowledged."""
+"""Verdicts of reads whose reply differs from the acknowledged write."""
 
 
 class JuneObservations(msgspec.Struct, kw_only=True):
-    """The observations of a run of June 2008, collected as it goes.
+    """The observations of a run of June 2008, collected during the run.
 
     - `plan` says what is injected.
     - `replies` has the reply to each write, by key.
     - `reads` were made during the fault, and `scan` after it.
     - `receipts` come from the proxy, and `lines` (`refused` and `request`) from the nodes' logs.
-      Their times are on the monotonic clock, on which the run began at `started`.
+      Their times are on the monotonic clock, as is `started`, the start of the run.
     - The balancer was faulty from `armed_s` to `reverted_s`, in seconds since `started`.
     - `recovered_s` counts from the revert.
-    - `monitor_errors` has the errors of the alarm's monitor, which may have missed something.
+    - `monitor_errors` has the errors of the alarm monitor. If any, alarms may have been missed.
     - `excuse` says why the machine may have caused a timeout, or is empty if it cannot have.
     """
 
@@ -78,7 +78,7 @@ def trials(observed: JuneObservations) -> tuple[records.Trial, ...]:
 def expectations(
     observed: JuneObservations, judged: Sequence[records.Trial]
 ) -> Iterator[records.Expectation]:
-    """Yield what the scenario expects of any cluster.
+    """Yield the expectations that apply regardless of the cluster's defences.
 
     Yield nothing if a slow host may have caused the result.
     """
@@ -278,7 +278,7 @@ def _detection(refusal: Observation) -> Detection:
 
 
 def _local_effect(evidence: Evidence, detections: Sequence[Detection]) -> Local:
-    """Return what the receiving node did with the write."""
+    """Return how the receiving node handled the write."""
     if not evidence.host_ok:
         return Local.UNKNOWN
     if evidence.adopted:

@@ -1,4 +1,4 @@
-"""Pure functions that choose the faulty balancer of June 2008 and the writes that it damages."""
+"""Choose the faulty balancer of the June 2008 scenario, and the writes that it damages."""
 
 from __future__ import annotations
 
@@ -17,14 +17,14 @@ from straybit_nodes.topology import ServiceKind, Topology
 DAMAGE_RATE = 0.5
 """Share of the bodies that the faulty balancer damages.
 
-It is high enough that `MIN_WRITES` writes nearly always reach the other minimums.
+At this rate, `MIN_WRITES` writes nearly always satisfy the minimums below.
 """
 CONTROL_RATE = 0.1
 """Share of the bodies that are controls: treated in the same way, but not changed."""
 MIN_WRITES = 240
 """Minimum number of writes.
 
-Every third acknowledged one is read back, which makes more than 300 requests.
+Every third acknowledged write is read back, for a total of more than 300 requests.
 The number is kept low because a demo has one minute for four runs.
 """
 MIN_DAMAGED = 24
@@ -32,7 +32,7 @@ MIN_DAMAGED_PER_MODE = 2
 MIN_DAMAGED_WITH_CHECKSUM = 12
 """Minimum number of damaged writes with a checksum.
 
-This many trigger `bad-digest-alarm`, whatever the balancer's share of the traffic.
+This many are enough to trigger `bad-digest-alarm`, whatever the balancer's share of the traffic.
 """
 MIN_CONTROLS = 2
 OBJECT_BYTES_RANGE = (256, 4096)
@@ -42,7 +42,7 @@ OBJECT_BYTES_RANGE = (256, 4096)
 class PlannedWrite(msgspec.Struct, frozen=True):
     """One PUT of `size` bytes to `key`, in `mode`, through `balancer`.
 
-    `verdict` is `hit`, `control` or `pass`.
+    `verdict` is the proxy's decision: `hit` (damage the body), `control` or `pass`.
     """
 
     key: str
@@ -80,7 +80,7 @@ class JunePlan(msgspec.Struct, frozen=True):
         return draw(self.seed, Direction.UP, write.identity)
 
     def lines(self) -> tuple[str, ...]:
-        """Return what a dry run prints."""
+        """Return the lines that a dry run prints."""
         summary = (
             f"{self.balancer} damages a {self.unit} of {len(self.damaged)} of "
             f"{len(self.writes)} writes"
@@ -127,13 +127,11 @@ def june_plan(
         number = len(writes) // len(balancers)
         for balancer in balancers:
             mode = list(MODES)[number % len(MODES)]
-            write = PlannedWrite(
-                f"{mode}/{balancer}-{number}", mode, balancer, rng.randint(*OBJECT_BYTES_RANGE)
-            )
+            size = rng.randint(*OBJECT_BYTES_RANGE)
+            write = PlannedWrite(f"{mode}/{balancer}-{number}", mode, balancer, size)
             if balancer == faulty:
-                verdict = draw(seed, Direction.UP, write.identity).verdict(
-                    DAMAGE_RATE, CONTROL_RATE
-                )
+                drawn = draw(seed, Direction.UP, write.identity)
+                verdict = drawn.verdict(DAMAGE_RATE, CONTROL_RATE)
                 write = msgspec.structs.replace(write, verdict=verdict)
             writes.append(write)
     return JunePlan(faulty, seed, unit, tuple(writes))

@@ -42,12 +42,12 @@ from straybit_faults.receipt import Receipt
 BASELINE_WRITES = 42
 """Number of writes in one round of the baseline load.
 
-That is two in each mode through each balancer of the default cluster.
+That is two writes in each client mode through each balancer of the default cluster.
 """
 BASELINE_ROUNDS = 2
 """Number of baseline rounds, which are spread over `BASELINE_S`.
 
-Writing without pauses would only make a fast host work more.
+The rounds are paced, so that a fast host does not do extra work.
 """
 BASELINE_S = 2.0
 """Minimum duration of the baseline load, which runs before the fault is armed."""
@@ -57,9 +57,9 @@ CONCURRENT_CLIENTS = 6
 READ_EVERY = 3
 """One of this many acknowledged writes is read back at once, as clients do."""
 TIMEOUT_FACTOR = 4.0
-"""Factor for the nodes' timeouts.
+"""Multiplier for the nodes' timeouts.
 
-A busy machine may need longer for a request, which does not change the result.
+This scenario does not test timeouts, so they are extended to tolerate a busy machine.
 """
 TOXIC_NAME = "june"
 """Name of the toxic on the balancer's links to coordinators.
@@ -119,7 +119,7 @@ class June:
         )
 
     def request(self, write: PlannedWrite) -> None:
-        """Send a PUT in its mode. Every third acknowledged object is read back at once."""
+        """Send a planned PUT. Every third acknowledged object is read back at once."""
         began_s = self.run.now()
         body = self.run.ledger.payload(write.key, write.size)
         reply = self.run.put(write.key, body, balancer=write.balancer, mode=write.mode)

@@ -1,1 +1,1 @@
-"""What the servers of these systems send each other."""
+"""Parsers for the server-to-server protocols of the ready-made systems."""

@@ -1,12 +1,14 @@
 """The wire `etcd-raft`: the messages between members of etcd; see `rafthttp` and `raft.proto`.
 
-Each member asks every other one for two endless HTTP replies,
-whose chunks hold the messages of Raft.
-`/raft/stream/message` has any message behind its length.
-`/raft/stream/msgapp` has `append`, or just its `entries`.
-Identity: what the first entry does: `put`, `delete`, `other`, or `empty` if there is none.
+Each member opens two streaming HTTP replies from every peer. Their chunks hold Raft messages:
+
+- `/raft/stream/message` carries length-prefixed messages of any kind.
+- `/raft/stream/msgapp` carries `append` messages, or only their `entries`.
+
+A message's identity is the operation of its first entry: `put`, `delete` or `other`.
+A message without entries has the identity `empty`.
 All other traffic is read by the wire `http1`.
-Reading ends at a message that is spread over several chunks.
+Parsing stops if a message spans several chunks.
 """
 
 from __future__ import annotations
@@ -66,7 +68,7 @@ _NAMES = {
     "7.4.4.2": "put.value",
     "7.4.5.1": "delete.key",
 }
-"""Names of fields, by the numbers of the fields that lead to them."""
+"""Field names, keyed by their path of protobuf field numbers."""
 _NESTED = {"7", "7.4", "7.4.100", "7.4.4", "7.4.5"}
 _LENGTHS = ("length", "count", "entry.length")
 _CRLF = b"\r\n"
@@ -76,15 +78,15 @@ _MAX_CHUNK_HEADER = 20
 _VARINT = 0
 _LENGTH_DELIMITED = 2
 
-# The first byte of a message on the msgapp stream. Any other means a whole message.
+# The first byte of a message on the msgapp stream. Any other value starts a full message.
 _KEEPALIVE = 0
 _ENTRIES_ONLY = 1
 
 
 def _protobuf_fields(data: bytes, at: int, stop: int, path: str = "") -> Iterator[Field]:
-    """Yield the known fields of a message of Protocol Buffers.
+    """Yield the known fields of the protobuf message in `data[at:stop]`.
 
-    Raises ValueError if it is invalid.
+    Raises ValueError if the message is invalid.
     """
     while at < stop:
         tag, start = read_varint(data, at)
@@ -109,7 +111,7 @@ def _protobuf_fields(data: bytes, at: int, stop: int, path: str = "") -> Iterato
 
 
 def _length_prefixed(data: bytes, at: int, name: str, path: str = "") -> tuple[list[Field], int]:
-    """Return an eight-byte length field and the fields after it, and the offset of their end."""
+    """Parse a message with an 8-byte length prefix. Return its fields and its end offset."""
     stop = at + 8 + int.from_bytes(data[at : at + 8])
     if stop > len(data):
         raise ValueError("a message that is spread over several chunks")
@@ -120,7 +122,8 @@ def _length_prefixed(data: bytes, at: int, name: str, path: str = "") -> tuple[l
 def _read_message(data: bytes, *head: Field) -> Message:
     fields, stop = _length_prefixed(data, len(head), "length")
     values = {field.name: read_varint(data, field.at)[0] for field in fields if field.form}
-    kind = _TYPES.get(values.get("type", 0), "other") if values.get("to") else "keepalive"
+    type_name = _TYPES.get(values.get("type", 0), "other")
+    kind = type_name if values.get("to") else "keepalive"  # a keepalive has no recipient
     return _identify(kind, stop, [*head, *fields])
 
 

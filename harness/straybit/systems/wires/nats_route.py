@@ -1,9 +1,9 @@
 """The wire `nats-route`: the messages between NATS servers; see `route.go` and `raft.go`.
 
-Both directions are alike.
-JetStream replicates with Raft, whose messages are the payload of routed ones.
-Their identity is the group, `meta` or `stream`.
-For `append`, it also says what the entries are: a `message`, `other` ones, or none (`heartbeat`).
+Both directions use the same format.
+JetStream replicates with Raft. Each Raft message is the payload of a routed message.
+The identity of a Raft message is its group, `meta` or `stream`.
+An `append` adds the type of its entries: `message`, `other`, or `heartbeat` if it has no entries.
 The identity of any other routed message is its account and subject, as in `$G orders.new`.
 """
 
@@ -56,7 +56,10 @@ _RANDOM_TOKEN = re.compile(r"(?<=\.)(?=\w*[a-z0-9])(?=\w*[A-Z])\w{8,}")
 
 
 class _Session:
-    """Finds the fields of Raft, and the group of each reply, whose subject is random."""
+    """Parses the Raft fields of routed messages.
+
+    A reply has a random subject, so the session remembers the Raft group of each request.
+    """
 
     def __init__(self) -> None:
         self._groups: Recent[str, str] = Recent()
@@ -86,7 +89,7 @@ class _Session:
 
 
 def _classify_entries(append: bytes) -> tuple[str, tuple[Part, ...]]:
-    """Return what the entries of an `append` are, and the layout of the first one."""
+    """Return the type of an `append`'s entries, and the layout of the first entry."""
     if not any(append[_COUNT_BYTES]):
         return "heartbeat", ()
     if append[_TYPE_BYTES] == _STORES_MESSAGE:
