@@ -32,7 +32,7 @@ _REPEAT = "repeat"
 """Folders of repeated trials have this name, or start with it."""
 
 
-class Finding(NamedTuple):
+class StoredFinding(NamedTuple):
     """A trial, and the run that it belongs to."""
 
     run: RunResult
@@ -43,17 +43,17 @@ class NotFoundError(LookupError):
     """No journal has the trial. The message says which folders were searched."""
 
 
-def find_trial(trial_id: str, folder: Path | None) -> Finding:
+def find_trial(trial_id: str, folder: Path | None) -> StoredFinding:
     """Return the trial with this id, from `folder` or the newest run. Raises NotFoundError."""
     return _search(folder, f"a trial {trial_id!r}", lambda trial: trial.id == trial_id)
 
 
-def find_flips(flip_ids: Sequence[str], folder: Path | None) -> Finding:
+def find_flips(flip_ids: Sequence[str], folder: Path | None) -> StoredFinding:
     """Return a trial with these flips, from `folder` or the newest run. Raises NotFoundError."""
     return _search(folder, "a trial with this flip", lambda trial: {*flip_ids} <= {*trial.flips})
 
 
-def _search(folder: Path | None, wanted: str, matches: Callable[[Trial], bool]) -> Finding:
+def _search(folder: Path | None, wanted: str, matches: Callable[[Trial], bool]) -> StoredFinding:
     if folder is not None and not (folder / JOURNAL).is_file():
         raise click.BadParameter(describe_missing_journal(folder), param_hint="--run")
 
@@ -92,12 +92,12 @@ def _is_repeat_folder(folder: Path) -> bool:
     return folder.name.partition("-")[0] == _REPEAT
 
 
-def _findings_of(result: RunResult) -> list[Finding]:
-    return [Finding(run, trial) for run in (result, *result.runs) for trial in run.trials]
+def _findings_of(result: RunResult) -> list[StoredFinding]:
+    return [StoredFinding(run, trial) for run in (result, *result.runs) for trial in run.trials]
 
 
 def repeat_finding(
-    finding: Finding, *, out: Path | None, time_s: float | None, screen: Screen
+    finding: StoredFinding, *, out: Path | None, time_s: float | None, screen: Screen
 ) -> int:
     """Print and run the command that repeats a trial, and compare the outcomes.
 

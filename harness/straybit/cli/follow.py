@@ -22,7 +22,7 @@ from straybit.follow.errors import TraceError
 from straybit.follow.files import ALL_FILES, ROUTE_FILE, as_json, load_route, read_route, rewrite
 from straybit.follow.hops import Hop, Route
 from straybit.follow.options import FollowOptions
-from straybit.follow.recorder import Recorder
+from straybit.follow.recorder import BaselineRecorder
 from straybit.follow.subjects import through_containers, through_servers
 from straybit.follow.text import describe_verdict, format_route
 from straybit.follow.tracer import ValueTracer
@@ -176,10 +176,12 @@ def _check_options(options: FollowOptions, baseline: Path | None) -> None:
 
 
 @contextmanager
-def _recording(folder: Path, options: FollowOptions, baseline: Route | None) -> Iterator[Recorder]:
+def _recording(
+    folder: Path, options: FollowOptions, baseline: Route | None
+) -> Iterator[BaselineRecorder]:
     """Yield a recorder for the run's journal. Record any error that the block raises."""
     with Journal(folder / JOURNAL) as journal:
-        recorder = Recorder(journal, options)
+        recorder = BaselineRecorder(journal, options)
         try:
             yield recorder
         except (KeyboardInterrupt, Exception) as error:
@@ -192,7 +194,7 @@ def _recording(folder: Path, options: FollowOptions, baseline: Route | None) -> 
             recorder.end(baseline)
 
 
-def _follow(options: FollowOptions, recorder: Recorder, time_s: float | None) -> list[str]:
+def _follow(options: FollowOptions, recorder: BaselineRecorder, time_s: float | None) -> list[str]:
     """Follow one value, and return the others that could be followed."""
     try:
         with _open_subject(options) as tracer, Console(stderr=True).status("") as status:

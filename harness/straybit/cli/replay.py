@@ -13,7 +13,13 @@ import msgspec
 from straybit.backends.signals import TimeLimit
 from straybit.campaign.spec import Setup
 from straybit.cli._campaigns import is_campaign_trial
-from straybit.cli._findings import Finding, NotFoundError, find_flips, find_trial, repeat_finding
+from straybit.cli._findings import (
+    NotFoundError,
+    StoredFinding,
+    find_flips,
+    find_trial,
+    repeat_finding,
+)
 from straybit.cli._flips import (
     ReplayOptions,
     parse_flips,
@@ -154,7 +160,9 @@ def _refuse_cluster_options(settings: Settings) -> None:
         )
 
 
-def _look_up(ids: Sequence[str], run_folder: Path | None, topology: Topology) -> Finding | None:
+def _look_up(
+    ids: Sequence[str], run_folder: Path | None, topology: Topology
+) -> StoredFinding | None:
     """Return the earlier trial that `ids` name, or None for flips of the reference cluster.
 
     Raises click.UsageError if they are neither.

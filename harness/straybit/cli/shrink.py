@@ -10,7 +10,12 @@ import click
 import msgspec
 
 from straybit.campaign.reference.player import Player
-from straybit.campaign.reference.shrink import NothingToShrinkError, ShrinkResult, paste, shrink
+from straybit.campaign.reference.shrink import (
+    NothingToShrinkError,
+    ShrinkResult,
+    format_test,
+    shrink,
+)
 from straybit.campaign.spec import Setup, TrialSpec
 from straybit.cli._campaigns import (
     backend_option,
@@ -112,7 +117,7 @@ def _print_result(smallest: ShrinkResult, folder: Path, *, as_json: bool) -> Non
     if as_json:
         emit(smallest)
     else:
-        click.echo(paste(smallest), nl=False)
+        click.echo(format_test(smallest), nl=False)
     # These are comments, so that the test can be copied from a terminal together with them.
     nodes = smallest.spec.setup.nodes
     click.echo(

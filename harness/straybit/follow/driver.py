@@ -13,7 +13,7 @@ from straybit.experiment.rerun import BASELINE_LIMIT_S, Rerun, RerunDriver
 from straybit.experiment.runner import OutOfTimeError, Runner
 from straybit.experiment.wire_evidence import error_in
 from straybit.follow.errors import TraceError
-from straybit.follow.model import Action, Observation, Signature, Step
+from straybit.follow.model import Action, Signature, Step, StepObservation
 from straybit.follow.route import Place
 from straybit.quoting import gate
 from straybit.quoting.complaints import Complaint
@@ -64,7 +64,7 @@ class FollowDriver:
         """The monotonic time after which no flip begins."""
         self._history = _History()
 
-    def run(self, probe: Probe[Step]) -> Observation:
+    def run(self, probe: Probe[Step]) -> StepObservation:
         """Carry out one step.
 
         Raises TraceError if the application does not recover, and OutOfTimeError.
@@ -80,18 +80,18 @@ class FollowDriver:
                 return self.run_without_flip()
             case Action.RESTORE:
                 self._restore(step.place)
-                return Observation()
+                return StepObservation()
             case Action.READ_STATE:
-                return Observation(wrong_states=self.rerun.wrong_states())
+                return StepObservation(wrong_states=self.rerun.wrong_states())
 
-    def run_without_flip(self) -> Observation:
+    def run_without_flip(self) -> StepObservation:
         """Run the test once without a flip."""
         run = self.rerun.run(TEST)
         if run.failure is None:
             self._remember(run)
         return self._history.observe(run)
 
-    def _flip(self, step: Step) -> Observation:
+    def _flip(self, step: Step) -> StepObservation:
         if time.monotonic() >= self.deadline:
             raise OutOfTimeError
         return self._history.observe(self.rerun.run(TEST, fault=step))
@@ -146,11 +146,11 @@ class _History:
             if is_baseline or complaint.code:
                 self._expected.add(complaint.kind)
 
-    def observe(self, run: Rerun) -> Observation:
+    def observe(self, run: Rerun) -> StepObservation:
         unexpected = [
             complaint for complaint in _complaints_of(run) if complaint.kind not in self._expected
         ]
-        return Observation(
+        return StepObservation(
             failure=None if run.failure is None else gate.quote(run.failure.what),
             messages=run.capture.messages,
             receipt=run.receipt,

@@ -21,7 +21,7 @@ from straybit.experiment.rerun import ServiceStates
 from straybit.follow.baseline import Baseline
 from straybit.follow.bits import choose_flips
 from straybit.follow.hops import MIN_FLIPS_FOR_VERDICT, OPEN, FlipVerdict, Hop, HopVerdict, hop_of
-from straybit.follow.model import Action, HopResult, Observation, Signature, Step
+from straybit.follow.model import Action, HopResult, Signature, Step, StepObservation
 from straybit.follow.route import UNKNOWN, Kind, Place, find_changes, kind_of, kinds_with
 from straybit.follow.spelling import find_value
 from straybit.targets.compose.traffic import TEST, ends_of
@@ -33,7 +33,7 @@ MAX_UNPROTECTED_FLIPS = 4
 _WORST_FIRST = (*OPEN, HopVerdict.NOTICED, HopVerdict.UNSEEN, HopVerdict.HARMLESS)
 
 T = TypeVar("T")
-Steps = Attempts[Step, Observation, T]
+Steps = Attempts[Step, StepObservation, T]
 
 
 class HopJudge:
@@ -177,7 +177,7 @@ class HopJudge:
             hit = yield from self._judge_effects(probe, run, is_changed=is_changed)
         return msgspec.structs.replace(hit, receipt=receipt)
 
-    def _judge_complaints(self, step: Step, run: Observation) -> FlipVerdict | None:
+    def _judge_complaints(self, step: Step, run: StepObservation) -> FlipVerdict | None:
         """Return what the complaints say about a flip, or None if they say nothing."""
         for complaint in run.complaints:
             if complaint.kind in self._confirmed - run.doubtful:
@@ -194,7 +194,7 @@ class HopJudge:
         return None
 
     def _judge_effects(
-        self, probe: Probe[Step], run: Observation, *, is_changed: bool
+        self, probe: Probe[Step], run: StepObservation, *, is_changed: bool
     ) -> Steps[FlipVerdict]:
         """Return what became of a flip that no service complained about."""
         place, route, now = probe.fault.place, probe.fault.route, probe.fault.became
@@ -220,7 +220,7 @@ class HopJudge:
             return FlipVerdict(now, HopVerdict.UNSEEN, words=words)
         return FlipVerdict(now, HopVerdict.HARMLESS)
 
-    def _trace(self, probe: Probe[Step], run: Observation) -> Steps[bool]:
+    def _trace(self, probe: Probe[Step], run: StepObservation) -> Steps[bool]:
         """Remember the other messages that a flip has changed, and return whether there are any."""
         step, contents = probe.fault, self._baseline.contents
         others = (message for message in run.messages if kind_of(message) != step.place.kind)

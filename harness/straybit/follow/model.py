@@ -51,7 +51,7 @@ class Step:
 
 
 @dataclass(frozen=True, kw_only=True)
-class Observation:
+class StepObservation:
     """The result of one step.
 
     `failure` is None if the test passed. `complaints` are those that baseline runs did not have.

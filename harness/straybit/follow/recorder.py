@@ -15,14 +15,14 @@ from straybit.follow.hops import OPEN, Hop, HopVerdict, Route, lost_protection, 
 from straybit.follow.model import HopResult
 from straybit.follow.options import FollowOptions
 from straybit.follow.text import describe_hop, describe_verdict, headline
-from straybit.follow.tracer import Listener
+from straybit.follow.tracer import HopListener
 from straybit.journal.file import Journal
 from straybit.journal.head import describe_run, run_id
 from straybit.journal.records import Detail, Detection, Error, Expectation, RunEnded, Trial
 from straybit.outcome import Evidence, judge
 
 
-class Recorder(Listener):
+class BaselineRecorder(HopListener):
     """A listener that writes to the journal. `on_flip` is called with the hop after each flip."""
 
     def __init__(self, journal: Journal, options: FollowOptions) -> None:

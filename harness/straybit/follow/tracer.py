@@ -32,7 +32,7 @@ OUT_OF_TIME = "the time limit was reached"
 NOT_REPEATED = "only one hop was repeated"
 
 
-class Listener:
+class HopListener:
     """Callbacks for the progress of `ValueTracer.follow`. By default, they do nothing."""
 
     def flipped(self, hop: Hop) -> None:
@@ -90,7 +90,7 @@ class ValueTracer:
     def follow(
         self,
         value: str,
-        listener: Listener | None = None,
+        listener: HopListener | None = None,
         *,
         seed: int = 0,
         time_s: float | None = None,
@@ -100,7 +100,7 @@ class ValueTracer:
 
         No flip begins after `time_s`. `only` is the id of the single hop to report a verdict on.
         """
-        listener = listener or Listener()
+        listener = listener or HopListener()
         planner = HopPlanner(value, self.baseline, bypasses=self.bypasses, only=only)
         judge = HopJudge(
             self.baseline,

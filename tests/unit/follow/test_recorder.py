@@ -8,7 +8,7 @@ import pytest
 from straybit.follow.files import rewrite
 from straybit.follow.hops import Route
 from straybit.follow.options import FollowOptions
-from straybit.follow.recorder import Recorder
+from straybit.follow.recorder import BaselineRecorder
 from straybit.journal.file import JOURNAL, Journal
 from straybit.quoting import gate
 from straybit.targets.compose.application import Application
@@ -22,7 +22,7 @@ BASELINE = Route("19.99", (hop(NOTICED), hop(NOTICED, "queue", "worker")))
 def record(folder, route, baseline=None, *, ends=True):
     """Write the journal of a run that found this route, and return the result."""
     with Journal(folder / JOURNAL) as journal:
-        recorder = Recorder(journal, FollowOptions(test=["true"]))
+        recorder = BaselineRecorder(journal, FollowOptions(test=["true"]))
         recorder.route_changed(route)
         if ends:
             recorder.end(baseline)

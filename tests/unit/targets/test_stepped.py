@@ -12,7 +12,7 @@ from straybit.campaign.executors import InlineLane
 from straybit.campaign.reference.agreement import MIX, agreement, choose_trials
 from straybit.campaign.reference.player import ATTEMPTS, Player, play_steps, play_until_valid
 from straybit.campaign.reference.record import record_message
-from straybit.campaign.reference.shrink import paste, shrink
+from straybit.campaign.reference.shrink import format_test, shrink
 from straybit.campaign.space import census
 from straybit.campaign.spec import MessageSelector, NeverCameError, Setup, TrialSpec
 from straybit.journal.records import Detection, Local, Trial, TrialPhases
@@ -530,7 +530,7 @@ def test_the_test_it_prints_runs_as_it_is(flip, defences, fails, pytester):
     """
     names = () if defences == "none" else ("gossip-crc",)
     spec = TrialSpec(id="t1", flips=(STATE + flip,), setup=Setup(defences=names))
-    text = paste(
+    text = format_test(
         shrink(spec, lambda one: play_steps(CoreMembers(one.setup.nodes, defences=names), one))
     )
     assert len(text.splitlines()) <= 15

@@ -156,7 +156,7 @@ def _replace_aim(spec: TrialSpec, index: int, flip: Flip, **changes: object) -> 
     return (*spec.flips[:index], str(changed), *spec.flips[index + 1 :])
 
 
-def paste(shrunk: ShrinkResult) -> str:
+def format_test(shrunk: ShrinkResult) -> str:
     """Return the source of a regression test, at most 15 lines long, for the user to paste.
 
     For a dangerous outcome, the test asserts a safe one. Otherwise it asserts the same outcome.
