@@ -15,11 +15,11 @@ _STDERR_FD = 2
 
 
 def run_pytest(arguments: Sequence[str], *, to_stderr: bool) -> None:
-    """Run the pytest of this installation, and wait for it.
+    """Run pytest with the current interpreter, and wait for it to exit.
 
     If `to_stderr` is true, pytest's output goes to standard error.
     """
-    # In its own session, pytest gets an interrupt only from us, and not from the terminal too.
+    # Start a new session, or Ctrl-C would reach pytest twice: from the terminal and from us.
     with subprocess.Popen(
         [sys.executable, "-m", "pytest", *arguments],
         stdin=subprocess.DEVNULL,

@@ -43,7 +43,7 @@ from straybit_nodes.topology import Topology
 
 
 def read_backends(text: str) -> tuple[str, ...]:
-    """Parse names that are separated by commas; a name may occur twice. Raises ValueError."""
+    """Parse a comma-separated list of backends, which may contain duplicates. Raises ValueError."""
     names = tuple(name for name in text.split(",") if name)
     if len(names) < 2 or not BACKENDS.keys() >= set(names):
         raise ValueError(
@@ -120,8 +120,8 @@ def command(
                     comparison = gate.mask_data(agreement(specs, by_pass))
                     for record in (*tabulate(comparison), *conclude(comparison, at_least)):
                         journal.write(record)
-                    _report(comparison, folder, as_json=as_json)
-        finally:  # also after Ctrl-C
+                    _report_agreement(comparison, folder, as_json=as_json)
+        finally:  # write the reports even after Ctrl-C
             result = write_reports(folder)
             click.echo(f"Report: {folder / 'report.html'}", err=as_json)
     print_reasons(result, err=as_json)
@@ -131,8 +131,8 @@ def command(
 def _name_passes(backends: Sequence[str]) -> Iterator[tuple[str, str]]:
     """Yield the folder name and the backend of each pass over the flips."""
     for index, backend in enumerate(backends):
-        earlier = backends[:index].count(backend)
-        name = f"{backend}-{earlier + 1}" if earlier else backend
+        repeats = backends[:index].count(backend)
+        name = f"{backend}-{repeats + 1}" if repeats else backend
         yield name, backend
 
 
@@ -149,14 +149,14 @@ def _run_passes(
     The remaining time is divided equally between the remaining passes.
     Each pass runs only the trials that the previous pass finished.
     """
-    began = time.monotonic()
+    started = time.monotonic()
     for index, (name, backend) in enumerate(passes.items()):
         if not specs:
             return
         limits = ExperimentLimits()
         if time_s is not None:
-            left_s = time_s - (time.monotonic() - began)
-            limits = ExperimentLimits(time_s=left_s / (len(passes) - index))
+            remaining_s = time_s - (time.monotonic() - started)
+            limits = ExperimentLimits(time_s=remaining_s / (len(passes) - index))
         _run_pass(backend, specs, by_pass[name], folder / name, lanes, limits)
         specs = [spec for spec in specs if spec.id in by_pass[name]]
         yield name
@@ -193,7 +193,7 @@ def _run_pass(
         journal.write(RunEnded())
 
 
-def _report(comparison: Agreement, folder: Path, *, as_json: bool) -> None:
+def _report_agreement(comparison: Agreement, folder: Path, *, as_json: bool) -> None:
     encoded = msgspec.json.format(msgspec.json.encode(comparison), indent=2)
     (folder / "agreement.json").write_bytes(encoded)
     if as_json:

@@ -154,7 +154,7 @@ def command(
                 setup = Setup(
                     nodes=0, rounds=0, aftershock=setup.aftershock, seed=setup.seed, target=target
                 )
-                message = _record_on_target(
+                message = _record_target_message(
                     selector, setup, is_parallel=lanes > 1 or bool(scheduler)
                 )
             make_plan = census if census_of else partial(sample, margin=Margin(margin, confidence))
@@ -201,7 +201,7 @@ def _choose_message(
     return selector
 
 
-def _record_on_target(
+def _record_target_message(
     selector: MessageSelector, setup: Setup, *, is_parallel: bool
 ) -> RecordedMessage:
     if is_parallel and isinstance(find_target(setup.target), Compose):
@@ -213,7 +213,7 @@ def _record_on_target(
 def _make_folder(out: Path | None, plan: Plan) -> Path:
     """Create a folder for the campaign and return it.
 
-    Raises OSError, and StoreError if the folder already contains a campaign.
+    Raises StoreError if the folder already contains a campaign, or OSError if it cannot be created.
     """
     selector = plan.message.aimed
     name = f"campaign-{selector.link.replace(':', '+')}-{selector.kind}"
@@ -234,7 +234,7 @@ def _write_files_on_error(folder: Path, *, as_json: bool) -> Iterator[None]:
     try:
         yield
     except BaseException:
-        # There may be no journal yet, or no room on the disk. The first error matters more.
+        # There may be no journal yet, or the disk may be full. Keep the original error.
         with suppress(StoreError, OSError):
             bit_map, _ = write_files(folder)
             _print_map(bit_map, folder, None, as_json=as_json)
@@ -243,7 +243,7 @@ def _write_files_on_error(folder: Path, *, as_json: bool) -> Iterator[None]:
 
 @contextmanager
 def _show_progress(*, as_json: bool) -> Iterator[Callable[[Tally], None]]:
-    """Show the progress: in a live line on a terminal, elsewhere once per tenth of the plan."""
+    """Show a live status line on a terminal. Otherwise, print a line for every 10% of progress."""
     console = Console(stderr=as_json, highlight=False)
     printed_tenths: set[int] = set()
 

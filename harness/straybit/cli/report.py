@@ -1,4 +1,4 @@
-"""`straybit report`: write the files of a run again, from its journal."""
+"""`straybit report`: regenerate a run's reports from its journal."""
 
 from __future__ import annotations
 
@@ -33,7 +33,7 @@ def command(folder: Path, as_json: bool) -> None:
     kind = _kind_of_run(folder)
     try:
         with busy(f"reading {folder}"):  # a long run's journal takes a while
-            result = _rewrite(folder, kind)
+            result = _regenerate_reports(folder, kind)
     except StoreError as error:
         raise click.UsageError(str(error)) from None
     except OSError as error:
@@ -45,9 +45,9 @@ def command(folder: Path, as_json: bool) -> None:
 
 
 def _kind_of_run(folder: Path) -> str:
-    """Return `campaign`, `check` or `follow`, or "" for a run that has the common report.
+    """Return `campaign`, `check` or `follow`, or "" for a run that uses the generic report.
 
-    Raises click.UsageError if the folder has no run.
+    Raises click.UsageError if the folder has no journal.
     """
     with suppress(JournalError):
         if is_campaign(folder):
@@ -55,7 +55,7 @@ def _kind_of_run(folder: Path) -> str:
     if not (folder / JOURNAL).is_file():
         raise click.UsageError(describe_missing_journal(folder))
 
-    with suppress(JournalError):  # the common report says what is wrong with the journal
+    with suppress(JournalError):  # the generic report will describe the error
         for record in read_journal(folder / JOURNAL):
             if isinstance(record, Detail):
                 return record.of
@@ -64,7 +64,7 @@ def _kind_of_run(folder: Path) -> str:
     return ""
 
 
-def _rewrite(folder: Path, kind: str) -> RunResult:
+def _regenerate_reports(folder: Path, kind: str) -> RunResult:
     if kind == "campaign":
         return rewrite_campaign(folder)
     if kind == "check":

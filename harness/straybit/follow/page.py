@@ -17,11 +17,11 @@ from straybit.report.template import template
 STATION_DISTANCE_PX = 76
 MARGIN_PX = STATION_DISTANCE_PX // 3
 MAX_CAPTION_LENGTH = 52
-"""Number of characters that fit beside the line."""
+"""Number of characters that fit beside the route line in the diagram."""
 
 
 class _Station(msgspec.Struct, frozen=True):
-    """A service in the picture, and the hop that leaves it, with its two captions."""
+    """A service in the diagram, with its outgoing hop and that hop's two captions."""
 
     name: str
     y: int
@@ -31,7 +31,7 @@ class _Station(msgspec.Struct, frozen=True):
 
 
 def route_svg(route: Route) -> str:
-    """Return the picture: a line with a station for each service, and the verdicts between them."""
+    """Return an SVG diagram with one station per service and a verdict for each hop."""
     verdicts = [f"{hop.sender} to {hop.receiver}: {describe_verdict(hop)}" for hop in route.hops]
     stations = list(_stations(route))
     return template("way.svg.j2", "straybit.follow").render(
@@ -43,13 +43,13 @@ def route_svg(route: Route) -> str:
 
 
 def route_html(route: Route | None, result: RunResult) -> str:
-    """Return the page. `route` is None if the run ended before it found one."""
+    """Return the HTML report. `route` is None if the run ended before a route was found."""
     return template("follow.html.j2", "straybit.follow").render(
         route=route,
         result=result,
         max_flips=MAX_FLIPS_PER_PLACE,
         headline=_headline(route),
-        colour=_colour(route, result),
+        colour=_header_verdict(route, result),
         picture="" if route is None else Markup(route_svg(route)),
         describe_verdict=describe_verdict,
     )
@@ -69,10 +69,10 @@ def _headline(route: Route | None) -> str:
     return "No verdict: no value was followed." if route is None else headline(route)
 
 
-def _colour(route: Route | None, result: RunResult) -> Verdict:
+def _header_verdict(route: Route | None, result: RunResult) -> Verdict:
     """Return the verdict that sets the header's colour.
 
-    A hole counts as a failure here, although it does not affect the exit code.
+    An unprotected hop counts as a failure here, although it does not affect the exit code.
     """
     if route is None:
         return Verdict.NO_VERDICT

@@ -25,14 +25,14 @@ class SendingEnd(Protocol):
         """Send bytes to the other end."""
 
     def send_end(self) -> None:
-        """Send the end of the stream to the other end."""
+        """Send EOF to the peer."""
 
     def reset(self) -> None:
         """Reset the connection at both ends."""
 
 
 class VirtualLine:
-    """Implements `ToxicLine` and `EditorStream`.
+    """One direction of a simulated connection. Implements `ToxicLine` and `EditorStream`.
 
     Timers run outside any simulated process, so they still fire after a service is killed.
     `random` returns numbers in [0, 1).
@@ -73,7 +73,7 @@ class VirtualLine:
     # Output of the last toxic
 
     def push(self, data: bytes | bytearray | memoryview) -> None:
-        """Forward bytes, together with the receipts of their changes."""
+        """Forward bytes, together with the receipts for any changes made to them."""
         receipts = self._receipts
         self._receipts = []
         for receipt in receipts:
@@ -88,7 +88,7 @@ class VirtualLine:
             self._sender.peer.send_end()
 
     def add(self, offset: int, receipt: Receipt) -> None:
-        """See EditorStream. The receipt is sent with the bytes of the next `push`."""
+        """Queue a receipt to be sent with the next `push`. See `EditorStream`."""
         self._receipts.append(receipt)
 
     # Methods that toxics call

@@ -56,7 +56,7 @@ class RecordedCheck:
 
     @property
     def worst(self) -> tuple[Repetition, ...]:
-        """The findings that summaries show."""
+        """The most severe findings, which are shown in summaries."""
         return worst(self.repetitions)
 
     def repeat_command(self, repetition: Repetition) -> str:
@@ -68,9 +68,9 @@ class RecordedCheck:
 def read_check(folder: Path) -> RecordedCheck:
     """Read the journal in `folder`. Raises OSError.
 
-    If the journal is damaged or truncated, return the intact part without a verdict.
+    If the journal is damaged or truncated, return the intact part. The result then has no verdict.
     """
-    records, entries, damage = _read_intact(folder / JOURNAL)
+    records, entries, damage = _read_until_error(folder / JOURNAL)
     trials = {record.id: record for record in records if isinstance(record, Trial)}
     flips: dict[str, FlipEntry] = {}
     messages: dict[int, MessageEntry] = {}
@@ -82,7 +82,7 @@ def read_check(folder: Path) -> RecordedCheck:
             case MessageEntry():
                 messages[entry.number] = entry
             case FlipEntry():
-                # The run may have been killed between a flip's entry and its trial.
+                # The run may have been killed after writing a flip's entry but before its trial.
                 if entry.id in trials or not entry.repetition.evidence.delivered:
                     flips[entry.id] = entry
             case UnconfirmedEntry():
@@ -92,16 +92,16 @@ def read_check(folder: Path) -> RecordedCheck:
                 trials[entry.id] = msgspec.structs.replace(trials[entry.id], why=why)
 
     coverage = coverage_of([flip.repetition for flip in flips.values()])
-    others = [record for record in records if not isinstance(record, Trial)]
-    if not coverage.total.flips and not _has_error(others):
-        others.append(Error(what=NO_FLIP_DELIVERED))
-    run = fold([*others, *trials.values(), *_tables(coverage)], damage=damage)
+    other_records = [record for record in records if not isinstance(record, Trial)]
+    if not coverage.total.flips and not _has_error(other_records):
+        other_records.append(Error(what=NO_FLIP_DELIVERED))
+    run = fold([*other_records, *trials.values(), *_tables(coverage)], damage=damage)
     return RecordedCheck(
         run=run, flips=tuple(flips.values()), messages=messages, coverage=coverage, notes=notes
     )
 
 
-def _read_intact(path: Path) -> tuple[list[JournalRecord], list[AnyEntry], str]:
+def _read_until_error(path: Path) -> tuple[list[JournalRecord], list[AnyEntry], str]:
     """Return the common records, the check's own entries, and an error message, if any."""
     records: list[JournalRecord] = []
     entries: list[AnyEntry] = []

@@ -1,9 +1,9 @@
 """Trace what a test does with a damaged value: exceptions, checksums and returned values.
 
-pytest only tells whether a test passed. That is not enough: a framework may have caught the
-exception of a check, and a test may fail because it knows the right value, which production code
-does not. So this module records every exception that pytest reports, and traces function calls
-while a flip is repeated.
+pytest only reports whether a test passed, which is not enough. A framework may have caught the
+exception that an integrity check raised. A test may also fail only because it knows the expected
+value, which production code does not. This module therefore records every exception that pytest
+reports, and traces function calls while a flip is repeated.
 """
 
 from __future__ import annotations
@@ -27,13 +27,13 @@ from straybit.check.observation import CallTrace
 from straybit.check.tracing.digests import WATCH, FlippedBytes, word_around
 
 MAX_TEXT_CHARS = 20_000
-"""Number of characters of a text that are compared or searched."""
+"""Maximum number of characters to compare or search in a string."""
 
 MAX_ERRORS = 1_000
 """Maximum number of exceptions that are recorded for one call."""
 
 _DATA_TYPES = (str, bytes, int, float, Decimal, dict, list, tuple, set)
-"""Types of data. Other objects, such as exceptions, may quote a value that was refused."""
+"""Types that count as data. Other objects, such as exceptions, may just quote a rejected value."""
 
 _CONTROL_FLOW = (
     StopIteration,
@@ -43,7 +43,7 @@ _CONTROL_FLOW = (
     InterruptedError,
     asyncio.CancelledError,
 )
-"""Exceptions that are used for control flow, and whose number depends on timing."""
+"""Exceptions used for control flow. How often they are raised depends on timing."""
 
 _MEMORY_ADDRESS = re.compile(r"0x[0-9a-f]{6,}")
 
@@ -58,7 +58,7 @@ class TestCode(msgspec.Struct, frozen=True):
 
     @classmethod
     def of(cls, item: Any) -> TestCode:  # noqa: ANN401 - a pytest.Item of any kind
-        """Return the code of a collected test. Each line of a doctest is a module of its own."""
+        """Identify a collected test. Each doctest example is compiled as a separate module."""
         if hasattr(item, "dtest"):
             return cls("<doctest ", "<module>")
         function = getattr(item, "originalname", None) or item.name.partition("[")[0]
@@ -76,20 +76,20 @@ class TestCode(msgspec.Struct, frozen=True):
         return enclosing_function.rpartition(".")[2] == self.function
 
 
-class _CallTracer:
-    """Traces the function calls of one test: the exceptions in them, and what they return.
+class _FrameTracer:
+    """Records the exceptions and return values of the functions that one test calls.
 
     `raised` has the type and location of each exception in a function that the test called.
-    `reached` says whether the product returned the damaged value to the test's file.
-    `is_held` says whether the test function itself has received it.
+    `reached` says whether the code under test returned the damaged value to the test's file.
+    `test_has_value` says whether the test function itself has received it.
     """
 
     def __init__(self, code: TestCode, damage: FlippedBytes | None) -> None:
         self.raised: dict[str, None] = {}  # an ordered set
         self.reached = False
-        self.is_held = False
+        self.test_has_value = False
         self._code = code
-        self._damaged = None if damage is None else _damage_pattern(damage)
+        self._pattern = None if damage is None else _damage_pattern(damage)
 
     def handle(self, frame: FrameType, event: str, value: Any) -> None:  # noqa: ANN401 - as in sys.settrace
         """Handle an event of `sys.settrace`."""
@@ -103,11 +103,11 @@ class _CallTracer:
 
     def _on_return(self, frame: FrameType, value: object) -> None:
         caller = frame.f_back
-        if self._damaged is None or caller is None or not self._code.has(caller.f_code):
+        if self._pattern is None or caller is None or not self._code.has(caller.f_code):
             return
-        if _contains_damage(value, self._damaged) and not _is_test_tool(frame):
+        if _contains_damage(value, self._pattern) and not _is_test_framework(frame):
             self.reached |= not self._code.has(frame.f_code)
-            self.is_held |= self._code.is_function(caller.f_code)
+            self.test_has_value |= self._code.is_function(caller.f_code)
 
     def _on_exception(
         self, frame: FrameType, error_type: type[BaseException], traceback: TracebackType | None
@@ -118,16 +118,16 @@ class _CallTracer:
             return
         if self._code.has(frame.f_code):
             return  # the test raised it
-        if _is_test_tool(frame) or _is_rewritten_assertion(frame, error_type):
+        if _is_test_framework(frame) or _is_rewritten_assertion(frame, error_type):
             return  # an assertion helper raised it
         if self._is_called_by_test(frame):
             location = f"{frame.f_code.co_filename}:{frame.f_lineno}"
             self.raised[f"{error_type.__name__} {location}"] = None
 
     def _is_called_by_test(self, frame: FrameType) -> bool:
-        """Return whether the test's file is among the callers, with no test tool in between."""
+        """Return whether the test's file is among the callers, with no framework in between."""
         caller = frame.f_back
-        while caller is not None and not _is_test_tool(caller):
+        while caller is not None and not _is_test_framework(caller):
             if self._code.has(caller.f_code):
                 return True
             caller = caller.f_back
@@ -135,13 +135,13 @@ class _CallTracer:
 
 
 class CallTracer:
-    """Records what happens while a test runs. It is a plugin of the process that repeats tests."""
+    """A pytest plugin that traces each test in the process that repeats tests."""
 
     def __init__(self) -> None:
         self.reported: list[BaseException] = []
-        """The exceptions that pytest reported, also those of subtests and soft assertions."""
+        """The exceptions that pytest reported, including those of subtests and soft assertions."""
         self._code = TestCode("", "")
-        self._tracer = _CallTracer(self._code, None)
+        self._tracer = _FrameTracer(self._code, None)
         self._traces_calls = False
         self._listed_classes: set[type] = set()
         self._listed_count = 0
@@ -173,7 +173,7 @@ class CallTracer:
         """
         self.reported = []
         self._code = code
-        self._tracer = _CallTracer(code, damage)
+        self._tracer = _FrameTracer(code, damage)
         self._traces_calls = traces_calls
         self._listed_count = 0
         for error_class in set(listed) - self._listed_classes:
@@ -189,7 +189,7 @@ class CallTracer:
         if self._code.is_function(frame.f_code):
             return True
         is_helper = self._code.has(frame.f_code) or _is_rewritten_module(frame)
-        return is_helper and self._tracer.is_held
+        return is_helper and self._tracer.test_has_value
 
     def _count_instances(self, error_class: type[BaseException]) -> None:
         original_init = error_class.__init__
@@ -203,7 +203,7 @@ class CallTracer:
 
     @contextmanager
     def following(self) -> Iterator[None]:
-        """Trace all function calls in the block, if `begin` asked for that."""
+        """Trace all function calls in the block, if `begin` was called with `traces_calls`."""
         if not self._traces_calls:
             yield
             return
@@ -254,7 +254,7 @@ def _damage_pattern(damage: FlippedBytes) -> re.Pattern[str]:
 
 
 def _contains_damage(value: object, damaged: re.Pattern[str]) -> bool:
-    """Return whether a value, or one of its attributes, is data with the damaged word."""
+    """Return whether a value or one of its attributes contains the damaged word."""
     if isinstance(value, _DATA_TYPES):
         return damaged.search(_safe_text(value, repr)) is not None
     attributes = list(getattr(value, "__dict__", {}).values())
@@ -292,7 +292,7 @@ def _leaves(error: BaseException) -> Iterator[BaseException]:
 
 
 def _with_causes(error: BaseException, visited: set[int]) -> Iterator[BaseException]:
-    """Yield an exception with its causes, contexts and members."""
+    """Yield an exception, then its causes, contexts and group members, recursively."""
     if id(error) in visited or len(visited) >= MAX_ERRORS:
         return
     visited.add(id(error))
@@ -313,13 +313,14 @@ def _type_and_location(error: BaseException) -> str:
 
 
 def _is_raised_by_test(error: BaseException, code: TestCode) -> bool:
-    """Return whether the test itself raised an error, and not the product.
+    """Return whether `error` was raised by the test rather than by the code under test.
 
-    Assertions count anywhere in the test's file and its helpers, other errors only in its function.
+    A failed assertion counts anywhere in the test's file or its helpers.
+    Any other error counts only if it was raised in the test function.
     """
     if isinstance(error, doctest.DocTestFailure):
         return True
-    frames = [frame for frame, _ in walk_tb(error.__traceback__) if not _is_test_tool(frame)]
+    frames = [frame for frame, _ in walk_tb(error.__traceback__) if not _is_test_framework(frame)]
     if not frames:  # pytest itself raised it, for example for a test that should have failed
         return True
     if not code.has(frames[-1].f_code):
@@ -334,14 +335,14 @@ def _is_rewritten_assertion(frame: FrameType, error_type: type[BaseException]) -
 
 
 def _is_rewritten_module(frame: FrameType) -> bool:
-    """Return whether pytest rewrote the assertions, as in conftest.py and registered helpers."""
+    """Return whether pytest rewrote the assertions in the frame's module, such as conftest.py."""
     return "@pytest_ar" in frame.f_globals
 
 
-def _is_test_tool(frame: FrameType) -> bool:
+def _is_test_framework(frame: FrameType) -> bool:
     """Return whether the frame belongs to an assertion helper, such as pytest or unittest.
 
-    These helpers are recognised by the marks that hide them in tracebacks.
+    These helpers are recognised by the markers that hide their frames from tracebacks.
     """
     is_pytest = str(frame.f_globals.get("__name__", "")).startswith("_pytest.")
     return (

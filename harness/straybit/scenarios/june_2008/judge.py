@@ -20,25 +20,26 @@ from straybit.workload.s3_clients import MODES, Reply
 from straybit_faults.receipt import Receipt
 
 WHOLE_RUN_ID = "the run"
-"""The trial id of a false alarm about a balancer, which belongs to no single trial."""
+"""Placeholder trial id for false alarms about a balancer, which are not tied to one trial."""
 MIN_DAMAGED_OBJECTS = 20
-"""Minimum number of damaged objects for a run that repeats June 2008."""
+"""Minimum number of damaged objects for a run to count as reproducing the incident."""
 DAMAGED_VERDICTS = frozenset({"wrong", "lost"})
 """Verdicts of reads whose reply differs from the acknowledged write."""
 
 
 class JuneObservations(msgspec.Struct, kw_only=True):
-    """The observations of a run of June 2008, collected during the run.
+    """The data collected during a run of the June 2008 scenario.
 
     - `plan` says what is injected.
     - `replies` has the reply to each write, by key.
     - `reads` were made during the fault, and `scan` after it.
-    - `receipts` come from the proxy, and `lines` (`refused` and `request`) from the nodes' logs.
-      Their times are on the monotonic clock, as is `started`, the start of the run.
+    - `receipts` come from the proxy.
+    - `lines` has the `refused` and `request` events from the nodes' logs.
+    - `started` is the start time of the run. It uses the monotonic clock, as do receipts and lines.
     - The balancer was faulty from `armed_s` to `reverted_s`, in seconds since `started`.
-    - `recovered_s` counts from the revert.
-    - `monitor_errors` has the errors of the alarm monitor. If any, alarms may have been missed.
-    - `excuse` says why the machine may have caused a timeout, or is empty if it cannot have.
+    - `recovered_s` is the time from reverting the fault to recovery, in seconds.
+    - `monitor_errors` has the alarm monitor's errors. If there are any, alarms may be missing.
+    - `excuse` describes a host problem that may have caused a timeout, or is empty.
     """
 
     plan: JunePlan
@@ -59,9 +60,9 @@ class JuneObservations(msgspec.Struct, kw_only=True):
 
     @property
     def may_be_host_fault(self) -> bool:
-        """Whether the machine was slow and a request got no answer.
+        """Whether the host was slow and a write got no response or a server error.
 
-        Otherwise a slow machine is harmless.
+        A slow host alone does not invalidate the run.
         """
         return bool(self.excuse) and any(
             reply.status == 0 or reply.status >= 500 for reply in self.replies.values()
@@ -105,7 +106,7 @@ def expectations(
 
 def _expect_rejections(judged: Sequence[records.Trial]) -> records.Expectation:
     with_checksum = [trial for trial in judged if trial.expected is Outcome.DETECTED]
-    # Such a trial is DETECTED only if a later read shows that none of the write was stored.
+    # Such a trial is DETECTED only if a later read shows that nothing was stored.
     rejected = [
         trial
         for trial in with_checksum
@@ -135,8 +136,8 @@ def _expect_recovery(observed: JuneObservations) -> records.Expectation:
     text = "the cluster is steady within budget once the balancer is removed"
     if observed.recovered_s is None:
         return _expect(text, False, "never")
-    in_time = observed.recovered_s <= observed.budgets["recovered"]
-    return _expect(text, in_time, f"after {observed.recovered_s:.1f} s")
+    within_budget = observed.recovered_s <= observed.budgets["recovered"]
+    return _expect(text, within_budget, f"after {observed.recovered_s:.1f} s")
 
 
 def false_alarms(observed: JuneObservations) -> Iterator[records.FalseAlarm]:
@@ -155,7 +156,7 @@ def false_alarms(observed: JuneObservations) -> Iterator[records.FalseAlarm]:
 
 
 def modes(observed: JuneObservations, judged: Sequence[records.Trial]) -> records.Table:
-    """Return the table of client modes, which shows how well each of them is protected."""
+    """Return a table that shows how well each client mode is protected."""
     rows = []
     for mode in MODES.values():
         outcomes = [
@@ -172,11 +173,11 @@ def modes(observed: JuneObservations, judged: Sequence[records.Trial]) -> record
 
 
 def comparison(observed: JuneObservations, judged: Sequence[records.Trial]) -> records.Table:
-    """Return the table of what happened in June 2008, and whether this run repeated it."""
+    """Return a table of the symptoms of the incident, and whether this run reproduced each."""
     faults = [trial for trial in judged if trial.kind is TrialKind.FAULT]
     silent = {trial.id for trial in faults if trial.outcome is Outcome.SILENT}
     reads = {stored.key: stored.reply for stored in observed.scan}
-    matching = {
+    with_matching_etag = {
         key
         for key in silent
         if observed.replies[key].etag == reads[key].etag == digest(reads[key].body).md5
@@ -190,7 +191,10 @@ def comparison(observed: JuneObservations, judged: Sequence[records.Trial]) -> r
             "is stored and acknowledged (SILENT)",
             all_silent,
         ),
-        ("each has an ETag that matches the damaged bytes", bool(silent) and matching == silent),
+        (
+            "each has an ETag that matches the damaged bytes",
+            bool(silent) and with_matching_etag == silent,
+        ),
         (
             "nobody notices: nothing is rejected, and no alarm is raised",
             bool(observed.scan) and not noticed,

@@ -15,24 +15,24 @@ from straybit_faults.wire import Direction
 from straybit_nodes.topology import ServiceKind, Topology
 
 DAMAGE_RATE = 0.5
-"""Share of the bodies that the faulty balancer damages.
+"""Fraction of request bodies that the faulty balancer damages.
 
 At this rate, `MIN_WRITES` writes nearly always satisfy the minimums below.
 """
 CONTROL_RATE = 0.1
-"""Share of the bodies that are controls: treated in the same way, but not changed."""
+"""Fraction of request bodies that are controls: handled like damaged ones, but left intact."""
 MIN_WRITES = 240
 """Minimum number of writes.
 
 Every third acknowledged write is read back, for a total of more than 300 requests.
-The number is kept low because a demo has one minute for four runs.
+The number is kept low because the demo must complete four runs in one minute.
 """
 MIN_DAMAGED = 24
 MIN_DAMAGED_PER_MODE = 2
 MIN_DAMAGED_WITH_CHECKSUM = 12
 """Minimum number of damaged writes with a checksum.
 
-This many are enough to trigger `bad-digest-alarm`, whatever the balancer's share of the traffic.
+This is enough to trigger `bad-digest-alarm`, regardless of the balancer's share of the traffic.
 """
 MIN_CONTROLS = 2
 OBJECT_BYTES_RANGE = (256, 4096)
@@ -40,7 +40,7 @@ OBJECT_BYTES_RANGE = (256, 4096)
 
 
 class PlannedWrite(msgspec.Struct, frozen=True):
-    """One PUT of `size` bytes to `key`, in `mode`, through `balancer`.
+    """A PUT of `size` bytes to `key`, sent through `balancer` with the client mode `mode`.
 
     `verdict` is the proxy's decision: `hit` (damage the body), `control` or `pass`.
     """
@@ -53,7 +53,7 @@ class PlannedWrite(msgspec.Struct, frozen=True):
 
     @property
     def identity(self) -> str:
-        """The request's name in receipts and logs."""
+        """The string that identifies the request in receipts and logs."""
         return f"PUT /{BUCKET}/{self.key}"
 
 
@@ -97,7 +97,7 @@ class JunePlan(msgspec.Struct, frozen=True):
 
 
 class JuneMinimums(msgspec.Struct, frozen=True, kw_only=True):
-    """The numbers of writes that a plan must reach.
+    """The minimum number of writes of each kind in a plan.
 
     `covered` counts damaged writes with a checksum.
     """
@@ -115,20 +115,20 @@ MINIMUMS = JuneMinimums()
 def june_plan(
     topology: Topology, seed: int, *, unit: str = "byte", at_least: JuneMinimums = MINIMUMS
 ) -> JunePlan:
-    """Draw the faulty balancer, and enough writes that some are damaged in every mode.
+    """Pick the faulty balancer at random, and plan enough writes to damage some in every mode.
 
-    `unit` is `byte`, as Amazon said, or `bit`, as some reports said.
+    `unit` is how much of a body is damaged: a `byte` (per Amazon) or a `bit` (per some reports).
     """
     rng = random.Random(f"june-2008/{seed}")
     balancers = names_of_kind(topology, ServiceKind.BALANCER)
     faulty = rng.choice(balancers)
     writes: list[PlannedWrite] = []
-    while len(writes) < at_least.writes or not _has_enough_damage(writes, at_least):
-        number = len(writes) // len(balancers)
+    while len(writes) < at_least.writes or not _has_enough_trials(writes, at_least):
+        round_number = len(writes) // len(balancers)
         for balancer in balancers:
-            mode = list(MODES)[number % len(MODES)]
+            mode = list(MODES)[round_number % len(MODES)]
             size = rng.randint(*OBJECT_BYTES_RANGE)
-            write = PlannedWrite(f"{mode}/{balancer}-{number}", mode, balancer, size)
+            write = PlannedWrite(f"{mode}/{balancer}-{round_number}", mode, balancer, size)
             if balancer == faulty:
                 drawn = draw(seed, Direction.UP, write.identity)
                 verdict = drawn.verdict(DAMAGE_RATE, CONTROL_RATE)
@@ -137,7 +137,7 @@ def june_plan(
     return JunePlan(faulty, seed, unit, tuple(writes))
 
 
-def _has_enough_damage(writes: list[PlannedWrite], at_least: JuneMinimums) -> bool:
+def _has_enough_trials(writes: list[PlannedWrite], at_least: JuneMinimums) -> bool:
     damaged_by_mode = Counter(write.mode for write in writes if write.verdict == "hit")
     with_checksum = sum(damaged_by_mode[mode.name] for mode in MODES.values() if mode.checksum)
     controls = sum(write.verdict == "control" for write in writes)
