@@ -75,7 +75,7 @@ class TestOnOneApplication:
         )
         assert re.fullmatch(r"db holds a wrong line = \d+\|99.99", trial.record.why)
         assert trial.record.sticky
-        with pytest.raises((TrialFailed, InvalidTrial), match="nobody noticed"):
+        with pytest.raises((TrialFailed, InvalidTrial), match="was not noticed"):
             trial.expect_detected(within_s=2)
 
     def test_a_crash_is_seen_although_the_engine_restarts_the_service(self, cluster):
@@ -131,7 +131,7 @@ class TestOnOneApplication:
         """
         with pytest.raises(FlipIdError, match="there are test:web, web:db"):
             cluster.trial(BitFlip("wbe:db", value="1"))
-        for fault, words in ((Kill("wroker"), "worker"), (FullDisk("db"), "use Kill")):
+        for fault, words in ((Kill("wroker"), "worker"), (FullDisk("db"), "Use Kill")):
             with pytest.raises(FlipIdError, match=words), cluster.fault(fault):
                 pass
         with (

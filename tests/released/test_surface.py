@@ -71,6 +71,7 @@ def broken(then: set[str], now: set[str]) -> list[str]:
 
 
 @pytest.mark.parametrize("section", surface.SECTIONS)
+@pytest.mark.timeout(300)
 def test_nothing_that_was_released_is_gone(section):
     """Every recorded fact about this section still holds."""
     now = set(surface.read_section(section).splitlines())
