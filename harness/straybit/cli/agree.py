@@ -89,7 +89,7 @@ def command(
     """Compare the outcomes of the same flips on two or more backends.
 
     Half of the flips are tried without defences.
-    Without the simulator, half of them are in requests and replies of clients.
+    If `sim` is not one of the backends, half of the flips hit S3 requests and replies.
 
     The exit code is 1 if too few outcomes agree.
     It is 2 if flips were left untried, if more than 1% of the trials are INVALID,

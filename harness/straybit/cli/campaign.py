@@ -63,7 +63,7 @@ from straybit.targets.start import find_target
     "sample_of",
     metavar="LINK/KIND",
     callback=convert(MessageSelector.parse),
-    help="Flip a random selection of its bits.",
+    help="Flip a random sample of this message's bits.",
 )
 @option("--margin", default="5%", callback=convert(read_share), help="Margin of error of a sample.")
 @option(
@@ -89,7 +89,7 @@ from straybit.targets.start import find_target
     "stops",
     multiple=True,
     metavar="OUTCOME[=N]",
-    help="Stop at the first, or the N-th, trial with this outcome.",
+    help="Stop after N trials with this outcome (default: 1).",
 )
 @time_option
 @option(
@@ -102,7 +102,7 @@ from straybit.targets.start import find_target
     "--baseline",
     type=click.Path(path_type=Path),
     metavar="MAP",
-    help="Fail only for bits that are not dangerous in this map.",
+    help="Fail only for dangerous bits that this map does not list.",
 )
 @rebuild_option
 @out_option
