@@ -59,6 +59,9 @@ def test_a_service_that_is_late_holds_nothing_wrong(shop, looks, outcome):
     with trial(shop) as one:
         one.expect_outcome(outcome)
     assert (one.record.why == "till fell behind and did not catch up") == (outcome == "HANG")
+    if outcome == "HANG":
+        with pytest.raises(TrialFailed, match="till is behind"):
+            one.expect_recovered()
 
 
 @pytest.mark.parametrize(
