@@ -41,7 +41,7 @@ STRAYBIT = Project(
         *(f"harness/straybit/targets/reference/{name}.py" for name in REFERENCE),
         *(f"harness/straybit/campaign/reference/{name}.py" for name in ("agreement", "player")),
     ),
-    leaves_out=r"/(__init__|map_page|map_words|testing|executors|worker)\.py$",
+    leaves_out=r"/(__init__|map_page|map_words|old_botocore|testing|executors|worker)\.py$",
     tests=(
         *(f"tests/unit/test_{name}.py" for name in ("outcome", "stats")),
         "tests/unit/experiment",

@@ -13,7 +13,9 @@ from straybit.backends.processes.fork_server import LazyForkServer
 from straybit.campaign.space import RecordedMessage, describe_message
 from straybit.campaign.spec import MessageSelector, NeverCameError, TrialSpec, describe_unseen
 from straybit.capture.messages import CapturedMessage, TrafficReader
-from straybit.experiment.model import Probe
+from straybit.experiment.confirm import happens_again
+from straybit.experiment.loop import run_attempts
+from straybit.experiment.model import Attempts, Probe
 from straybit.experiment.trials import PlannedTrial, TrialDriver
 from straybit.journal.records import Trial as Record
 from straybit.journal.records import TrialKind
@@ -133,25 +135,54 @@ def attribute_effect(
     The result is empty if there were no suspects, or no effect.
     `play_alone` runs a trial on a new system, and watches it for a number of seconds.
     """
+    return run_attempts(_NewSystemDriver(play_alone), _find_cause(played, until))
+
+
+class _WatchedTrial(msgspec.Struct, frozen=True):
+    """A trial, and for how many more seconds to watch its system."""
+
+    spec: TrialSpec
+    watch_s: float = 0.0
+
+
+class _NewSystemDriver:
+    """A driver that runs each trial on a new system."""
+
+    def __init__(self, play_alone: Callable[[TrialSpec, float], Record]) -> None:
+        self._play_alone = play_alone
+
+    def run(self, probe: Probe[_WatchedTrial]) -> Record:
+        return self._play_alone(probe.fault.spec, probe.fault.watch_s)
+
+
+def _find_cause(
+    played: Sequence[PlayedTrial], until: float
+) -> Attempts[_WatchedTrial, Record, tuple[Record, ...]]:
+    """The judge behind `attribute_effect`."""
     *earlier, last = played
+    target = last.spec.setup.target
     suspects = [trial for trial in earlier if trial.record.kind is TrialKind.FAULT]
     if last.record.outcome not in DANGEROUS:
         suspects = [trial for trial in suspects if trial.record.outcome is HARMLESS]
     if last.record.outcome in (Outcome.INVALID, HARMLESS) or not suspects:
         return ()
 
-    repeated = play_alone(last.spec, 0.0)
+    def is_at_least_as_bad(record: Record) -> bool:
+        return record.outcome.rank <= last.record.outcome.rank
+
+    probe = Probe(target, _WatchedTrial(last.spec))
+    is_confirmed, repeated = yield from happens_again(probe, last.record, is_at_least_as_bad)
     if repeated.outcome is Outcome.INVALID:
         doubt = (
             "an earlier flip may be the cause; "
             f"on a new system, the trial was INVALID ({repeated.why})"
         )
         return (_add_doubt(last.record, doubt),)
-    if repeated.outcome.rank <= last.record.outcome.rank:  # at least as bad as before
+    if is_confirmed:
         return (repeated,)
 
     for suspect in reversed(suspects):
-        alone = play_alone(suspect.spec, until - suspect.began)
+        alone = yield Probe(target, _WatchedTrial(suspect.spec, until - suspect.began))
         if alone.outcome not in (Outcome.INVALID, HARMLESS, suspect.record.outcome):
             return alone, repeated
     effect = (

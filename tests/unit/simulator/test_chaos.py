@@ -171,3 +171,36 @@ def test_a_natural_mistake_gets_one_sentence(cluster, fault, options, error, mes
     """The message says what to write instead."""
     with pytest.raises(error, match=message):
         cluster().trial(fault, **options)
+
+
+@pytest.mark.parametrize(
+    ("defences", "by", "reason"),
+    [
+        ("gossip-crc", "md5", "The defence content-checksum is off, so"),
+        ("gossip-crc", "content-checksum", "The defence content-checksum is off."),
+        ("all", "scrub", None),
+        ("all", "sha256", None),
+    ],
+)
+def test_a_failure_says_why_a_check_could_not_notice(cluster, defences, by, reason):
+    """There is no such line if the check was on and the clients sent its checksum."""
+    running = cluster(defences=parse_defences(defences))
+    with pytest.raises(TrialFailed, match=f"{by} did not notice") as failure:
+        with running.trial(UPLOAD) as trial:
+            trial.expect_detected(by=by, within_s=0.1)
+    second_line = str(failure.value).splitlines()[1]
+    assert second_line.startswith(reason or "flip: ")
+
+
+def test_a_balancer_that_was_taken_out_gets_no_more_uploads(cluster):
+    """The cluster recovers while the balancer is still faulty."""
+    running = cluster(TWO_BALANCERS, defences=ALL)
+    with running.trial(FaultyBalancer("lb-2"), checksum="md5") as trial:
+        with running.expect_recovery():
+            alarm = trial.expect_alarm()
+            running.take_out(alarm.culprit)
+        damaged = len(running.proxy.receipts())
+        trial.watch(0.1)
+    assert (alarm.name, alarm.culprit) == ("bad-digest-alarm", "lb-2")
+    assert 0 < alarm.at_s < 5
+    assert len(trial.record.receipts) == damaged

@@ -47,3 +47,8 @@ def test_a_budget_in_a_command_is_read_back_unchanged(seconds):
     assert [*map(parse_budget, format_budgets({**BUDGETS, "staged": seconds}))] == [
         ("staged", seconds)
     ]
+
+
+def test_a_duration_without_a_name_sets_all_budgets():
+    """A later budget with a name overrides it."""
+    assert budgets_with(["10ms", "staged=1s"]) == {"detected": 0.01, "recovered": 0.01, "staged": 1}

@@ -1,0 +1,88 @@
+"""Measuring a recovery: when the clock stops, and when a busy machine excuses a missed budget."""
+
+from contextlib import nullcontext
+from types import SimpleNamespace
+
+import pytest
+
+from straybit.trial.errors import InvalidTrial, TrialFailed
+from straybit.trial.recovery import expect_recovery
+
+PROBE_S = 0.01
+BUSY = {"excuse": "other programs took 80% of the processors"}
+FULL = {"overload": "the processors were fully busy for 4 s"}
+
+
+@pytest.fixture
+def measure(cluster):
+    """Measure a system that is broken for `broken_s`, and return the recorded recoveries."""
+
+    def _measure(broken_s, *, budget_s=1.0, repair=lambda: None, **about_host):
+        clock = cluster.clock
+        host = SimpleNamespace(**{"excuse": "", "overload": "", "late_s": 0.0, **about_host})
+        backend = SimpleNamespace(clock=clock, watch_host=lambda: nullcontext(host))
+        healthy_at = clock.now() + broken_s
+
+        def probe():
+            problems = ["db is down", "web is slow"] if clock.now() < healthy_at else []
+            clock.pause(PROBE_S)
+            return problems
+
+        options = {"test": "t", "budget_s": budget_s, "on_measured": _measure.recorded.append}
+        with expect_recovery(backend, probe, **options):
+            repair()
+        return _measure.recorded
+
+    _measure.recorded = []
+    return _measure
+
+
+def test_the_clock_stops_at_the_end_of_the_first_healthy_probe(measure):
+    """Even a repair that works at once takes the time of one probe."""
+    (recovery,) = measure(PROBE_S / 2)
+    assert recovery.took_s == pytest.approx(PROBE_S)
+    assert (recovery.test, recovery.problem, recovery.budget_s) == ("t", "db is down", 1.0)
+
+
+@pytest.mark.parametrize(
+    ("broken_s", "host", "error"),
+    [
+        (1.5, {}, TrialFailed),
+        (1.5, BUSY, InvalidTrial),
+        (3.5, FULL, InvalidTrial),
+        (4.5, BUSY, TrialFailed),
+        (4.5, {**BUSY, "late_s": 1.0}, InvalidTrial),
+        (100, {}, TrialFailed),
+        (100, FULL, TrialFailed),
+        (100, BUSY, InvalidTrial),
+    ],
+)
+def test_a_busy_machine_excuses_only_a_moderate_delay(measure, broken_s, host, error):
+    """A recovery without a verdict is not recorded."""
+    with pytest.raises(error, match="the budget is 1 s"):
+        measure(broken_s, **host)
+    assert len(measure.recorded) == (error is TrialFailed)
+
+
+def test_a_recovery_in_time_counts_on_a_busy_machine(measure):
+    """Load cannot make a recovery faster."""
+    (recovery,) = measure(0.5, **BUSY)
+    assert recovery.is_in_time
+
+
+@pytest.mark.parametrize(("budget_s", "waited"), [(1.0, "10 s"), (20.0, "40 s")])
+def test_the_wait_is_twice_the_budget_or_the_default_budget(measure, budget_s, waited):
+    """The failure says what is still wrong."""
+    with pytest.raises(TrialFailed, match=f"did not recover within {waited}; .*: db is down$"):
+        measure(100, budget_s=budget_s)
+
+
+@pytest.mark.parametrize(("host", "error"), [({}, TrialFailed), (BUSY, InvalidTrial)])
+def test_a_repair_that_fails_on_a_busy_machine_has_no_verdict(measure, host, error):
+    """Its own time limits may be the cause."""
+
+    def repair():
+        raise TrialFailed("the restore failed")
+
+    with pytest.raises(error, match="the restore failed"):
+        measure(0.5, repair=repair, **host)
