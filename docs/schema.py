@@ -20,6 +20,9 @@ def result_schema() -> dict[str, Any]:
     for definition in schema["$defs"].values():
         if "properties" in definition:
             definition.pop("description", None)
+        elif "description" in definition:
+            # Only the summary: Python 3.13 removes the indentation of a docstring's other lines.
+            definition["description"] = definition["description"].partition("\n")[0]
     schema["$defs"]["RunResult"]["properties"]["schema"] = {"const": SCHEMA}
     return {
         "$schema": "https://json-schema.org/draft/2020-12/schema",
