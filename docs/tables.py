@@ -8,12 +8,14 @@ so that pages are complete wherever they are read.
 import ast
 import re
 from collections.abc import Callable, Iterable
+from importlib.metadata import entry_points
 from pathlib import Path
 
 from straybit import pytest_plugin
 from straybit.check.pytest.options import CHECK_OPTIONS
 from straybit.outcome import DANGEROUS, TABLE
-from straybit_faults.wires import find_wire, wire_names
+from straybit_faults.wires import find_wire
+from straybit_faults.wires.registry import GROUP
 
 DOCS = Path(__file__).parent
 MAX_KINDS = 9
@@ -57,9 +59,9 @@ def outcomes() -> str:
 
 
 def wires() -> str:
-    """Every wire with its messages, or the first of them."""
+    """Every installed wire with its first messages; not those that a test has added."""
     rows = []
-    for name in wire_names():
+    for name in sorted(entry_points(group=GROUP).names):
         kinds = [f"`{kind}`" for kind in find_wire(name).kinds]
         if len(kinds) > MAX_KINDS:
             kinds[MAX_KINDS:] = ["..."]
