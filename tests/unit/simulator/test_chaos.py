@@ -6,6 +6,7 @@ import pytest
 
 from straybit import BitFlip, FaultyBalancer, InvalidTrial, Kill, Toxic, TrialFailed
 from straybit.report.facts import seconds
+from straybit.targets.reference.alarms import _subtract
 from straybit.trial.errors import UnknownCheckError
 from straybit_faults.flip import FlipIdError
 from straybit_nodes.defences import parse_defences
@@ -204,3 +205,20 @@ def test_a_balancer_that_was_taken_out_gets_no_more_uploads(cluster):
     assert (alarm.name, alarm.culprit) == ("bad-digest-alarm", "lb-2")
     assert 0 < alarm.at_s < 5
     assert len(trial.record.receipts) == damaged
+
+
+def test_a_trial_sees_the_alarms_of_gossip_nodes(cluster):
+    """Exchanges that keep failing make their sender name the peer."""
+    running = cluster(Topology.gossip_only(3), defences=ALL)
+    assert running.control("gossip-1").exchange("gossip-2").ok  # it ignores peers never reached
+    with running.trial(Toxic("reset_peer", "gossip-1:gossip-2", timeout=0)) as trial:
+        alarm = trial.expect_alarm()
+    assert (alarm.name, alarm.culprit) == ("gossip-alarm", "gossip-2")
+
+
+@pytest.mark.parametrize(
+    ("now", "since"), [((30, 5), (10, 0)), ((30, 15), (10, 10)), ((3, 1), (3, 1))]
+)
+def test_an_alarm_counts_from_the_start_of_its_trial(now, since):
+    """A balancer whose counts went down was restarted, so all of them are new."""
+    assert _subtract(now, (20, 5)) == since
