@@ -45,6 +45,7 @@ STRAYBIT = Project(
     tests=(
         *(f"tests/unit/test_{name}.py" for name in ("outcome", "stats")),
         "tests/unit/experiment",
+        "tests/unit/systems/test_settle.py",
         "tests/unit/journal",
         *(f"tests/unit/report/test_{name}.py" for name in ("result", "texts", "page")),
         *("tests/unit/scenarios", "tests/unit/trial", "tests/unit/campaign", "tests/unit/workload"),

@@ -5,8 +5,10 @@ checksums by name, a faulty balancer, alarms and measured recovery.
 import pytest
 
 from straybit import BitFlip, FaultyBalancer, InvalidTrial, Kill, Toxic, TrialFailed
+from straybit.journal.result import fold
 from straybit.report.facts import seconds
 from straybit.targets.reference.alarms import _subtract
+from straybit.targets.reference.system import ClusterSystem
 from straybit.trial.errors import UnknownCheckError
 from straybit_faults.flip import FlipIdError
 from straybit_nodes.defences import parse_defences
@@ -222,3 +224,27 @@ def test_a_trial_sees_the_alarms_of_gossip_nodes(cluster):
 def test_an_alarm_counts_from_the_start_of_its_trial(now, since):
     """A balancer whose counts went down was restarted, so all of them are new."""
     assert _subtract(now, (20, 5)) == since
+
+
+@pytest.mark.parametrize(
+    ("faulty", "used"), [("lb-2", {"lb-2", "lb-3"}), ("lb-1", {"lb-1", "lb-2", "lb-3"})]
+)
+def test_a_faulty_balancer_is_compared_with_those_of_its_region(cluster, faulty, used):
+    """If it is alone there, the trial uses all balancers."""
+    running = cluster(TWO_BALANCERS, defences=ALL)
+    with running.trial(FaultyBalancer(faulty)):
+        pass
+    requests = running.observers.seen("request")
+    assert {line.source for line in requests if "-trial/" in line.fields["target"]} == used
+
+
+def test_a_recovery_is_measured_by_the_tests_own_probe(cluster):
+    """With `straybit_steady`, only that function decides whether the cluster works."""
+    running = cluster(Topology.gossip_only(2))
+    problems = ["the shop is closed"]
+    running.system = ClusterSystem(running, steady=lambda _: problems)
+    with running.expect_recovery():
+        problems.clear()
+    (recovery,) = running.system.trials.recoveries
+    assert recovery.problem == "the shop is closed"
+    assert fold([recovery]).recoveries == (recovery,)
