@@ -210,12 +210,21 @@ def test_a_balancer_that_was_taken_out_gets_no_more_uploads(cluster):
 
 
 def test_a_trial_sees_the_alarms_of_gossip_nodes(cluster):
-    """Exchanges that keep failing make their sender name the peer."""
+    """Exchanges that keep failing make their sender name the peer, but only in their own trial."""
     running = cluster(Topology.gossip_only(3), defences=ALL)
     assert running.control("gossip-1").exchange("gossip-2").ok  # it ignores peers never reached
     with running.trial(Toxic("reset_peer", "gossip-1:gossip-2", timeout=0)) as trial:
         alarm = trial.expect_alarm()
     assert (alarm.name, alarm.culprit) == ("gossip-alarm", "gossip-2")
+    with pytest.raises(TrialFailed, match="no alarm"), running.trial(VERSION) as later:
+        later.expect_alarm(within_s=0.1)
+
+
+def test_an_alarm_proves_nothing_without_its_fault(cluster):
+    """If no message matched, the trial is an error, not a failure."""
+    never = BitFlip("gossip-1:gossip-2", value="no message has this text")
+    with pytest.raises(InvalidTrial), cluster(Topology.gossip_only(2)).trial(never) as trial:
+        trial.expect_alarm()
 
 
 @pytest.mark.parametrize(
