@@ -139,8 +139,9 @@ def test_chunked_replies_are_exchanged_whole(upstream: Any, proxy: Any) -> None:
         client.sendall(request("/b/k"))
         read(server, len(request("/b/k")))
     for (_, server), answer in zip(pairs, replies, strict=True):
-        server.sendall(answer[:50])
-        server.sendall(answer[50:])
+        for piece in (answer[:50], answer[50:]):
+            server.sendall(piece)
+            proxy.traffic()  # returns when the proxy has read the piece
     for (client, _), answer in zip(pairs, reversed(replies), strict=True):
         assert read(client, len(answer)) == answer
     assert exchange(*pairs[0], request("/b/k"), chunked(b"next")) == chunked(b"next")
