@@ -304,29 +304,37 @@ class ProxyServer:
         if (document := rest.pop("json", None)) is not None:  # urllib3 1.26 has no such argument
             rest["body"] = dumps(document).encode()
             rest["headers"] = {"Content-Type": "application/json"}
-        address = format_address(self.host.strip("[]"), self.port)
-        where = f"proxy server {address}: {method.upper()} {path}"
-        if time.monotonic() - self._last_call > MAX_IDLE_S:
-            self._http.clear()
-        self._last_call = time.monotonic()
+        where = f"{self._describe()}: {method.upper()} {path}"
+        status, data = self._request(method.upper(), path, where, **rest)
+        if status >= 400:
+            shown_status = "" if status in REFUSALS else f"{status} "
+            raise ProxyError(f"{where}: {shown_status}{error_text(data)}")
         try:
-            url = f"http://{address}{path}"
-            response = self._http.request(
-                method.upper(), url, timeout=TIMEOUT_S, retries=_ONCE, **rest
-            )
-        except urllib3.exceptions.TimeoutError as error:
-            raise ProxyError(f"{where}: no answer within {TIMEOUT_S:g} s") from error
-        except urllib3.exceptions.HTTPError as error:
-            raise ProxyError(f"{where}: cannot be reached ({error}); is it running?") from error
-        if response.status >= 400:
-            status = "" if response.status in REFUSALS else f"{response.status} "
-            raise ProxyError(f"{where}: {status}{error_text(response.data)}")
-        try:
-            return answer(response.data) if answer is not None else None  # type: ignore[return-value]
+            return answer(data) if answer is not None else None  # type: ignore[return-value]
         except msgspec.MsgspecError as error:
             raise ProxyError(
                 f"{where}: the answer does not match Toxiproxy's API ({error})"
             ) from error
+
+    def _describe(self) -> str:
+        return f"proxy server {self._api_address()}"
+
+    def _api_address(self) -> str:
+        return format_address(self.host.strip("[]"), self.port)
+
+    def _request(self, method: str, path: str, where: str, **rest: Any) -> tuple[int, bytes]:  # noqa: ANN401 - see `_call`
+        """Return the status and body of the response. Errors begin with `where`."""
+        if time.monotonic() - self._last_call > MAX_IDLE_S:
+            self._http.clear()
+        self._last_call = time.monotonic()
+        try:
+            url = f"http://{self._api_address()}{path}"
+            response = self._http.request(method, url, timeout=TIMEOUT_S, retries=_ONCE, **rest)
+        except urllib3.exceptions.TimeoutError as error:
+            raise ProxyError(f"{where}: no answer within {TIMEOUT_S:g} s") from error
+        except urllib3.exceptions.HTTPError as error:
+            raise ProxyError(f"{where}: cannot be reached ({error}); is it running?") from error
+        return response.status, response.data
 
 
 def quote_name(name: str) -> str:

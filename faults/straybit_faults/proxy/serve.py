@@ -80,14 +80,11 @@ def run_proxy(
             add_wire(wire)
     except UnknownWireError as error:
         raise ProxyStartError(str(error)) from error
-    # Log nothing: a full stderr pipe would block the proxy.
-    logging.getLogger().addHandler(logging.NullHandler())
     with ExitStack() as stack:
         for number in _SIGNALS:
             stack.callback(signal.signal, number, signal.getsignal(number))
         listener = stack.enter_context(_bind(host, port))
-        _raise_descriptor_limit()
-        sys.setswitchinterval(_SWITCH_S)
+        prepare_process()
         loop = Loop()
         stack.callback(loop.close)
         server = Server(loop, seed=seed)
@@ -108,6 +105,14 @@ def run_proxy(
             _announce(server, listener, printer, verbose=verbose)
         stack.callback(api.stop)
         loop.run()
+
+
+def prepare_process() -> None:
+    """Change the settings of the interpreter and the limits of the process to suit a proxy."""
+    # Log nothing: a full stderr pipe would block the proxy.
+    logging.getLogger().addHandler(logging.NullHandler())
+    _raise_descriptor_limit()
+    sys.setswitchinterval(_SWITCH_S)
 
 
 def _announce(server: Server, listener: socket.socket, console: Console, *, verbose: bool) -> None:

@@ -164,6 +164,26 @@ class TcpProxy(Proxy):
             self.event("full" if is_full else "refused", connection=number, reason=reason)
             client.close()
             return
+        self._carry(client, upstream, number, source, left)
+
+    def adopt(self, client: socket.socket, upstream: socket.socket, *, source: str) -> int:
+        """Carry a connection whose sockets were opened elsewhere, and return its number."""
+        for sock in (client, upstream):
+            sock.setblocking(False)
+            sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        number = self.number
+        self.number += 1
+        self._carry(client, upstream, number, source, ())
+        return number
+
+    def _carry(
+        self,
+        client: socket.SocketType,
+        upstream: socket.SocketType,
+        number: int,
+        source: str,
+        left: tuple[str, ...],
+    ) -> None:
         connection = TcpConnection(
             self, client, upstream, number, source, self.gone, self.dial, left
         )

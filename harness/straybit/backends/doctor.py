@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import shutil
 import sys
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import Any
 
 import msgspec
@@ -14,7 +14,6 @@ from straybit.backends.containers.engine import (
     OLDEST_COMPOSE,
     Engine,
     compose_version,
-    explain_no_proxies,
     explain_other_clock,
     find_engine,
     is_older,
@@ -35,9 +34,12 @@ class Finding(msgspec.Struct, frozen=True):
     help: str = ""
 
 
-def examine() -> tuple[Finding, ...]:
+EngineCheck = Callable[[Engine], Finding]
+
+
+def examine(*extra_checks: EngineCheck) -> tuple[Finding, ...]:
     """Run all checks. A missing program is reported in the result and raises no exception."""
-    return (_check_python(), *_check_docker())
+    return (_check_python(), *_check_docker(extra_checks))
 
 
 def _check_python() -> Finding:
@@ -48,7 +50,7 @@ def _check_python() -> Finding:
     return Finding("process", "python", True, f"{version} on {sys.platform}", note)
 
 
-def _check_docker() -> tuple[Finding, ...]:
+def _check_docker(extra_checks: Sequence[EngineCheck]) -> tuple[Finding, ...]:
     client = shutil.which("docker")
     if client is None:
         return (Finding("docker", "client", False, "no `docker` on the path", "install Docker"),)
@@ -59,11 +61,7 @@ def _check_docker() -> tuple[Finding, ...]:
     except BackendError as error:
         return (*findings, _failure_from("engine", str(error)))
     try:
-        engine_findings = list(_check_engine(engine))
-        if not compose.ok:  # without the plugin, no compose application can run
-            engine_findings = [
-                finding for finding in engine_findings if finding.backend != "compose"
-            ]
+        engine_findings = [*_check_engine(engine), *(check(engine) for check in extra_checks)]
         return (*findings, *engine_findings, *_check_images(engine))
     except BackendError as error:
         return (*findings, Finding("docker", "engine", False, str(error), "restart the engine"))
@@ -96,12 +94,8 @@ def _check_engine(engine: Engine) -> Iterator[Finding]:
     if any("rootless" in option for option in security_options):
         yield _check_rootless(info)
 
-    supported = "`straybit follow` and trials work"
     if clock_problem := explain_other_clock(info):
         yield _failure_from("clock", clock_problem)
-        supported = "`straybit follow` works, but no trials"
-    obstacle = explain_no_proxies(engine)
-    yield Finding("compose", "your own application", not obstacle, obstacle or supported)
 
 
 def _check_rootless(info: Mapping[str, Any]) -> Finding:

@@ -156,6 +156,11 @@ class ExitTracker:
         with self._mutex:
             self._states[name].paused = paused
 
+    def forget_exits(self) -> None:
+        """Empty the list of unexpected exits."""
+        with self._mutex:
+            self._exits.clear()
+
     def closing(self) -> None:
         """Record that everything is about to be stopped."""
         with self._mutex:

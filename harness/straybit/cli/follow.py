@@ -15,6 +15,7 @@ from rich.text import Text
 
 from straybit.backends.signals import interruption
 from straybit.capture.allowlist import HostAllowlist
+from straybit.cli._applications import application_options, may_restart_option, say
 from straybit.cli._errors import one_line
 from straybit.cli._options import F, convert, is_given, seed_option, time_option
 from straybit.experiment.command import require_program
@@ -30,6 +31,7 @@ from straybit.journal.file import JOURNAL, Journal
 from straybit.journal.records import Error, Interrupted, Verdict
 from straybit.journal.result import RunResult, exit_code
 from straybit.quoting import gate
+from straybit.targets.compose.choice import ApplicationChoice
 from straybit.targets.compose.hints import Hints
 from straybit_faults.client import ProxyError
 
@@ -59,9 +61,7 @@ def _option_by_service(name: str, metavar: str, help_text: str) -> Callable[[F],
 
 
 @click.command("follow", short_help="find out where a value could change without anybody noticing")
-@click.option(
-    "-f", "--file", "files", multiple=True, metavar="FILE", help="Compose file; can be repeated."
-)
+@application_options
 @click.option(
     "--follow",
     "value",
@@ -81,6 +81,7 @@ def _option_by_service(name: str, metavar: str, help_text: str) -> Callable[[F],
 @click.option(
     "--may-damage", multiple=True, metavar="HOST", help="Allow flips to servers on this other host."
 )
+@may_restart_option
 @click.option(
     "--baseline",
     type=click.Path(path_type=Path, exists=True, dir_okay=False),
@@ -101,12 +102,15 @@ def _option_by_service(name: str, metavar: str, help_text: str) -> Callable[[F],
 @click.argument("test", nargs=-1, required=True, metavar="-- COMMAND...")
 def command(
     files: tuple[str, ...],
+    containers: tuple[str, ...],
+    labels: tuple[str, ...],
     value: str | None,
     through: tuple[str, ...],
     reset: tuple[tuple[str, str], ...],
     state: tuple[tuple[str, str], ...],
     notices: tuple[tuple[str, str], ...],
     may_damage: tuple[str, ...],
+    may_restart: tuple[str, ...],
     baseline: Path | None,
     repeat: str | None,
     seed: int,
@@ -120,19 +124,26 @@ def command(
     \b
     straybit follow -- npm run e2e
     straybit follow --follow 19.99 -- pytest tests/e2e
+    straybit follow --container web --container db -- npm run e2e
     straybit follow --through DATABASE_URL --through REDIS_URL -- npm test
 
-    The compose file is not changed, and the application runs as before when this command has ended.
+    Proxies are attached to the running containers, and removed when this command ends.
     """  # noqa: D301 - click looks for the character \b, after which it wraps no lines
     gate.learn_environment(os.environ.items())
-    hints = Hints(dict(reset), dict(state), dict(notices), may_damage)
-    options = FollowOptions(
-        test=test, files=files, through=through, hints=hints, value=value, seed=seed, repeat=repeat
-    )
+    hints = Hints(dict(reset), dict(state), dict(notices), may_damage, may_restart=may_restart)
     if repeat and not is_given("out"):
         out = REPEAT_FOLDER
     with one_line():
         _remove_old_files(out, keep=baseline)
+        options = FollowOptions(
+            test=test,
+            application=ApplicationChoice(files, containers, labels),
+            through=through,
+            hints=hints,
+            value=value,
+            seed=seed,
+            repeat=repeat,
+        )
         _check_options(options, baseline)
         earlier = None if baseline is None else read_route(baseline)
         out.mkdir(parents=True, exist_ok=True)
@@ -145,7 +156,7 @@ def command(
             _print_route(out, other_values, prints_json=prints_json)
     for expectation in result.expectations:
         if not expectation.met:
-            _say(f"FAILED: {expectation.detail}")
+            say(f"FAILED: {expectation.detail}")
     if result.verdict is Verdict.NO_VERDICT:
         raise click.UsageError(" ".join(result.reasons))
     sys.exit(exit_code(result.verdict))
@@ -166,10 +177,11 @@ def _check_options(options: FollowOptions, baseline: Path | None) -> None:
     """Raise ValueError if the options contradict each other, or if the test cannot be run."""
     require_program(options.test[0])
     hints = options.hints
-    if options.through and (options.files or hints.reset or hints.state or hints.notices):
+    needs_containers = hints.reset or hints.state or hints.notices or hints.may_restart
+    if options.through and (needs_containers or options.application != ApplicationChoice()):
         raise ValueError(
-            "--file, --reset, --state and --notices need containers. "
-            "They cannot be used with --through."
+            "--file, --container, --label, --reset, --state, --notices and --may-restart "
+            "need containers. They cannot be used with --through."
         )
     if options.repeat and baseline is not None:
         raise ValueError("--baseline compares all hops. It cannot be used with --repeat.")
@@ -214,14 +226,14 @@ def _follow(options: FollowOptions, recorder: BaselineRecorder, time_s: float | 
             tracer.follow(best, recorder, seed=options.seed, time_s=time_s, only=options.repeat)
             return others
     except ProxyError as error:
-        raise TraceError(f"{error}. Try again when the machine is less busy.") from error
+        raise TraceError(f"The run broke off: {error}. Try again.") from error
 
 
 def _open_subject(options: FollowOptions) -> AbstractContextManager[ValueTracer]:
     if options.through:
         allowlist = HostAllowlist(options.hints.may_damage)
-        return through_servers(options.test, options.through, allowlist, _say)
-    return through_containers(options.test, options.files, options.hints, _say)
+        return through_servers(options.test, options.through, allowlist, say)
+    return through_containers(options.test, options.application, options.hints, say)
 
 
 def _write_files(folder: Path, baseline: Path | None) -> RunResult:
@@ -252,7 +264,3 @@ def _print_route(folder: Path, other_values: Sequence[str], *, prints_json: bool
     lines += ["", f"Report: {folder / 'report.html'}"]
     for line in lines:
         click.echo(gate.quote(line))
-
-
-def _say(text: str) -> None:
-    click.echo(gate.quote(text), err=True)

@@ -1,40 +1,109 @@
-"""`straybit links`: list which service of a compose application calls which."""
+"""`straybit links`: list which service of an application calls which."""
 
 from __future__ import annotations
 
+from collections import Counter
+from collections.abc import Mapping, Sequence
 from contextlib import closing
 
 import click
 
 from straybit.backends.containers.engine import find_engine
+from straybit.cli._applications import application_options, may_restart_option, say
 from straybit.cli._errors import one_line
+from straybit.experiment.command import require_program
+from straybit.experiment.rerun import BASELINE_LIMIT_S
 from straybit.quoting import gate
 from straybit.targets.compose.application import Application
-
-
-@click.command("links", short_help="list which service of a compose application calls which")
-@click.option(
-    "-f", "--file", "files", multiple=True, metavar="FILE", help="Compose file; can be repeated."
+from straybit.targets.compose.choice import ApplicationChoice
+from straybit.targets.compose.errors import FailingTestError
+from straybit.targets.compose.group import ContainerGroup
+from straybit.targets.compose.hints import Hints
+from straybit.targets.compose.links import ComposeLink
+from straybit.targets.compose.session import (
+    Session,
+    behind_proxies,
+    command_as_test,
+    read_hints,
 )
-@click.option("--watch", is_flag=True, help="List the connections of running containers instead.")
-def command(files: tuple[str, ...], watch: bool) -> None:
-    """List which service of a compose application calls which, with the evidence for each link."""
-    with one_line(), closing(find_engine(any_clock=True)) as engine:
-        application = Application(engine, files)
-        if watch:
-            counts = application.connections()
-            reasons = {link: _count_connections(count) for link, count in counts.items()}
-        else:
-            reasons = application.links()
+from straybit.targets.compose.traffic import ComposeTraffic, link_ends
+from straybit_faults.client import ProxyError
 
-    if not reasons and watch:
-        click.echo("No service is connected to another one.")
-    elif not reasons:
-        click.echo("No service calls another one. Try --watch while the application runs.")
+
+@click.command("links", short_help="list which service of an application calls which")
+@application_options
+@may_restart_option
+@click.option("--watch", is_flag=True, help="List the connections that are open now.")
+@click.argument("test", nargs=-1, metavar="[-- COMMAND...]")
+def command(
+    files: tuple[str, ...],
+    containers: tuple[str, ...],
+    labels: tuple[str, ...],
+    may_restart: tuple[str, ...],
+    watch: bool,
+    test: tuple[str, ...],
+) -> None:
+    """List the links that COMMAND uses, or else those that the compose file suggests.
+
+    With a COMMAND, proxies are attached as for `straybit follow`, and the command runs a few times.
+    No bit is flipped.
+    """
+    with one_line(ProxyError):
+        choice = ApplicationChoice(files, containers, labels)
+        if watch and test:
+            raise ValueError("--watch looks at open connections. It cannot be used with a command.")
+        if test:
+            require_program(test[0])
+        with closing(find_engine(any_clock=True)) as engine:
+            application = choice.find(engine)
+            if test:
+                _print_used(application, test, Hints(may_restart=may_restart))
+            elif not isinstance(application, Application):
+                raise ValueError("--container and --label need a command: add -- COMMAND.")
+            elif watch:
+                counts = application.connections()
+                reasons = {link: _count(count, "connection") for link, count in counts.items()}
+                _print(reasons, "No service is connected to another one.")
+            else:
+                guesses = application.guess_links()
+                reasons = {link: f"guessed from {reason}" for link, reason in guesses.items()}
+                _print(reasons, "The compose file shows no links.")
+                say("To see the real links, run `straybit links -- COMMAND` with your test.")
+
+
+def _print_used(application: ContainerGroup, test: Sequence[str], overrides: Hints) -> None:
+    hints = read_hints(application, overrides, say)
+    run_test = command_as_test(test)
+    with behind_proxies(application, hints, run_test, say=say, show_progress=say) as session:
+
+        def count_messages() -> Counter[str]:
+            traffic = ComposeTraffic(session.proxies.server)
+            session.services.reset()
+            traffic.exchange()
+            if failure := run_test(BASELINE_LIMIT_S):
+                raise FailingTestError(failure)
+            return Counter(message.link for message in traffic.exchange().messages)
+
+        reasons = _describe_links(session, session.repeat_if_excused(count_messages))
+        _print(reasons, "The command used no link.")
+
+
+def _describe_links(session: Session, messages: Mapping[str, int]) -> dict[ComposeLink, str]:
+    reasons = dict.fromkeys(session.proxies.unproxied_links(), "no proxy is on this link")
+    for name, proxy in session.proxies.server.proxies().items():
+        if name in messages:
+            port = int(proxy.upstream.rpartition(":")[2])
+            reasons[ComposeLink(*link_ends(name), port)] = _count(messages[name], "message")
+    return reasons
+
+
+def _print(reasons: Mapping[ComposeLink, str], if_none: str) -> None:
+    if not reasons:
+        click.echo(if_none)
     width = max((len(str(link)) for link in reasons), default=0)
     for link, reason in sorted(reasons.items()):
         click.echo(gate.quote(f"{link!s:<{width}}  {reason}"))
 
 
-def _count_connections(count: int) -> str:
-    return "1 connection" if count == 1 else f"{count} connections"
+def _count(count: int, noun: str) -> str:
+    return f"1 {noun}" if count == 1 else f"{count} {noun}s"

@@ -13,6 +13,7 @@ from straybit.follow.errors import TraceError
 from straybit.follow.route import Contents, common_contents, contents_of, find_places, values_of
 from straybit.follow.spelling import find_value
 from straybit.quoting import gate
+from straybit.targets.compose.errors import FailingTestError
 from straybit.targets.compose.traffic import TEST, ends_of
 
 IDLE_S = 1.0
@@ -44,7 +45,7 @@ class Baseline:
 
 
 def record_baseline(driver: FollowDriver, idle_s: float = IDLE_S) -> Baseline:
-    """Record the baseline runs. Raises TraceError if the test fails or no proxy sees a message."""
+    """Record the baseline runs. Raises FailingTestError, and TraceError if there is no traffic."""
     services = driver.services
     driver.network.exchange()  # discards the traffic of the application's start
     idle = _listen(driver, idle_s)
@@ -57,9 +58,7 @@ def record_baseline(driver: FollowDriver, idle_s: float = IDLE_S) -> Baseline:
     for _ in range(BASELINE_RUNS):
         run = driver.run_without_flip()
         if run.failure is not None:
-            raise TraceError(
-                f"The test does not pass without a flip: {run.failure}. Make it pass every time."
-            )
+            raise FailingTestError(run.failure)
         if not runs:
             after_test = _listen(driver, idle_s)
             if _has_late_work(run.messages, after_test, idle):
@@ -68,7 +67,7 @@ def record_baseline(driver: FollowDriver, idle_s: float = IDLE_S) -> Baseline:
         if services is not None:
             printed_states.append(services.print_state())
     if not any(capture.messages for capture in runs):
-        raise TraceError("No message passed through a proxy. `straybit links` lists the links.")
+        raise TraceError("No message passed through a proxy. Use a test that calls the services.")
 
     states = {}
     if services is not None:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import math
 import time
 from collections.abc import Callable, Iterator
+from dataclasses import replace
 from functools import partial
 
 from straybit.capture.messages import Capture, CapturedMessage, is_setup
@@ -94,7 +95,10 @@ class FollowDriver:
     def _flip(self, step: Step) -> StepObservation:
         if time.monotonic() >= self.deadline:
             raise OutOfTimeError
-        return self._history.observe(self.rerun.run(TEST, fault=step))
+        observation = self._history.observe(self.rerun.run(TEST, fault=step))
+        if self.services is None:
+            return observation
+        return replace(observation, gaps=tuple(sorted(self.services.proxies.gaps())))
 
     def _restore(self, place: Place) -> None:
         def accept(run: Rerun) -> str:

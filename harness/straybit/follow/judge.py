@@ -218,6 +218,9 @@ class HopJudge:
         if self._old_damage:
             words = f"{min(self._old_damage)} still holds earlier damage; add a `reset`"
             return FlipVerdict(now, HopVerdict.UNSEEN, words=words)
+        if run.gaps:
+            words = f"{run.gaps[0]} had connections before it had a proxy"
+            return FlipVerdict(now, HopVerdict.UNSEEN, words=words)
         return FlipVerdict(now, HopVerdict.HARMLESS)
 
     def _trace(self, probe: Probe[Step], run: StepObservation) -> Steps[bool]:

@@ -57,6 +57,7 @@ class StepObservation:
     `failure` is None if the test passed. `complaints` are those that baseline runs did not have.
     `doubtful` has the complaints that also occurred in runs without a flip.
     `earlier` has the messages of the last run that passed without a flip; they may show old damage.
+    `gaps` names the services whose traffic may have bypassed the proxies during the run.
     """
 
     failure: str | None = None
@@ -65,6 +66,7 @@ class StepObservation:
     complaints: tuple[Complaint, ...] = ()
     doubtful: frozenset[Signature] = frozenset()
     earlier: tuple[CapturedMessage, ...] = ()
+    gaps: tuple[str, ...] = ()
     wrong_states: ServiceStates = field(default_factory=dict)
 
     @property

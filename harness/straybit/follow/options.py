@@ -6,6 +6,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field, replace
 
 from straybit.quoting import gate
+from straybit.targets.compose.choice import ApplicationChoice
 from straybit.targets.compose.hints import Hints
 
 
@@ -14,7 +15,7 @@ class FollowOptions:
     """The options that decide what is flipped. `test` is the user's command."""
 
     test: Sequence[str]
-    files: Sequence[str] = ()
+    application: ApplicationChoice = field(default_factory=ApplicationChoice)
     through: Sequence[str] = ()
     hints: Hints = field(default_factory=Hints)
     value: str | None = None
@@ -37,12 +38,15 @@ class FollowOptions:
         if self.seed:
             yield from ("--seed", str(self.seed))
         repeatable = {
-            "--file": self.files,
+            "--file": self.application.files,
+            "--container": self.application.containers,
+            "--label": self.application.labels,
             "--through": self.through,
             "--reset": _pairs(self.hints.reset),
             "--state": _pairs(self.hints.state),
             "--notices": _pairs(self.hints.notices),
             "--may-damage": self.hints.may_damage,
+            "--may-restart": self.hints.may_restart,
         }
         for option, values in repeatable.items():
             for value in values:

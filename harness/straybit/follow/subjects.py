@@ -13,13 +13,12 @@ from straybit.capture.allowlist import HostAllowlist
 from straybit.capture.proxy_links import ProxyProcess
 from straybit.experiment.command import CommandRunner
 from straybit.follow.baseline import Baseline
-from straybit.follow.errors import TraceError
 from straybit.follow.tracer import ValueTracer
-from straybit.targets.compose.application import Application
-from straybit.targets.compose.hints import Hints, hints_in
-from straybit.targets.compose.proxying import behind_proxies
-from straybit.targets.compose.refusals import check_connections
+from straybit.targets.compose.choice import ApplicationChoice
+from straybit.targets.compose.hints import Hints
+from straybit.targets.compose.links import UNKNOWN_PORT
 from straybit.targets.compose.services import ComposeServices
+from straybit.targets.compose.session import behind_proxies, command_as_test, read_hints
 from straybit.targets.compose.traffic import TEST, ComposeTraffic, link_ends
 from straybit_faults.client import ProxyServer
 
@@ -32,49 +31,60 @@ _ANONYMOUS_VOLUME = re.compile("[0-9a-f]{64}")
 @contextmanager
 def through_containers(
     test: Sequence[str],
-    files: Sequence[str],
+    choice: ApplicationChoice,
     hints: Hints,
     say: Callable[[str], None],
     *,
     control: bool = False,
 ) -> Iterator[ValueTracer]:
-    """Follow values through a compose application, which is restored afterwards.
+    """Follow values through the containers of an application, which is restored afterwards.
 
     Raises EngineError, TraceError and TargetError.
     """
     with closing(find_engine(any_clock=True)) as engine:
-        application = Application(engine, files)
-        hints = hints_in(application.model, hints)
-        allowlist = HostAllowlist(hints.may_damage)
-        with (
-            behind_proxies(application, allowlist, say) as proxies,
-            closing(ComposeServices(application, hints)) as services,
-        ):
-            runner = CommandRunner(test, is_test=True)
-            tracer = ValueTracer(runner, ComposeTraffic(proxies), services, control=control)
-            tracer.record()
-            tracer.bypasses = check_connections(application, allowlist)
-            _report_unused_links(services, tracer.baseline, say)
-            say(_damage_warning(application.volumes()))
+        application = choice.find(engine)
+        hints = read_hints(application, hints, say)
+        run_test = command_as_test(test)
+        with behind_proxies(application, hints, run_test, say=say, show_progress=say) as session:
+            traffic = ComposeTraffic(session.proxies.server)
+
+            def record() -> ValueTracer:
+                runner = CommandRunner(test, is_test=True)
+                tracer = ValueTracer(runner, traffic, session.services, control=control)
+                tracer.record()
+                return tracer
+
+            tracer = session.repeat_if_excused(record)
+            session.proxies.check_outside()
+            tracer.bypasses = session.proxies.unproxied_links()
+            _report_unused_links(session.services, tracer.baseline, say)
+            # Containers that the test starts by itself are not running now.
+            others = dict.fromkeys(_services_in(tracer.baseline), ())
+            say(_damage_warning({**others, **application.volumes()}))
             yield tracer
+
+
+def _links_in(baseline: Baseline) -> set[tuple[str, str]]:
+    """Return the caller and callee of each link that carried a message."""
+    return {link_ends(message.link) for run in baseline.runs for message in run.messages}
+
+
+def _services_in(baseline: Baseline) -> set[str]:
+    return {service for ends in _links_in(baseline) for service in ends} - {TEST}
 
 
 def _report_unused_links(
     services: ComposeServices, baseline: Baseline, say: Callable[[str], None]
 ) -> None:
-    """Name the links that the test does not use. Raises TraceError if it uses none of them."""
-    links = services.application.links()
-    expected = {(link.caller, link.callee) for link in links if link.caller in services.names}
-    used = {link_ends(message.link) for run in baseline.runs for message in run.messages}
-    unused = ", ".join(f"{caller} -> {callee}" for caller, callee in sorted(expected - used))
-    if not unused:
-        return
-    if all(caller == TEST for caller, _ in used):
-        raise TraceError(
-            f"No traffic was seen on {unused}. Use a test that exercises these links, "
-            "and let services call each other by name, not by IP address."
-        )
-    say(f"No traffic was seen on {unused}.")
+    """Name the links that the compose file suggests, and that the test does not use."""
+    expected = {
+        (link.caller, link.callee)
+        for link in services.application.guess_links()
+        if link.caller in services.names and link.port != UNKNOWN_PORT
+    }
+    if unused := sorted(expected - _links_in(baseline)):
+        links = ", ".join(f"{caller} -> {callee}" for caller, callee in unused)
+        say(f"No traffic was seen on {links}.")
 
 
 def _damage_warning(volumes_by_service: Mapping[str, Sequence[str]]) -> str:

@@ -20,6 +20,7 @@ import pytest
 
 from straybit.check.pytest.options import CHECK_OPTIONS, SEED, dest, is_on, setting
 from straybit.pytest_plugin import reports, summary
+from straybit.pytest_plugin.announcements import show_announcements
 from straybit.pytest_plugin.reports import (
     CLUSTER_FIXTURE,
     CLUSTER_TEST,
@@ -137,6 +138,7 @@ def pytest_configure(config: pytest.Config) -> None:
     """Choose the seed once; xdist's workers get it from the controller."""
     config.pluginmanager.register(reports, "straybit-reports")
     config.pluginmanager.register(summary, "straybit-summary")
+    show_announcements(config)
     from_controller = getattr(config, "workerinput", {})
     seed = from_controller.get("straybit_seed", setting(config, "seed"))
     config.stash[SEED] = _choose_seed(str(seed))

@@ -316,12 +316,13 @@ def test_containers_that_cannot_be_removed_are_named_by_their_label(engine, tmp_
     ("said", "fails", "attempts", "is_left"),
     [
         (IN_USE, 2, 3, False),
-        (IN_USE, 99, 5, True),
+        (IN_USE, 99, leftovers.MAX_ATTEMPTS, True),
+        (leftovers.BEING_REMOVED, 1, 2, False),
         ("no space left", 1, 1, True),
         ("not found", 1, 1, False),
     ],
 )
-def test_only_a_network_that_is_in_use_is_tried_again(
+def test_only_a_resource_that_is_busy_is_tried_again(
     engine, monkeypatch, said, fails, attempts, is_left
 ):
     """An engine may need a moment after the last container of a network is gone."""

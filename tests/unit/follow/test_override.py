@@ -7,9 +7,9 @@ import json
 import re
 
 import pytest
+from straybit.targets.compose.override import build_override
 
 from straybit.targets.compose.links import ComposeLink
-from straybit.targets.compose.override import build_override
 from straybit.trial.errors import TargetError
 
 

@@ -88,7 +88,9 @@ def build_image(
         return list(steps)
 
     steps = engine.ask(build, failure)
-    errors = [step["error"] for step in steps if "error" in step]
+    # Newer engines deprecate `error` in favour of `errorDetail`.
+    messages = [step.get("error") or step.get("errorDetail", {}).get("message") for step in steps]
+    errors = [message for message in messages if message]
     if not errors:
         return
     output = "".join(step.get("stream", "") for step in steps)

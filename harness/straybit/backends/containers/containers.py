@@ -59,21 +59,27 @@ class Containers(ExitTracker):
 
     def find(self) -> None:
         """Find the containers and their published ports. Raises EngineError."""
-        summaries = self._engine.containers(self._label)
-        summaries = sorted(summaries, key=lambda summary: summary["Labels"].get(NUMBER, ""))
-        for summary in summaries:
-            labels = summary["Labels"]
-            if labels.get(ONE_OFF) != "False":
-                continue  # started by `docker compose run`, or by `docker run` with the same image
-            name = labels[SERVICE]
-            if name in self._containers:
-                name += f"#{labels[NUMBER]}"
+        for name, summary in self._list().items():
             self._containers[name] = summary["Id"]
-            published = [port for port in summary.get("Ports") or [] if port.get("PublicPort")]
+            published = [port for port in summary["Ports"] if port.get("PublicPort")]
             self._ports[name] = {
                 int(port["PrivatePort"]): int(port["PublicPort"]) for port in published
             }
         self.add(self._containers)
+
+    def _list(self) -> Mapping[str, Mapping[str, Any]]:
+        """Return the summary of each container, by name."""
+        named = {}
+        summaries = self._engine.containers(self._label)
+        for summary in sorted(summaries, key=lambda summary: summary["Labels"].get(NUMBER, "")):
+            labels = summary["Labels"]
+            if labels.get(ONE_OFF) != "False":
+                continue  # started by `docker compose run`, or by `docker run` with the same image
+            name = labels[SERVICE]
+            if name in named:
+                name += f"#{labels[NUMBER]}"
+            named[name] = summary
+        return named
 
     def port(self, name: str, inner: int) -> int:
         """Return the port on 127.0.0.1 at which a container's port is published.
@@ -90,11 +96,9 @@ class Containers(ExitTracker):
     def watch(self) -> None:
         """Follow the engine's events until `close`, and record exits that already happened."""
         names = {id: name for name, id in self._containers.items()}
-        filters = {
-            "label": self._label,
-            "type": "container",
-            "event": ["die", "oom", "start", "kill"],
-        }
+        filters = {"type": "container", "event": ["die", "oom", "start", "kill"]}
+        if self._label:
+            filters["label"] = self._label
         # The engine replies just before the subscription takes effect.
         # Request past events too, so that none is missed.
         since = int(time.time()) - 1

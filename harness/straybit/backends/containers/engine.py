@@ -110,12 +110,17 @@ class Engine:
         except (docker.errors.DockerException, requests.RequestException, OSError) as error:
             raise EngineError(_format_error(what, _message_of(error)), _message_of(error)) from None
 
-    def containers(self, label: str) -> list[dict[str, Any]]:
-        """Return summaries of the containers with this label (`KEY` or `KEY=VALUE`)."""
-        return self.ask(
-            lambda api: api.containers(all=True, filters={"label": label}),
-            "containers cannot be listed",
+    def containers(self, label: str = "") -> list[dict[str, Any]]:
+        """Return summaries of the containers with this label (`KEY` or `KEY=VALUE`), or of all."""
+        filters = {"label": label} if label else {}
+        summaries: list[dict[str, Any]] = self.ask(
+            lambda api: api.containers(all=True, filters=filters), "containers cannot be listed"
         )
+        # Docker Desktop sends null instead of an empty list.
+        for summary in summaries:
+            for key, empty in (("Ports", list), ("Mounts", list), ("Labels", dict)):
+                summary[key] = summary.get(key) or empty()
+        return summaries
 
     def info(self) -> dict[str, Any]:
         """Return the engine's description of itself."""
@@ -174,7 +179,7 @@ def explain_other_clock(info: Mapping[str, Any]) -> str:
 
 
 def explain_no_proxies(engine: Engine) -> str:
-    """Return why this engine cannot put proxies into a compose application; empty if it can."""
+    """Return why this engine cannot create services again behind proxies; empty if it can."""
     if urlsplit(engine.host).hostname not in (None, "localhost", "127.0.0.1", "::1"):
         return (
             "the engine is on another host, where the proxies cannot be reached; run straybit there"
@@ -301,10 +306,14 @@ def ask_docker(
 
     Raises EngineError.
     """
-    merged = {**os.environ, **locate_engine().env, **env}
-    client_env = {name: value for name, value in merged.items() if value is not None}
     what = what or f"docker {' '.join(arguments[:2])} failed"
-    return _run_client(["docker", *arguments], client_env, budget_s, what)
+    return _run_client(["docker", *arguments], client_environment(env), budget_s, what)
+
+
+def client_environment(extra: Mapping[str, str] = {}) -> dict[str, str]:
+    """Return the variables with which the docker client uses the engine of `find_engine`."""
+    merged = {**os.environ, **locate_engine().env, **extra}
+    return {name: value for name, value in merged.items() if value is not None}
 
 
 def _run_client(argv: Sequence[str], env: dict[str, str], budget_s: float, what: str) -> str:

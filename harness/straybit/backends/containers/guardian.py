@@ -1,6 +1,6 @@
 """A helper process that changes containers, and undoes the changes when its parent exits.
 
-The helper survives Ctrl-C and `kill -9` of its parent, and cleans up when stdin is closed.
+The helper survives Ctrl-C, SIGTERM and `kill -9` of its parent, and cleans up when stdin is closed.
 It starts the containers of both the reference cluster and users' applications.
 """
 
@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import logging
 import os
+import signal
 import subprocess
 import sys
 from collections.abc import Mapping, Sequence
@@ -24,6 +25,7 @@ from straybit.backends.containers.engine import (
     find_engine,
 )
 from straybit.backends.containers.leftovers import IN_USE, find_leftovers, remove
+from straybit.backends.containers.revival import Revival, revive
 
 _LOG = logging.getLogger(__name__)
 
@@ -58,14 +60,15 @@ class Removal(msgspec.Struct, frozen=True, tag=True):
     run: str
 
 
-Action = DockerCall | ComposeCall | Removal
+Action = DockerCall | ComposeCall | Removal | Revival
 
 
 class _Request(msgspec.Struct, frozen=True):
-    """An action, and the actions that undo it."""
+    """An action, and the actions that undo it. They replace those of an earlier `key`."""
 
-    do: Action
+    do: Action | None
     undo: tuple[Action, ...]
+    key: str = ""
 
 
 _REQUEST_DECODER = msgspec.json.Decoder(_Request)
@@ -89,8 +92,15 @@ class Guardian:
 
     def do(self, action: Action, *, undo: Sequence[Action] = ()) -> None:
         """Perform an action. `undo` is performed later even if the action fails."""
+        self._send(_Request(action, tuple(undo)))
+
+    def set_undo(self, key: str, undo: Sequence[Action]) -> None:
+        """Add actions for `close`. Later ones with the same `key` take their place in the order."""
+        self._send(_Request(None, tuple(undo), key))
+
+    def _send(self, request: _Request) -> None:
         assert self._process.stdin is not None
-        self._process.stdin.write(msgspec.json.encode(_Request(action, tuple(undo))) + b"\n")
+        self._process.stdin.write(msgspec.json.encode(request) + b"\n")
         self._process.stdin.flush()
         assert self._process.stdout is not None
         _raise_errors(self._process.stdout.readline())
@@ -121,6 +131,9 @@ def _perform(action: Action) -> Sequence[str]:
     try:
         if isinstance(action, Removal):
             return _remove_run(action.run)
+        if isinstance(action, Revival):
+            with closing(find_engine(any_clock=True)) as engine:
+                return revive(engine, action)
         if isinstance(action, ComposeCall):
             _compose(action)
         else:
@@ -155,7 +168,10 @@ def _compose(call: ComposeCall) -> None:
 
 def main() -> None:
     """Perform the actions on standard input, then undo them."""
-    undo: list[Action] = []
+    # Unlike SIG_IGN, a handler is not inherited by the programs that this one runs.
+    for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP):
+        signal.signal(number, lambda *_: None)
+    undo: dict[str | int, Sequence[Action]] = {}
 
     def answer(errors: Sequence[str]) -> None:
         with suppress(BrokenPipeError):  # the parent was killed
@@ -163,12 +179,13 @@ def main() -> None:
 
     for line in sys.stdin:
         request = _REQUEST_DECODER.decode(line)
-        undo = [*request.undo, *undo]  # the latest action is undone first
-        answer(_perform(request.do))
+        undo[request.key or len(undo)] = request.undo
+        answer([] if request.do is None else _perform(request.do))
 
     undo_errors: list[str] = []
-    for action in undo:
-        undo_errors += _perform(action)
+    for actions in reversed(undo.values()):
+        for action in actions:
+            undo_errors += _perform(action)
     answer(undo_errors)
 
 

@@ -7,7 +7,7 @@ from functools import partial
 from typing import Any
 
 import msgspec
-from tenacity import retry, retry_if_result, stop_after_attempt, wait_fixed
+from tenacity import retry, retry_if_result, stop_after_attempt, wait_exponential
 
 from straybit.backends.containers.engine import Engine, EngineError
 from straybit.backends.containers.owner import OWNER, RUN, is_alive
@@ -17,6 +17,12 @@ IN_USE = "has active endpoints"
 
 Engine 20.10 can report this for an unused network until the engine is restarted.
 """
+
+BEING_REMOVED = "already in progress"
+"""Part of the engine's error message for a container that it is removing by itself."""
+
+MAX_ATTEMPTS = 10
+"""Number of attempts to remove one resource. They take about six seconds."""
 
 
 class Leftover(msgspec.Struct, frozen=True):
@@ -90,9 +96,9 @@ def remove(engine: Engine, leftover: Leftover) -> tuple[str, ...]:
 
 
 @retry(
-    retry=retry_if_result(lambda error: IN_USE in error),
-    stop=stop_after_attempt(5),
-    wait=wait_fixed(0.5),
+    retry=retry_if_result(lambda error: IN_USE in error or BEING_REMOVED in error),
+    stop=stop_after_attempt(MAX_ATTEMPTS),
+    wait=wait_exponential(multiplier=0.05, max=1),
     retry_error_callback=lambda state: state.outcome and state.outcome.result(),
 )
 def _remove_one(engine: Engine, kind: str, name: str, call: Callable[[str], None]) -> str:

@@ -1,28 +1,25 @@
-"""A compose application: its model, its containers, and which service calls which."""
+"""A compose application: its files, its model and its containers."""
 
 from __future__ import annotations
 
 import json
+import os
 from collections import Counter
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from contextlib import suppress
 from pathlib import Path
-from typing import Any
 
-from straybit.backends.clock import LIVE
 from straybit.backends.containers.containers import ONE_OFF, SERVICE, Containers, service_of
 from straybit.backends.containers.engine import Engine, EngineError, ask_docker, compose_version
 from straybit.backends.containers.guardian import ComposeCall
+from straybit.backends.containers.owner import RUN
 from straybit.quoting import gate
 from straybit.targets.compose.env_files import read_env_file
-from straybit.targets.compose.links import (
-    ComposeLink,
-    Model,
-    connections_in,
-    find_links,
-    settings_of,
-)
-from straybit.targets.compose.override import Override
+from straybit.targets.compose.files import main_file
+from straybit.targets.compose.group import STARTED, ContainerGroup, Summary, addresses_of
+from straybit.targets.compose.hints import KEY
+from straybit.targets.compose.links import ComposeLink, Model, settings_of
+from straybit_faults.attach.sockets import TABLES, outgoing, parse_sockets
 
 # Labels of the containers that compose creates.
 PROJECT = "com.docker.compose.project"
@@ -30,69 +27,128 @@ CONFIG_FILES = f"{PROJECT}.config_files"
 WORKING_DIR = f"{PROJECT}.working_dir"
 ENV_FILES = f"{PROJECT}.environment_file"
 
-READY_S = 120
-"""Timeout for services to become healthy."""
 COMPOSE_TIMEOUT_S = 900.0
 """Timeout for a compose command, which may have to download and build images."""
 
-STARTED = ("running", "paused", "restarting")
-"""The states of a container that was started and has not exited."""
 
-Summary = dict[str, Any]
-"""An entry in the Docker engine's list of containers."""
-
-
-class Application:
+class Application(ContainerGroup):
     """A compose application, running or not. If `files` is empty, compose uses its defaults.
 
-    Secrets in the application's settings are registered for redaction. Methods raise EngineError.
+    If containers are running from these files, they are the application,
+    whatever project name, profiles and variables they were started with.
+    Secrets in the application's settings are registered for redaction.
     """
 
     def __init__(self, engine: Engine, files: Sequence[str] = ()) -> None:
         compose_version()
         self.engine = engine
-        self.added = Override("", (), ())
-        """The compose override that `behind_proxies` has applied."""
-        self._files = [str(Path(file).resolve()) for file in files]
+        self._given_files = [Path(file).resolve() for file in files]
+        self._main_file = main_file(files)
+        self.files = self._given_files or [path for path in [self._main_file] if path]
+        """The compose files, as far as they are known."""
         self._options = [f"--file={file}" for file in files]
         _learn_env_files([Path.cwd() / ".env", self._folder() / ".env"])
-        self.model = self._read_model()
-        self.project = str(self.model["name"])
+
+        self.project = self._find_running_project()
+        if not self.project:
+            self.model = self._read_model()
+            self.project = str(self.model["name"])
         self.label = f"{PROJECT}={self.project}"
         self.adopt_running_files()
 
-    # -- the model ---------------------------------------------------------------------------------
+    def members(self) -> list[Summary]:
+        """See ContainerGroup."""
+        return self.engine.containers(self.label)
+
+    def service_in(self, summary: Summary) -> str:
+        """See ContainerGroup. One-off containers and straybit's own proxies are not services."""
+        labels = summary["Labels"]
+        if labels.get(ONE_OFF) != "False" or labels.get(RUN) == self.run_label:
+            return ""
+        return str(labels[SERVICE])
+
+    def compose(self, *arguments: str, added: str = "") -> ComposeCall:
+        """Build a `docker compose` command. `added` is the content of an override file."""
+        options = tuple(self._options)
+        return ComposeCall(arguments, options=options, added=added, budget_s=COMPOSE_TIMEOUT_S)
+
+    def ask_compose(self, *arguments: str) -> str:
+        """Return the output of a compose command that only reads the files."""
+        words = ["compose", *self._options, *arguments]
+        return ask_docker(words, what="the compose file cannot be read")
+
+    # -- the running application -------------------------------------------------------------------
+
+    def _find_running_project(self) -> str:
+        """Return the project that is running from the main file, or an empty string."""
+        projects = set()
+        for summary in self.engine.containers(CONFIG_FILES):
+            labels = summary["Labels"]
+            is_running = summary["State"] in STARTED and labels.get(ONE_OFF) == "False"
+            if is_running and self._main_file in _existing_files(labels[CONFIG_FILES]):
+                projects.add(str(labels[PROJECT]))
+        if chosen := os.environ.get("COMPOSE_PROJECT_NAME"):
+            projects &= {chosen}
+        if len(projects) <= 1:
+            return "".join(projects)
+        with suppress(EngineError):
+            if (default := str(self._read_model()["name"])) in projects:
+                return default
+        raise EngineError(
+            f"Several projects are running from this compose file: {', '.join(sorted(projects))}. "
+            "Choose one with COMPOSE_PROJECT_NAME."
+        )
 
     def adopt_running_files(self) -> None:
         """Also use the files from which the running containers were created, if there are any."""
-        all_labels = [summary["Labels"] for summary in self.summaries("running")]
-        if not all_labels:
+        running = self.summaries(*STARTED)
+        if not running:
             return
+        all_labels = [summary["Labels"] for summary in running]
         labels = max(all_labels, key=lambda labels: labels[CONFIG_FILES].count(","))
-        config_files = [str(path.resolve()) for path in _existing_files(labels[CONFIG_FILES])]
+        config_files = _existing_files(labels[CONFIG_FILES])
         env_files = _existing_files(labels.get(ENV_FILES, ""))
         local_dir = self._folder()
         running_dir = Path(labels[WORKING_DIR]).resolve()
         is_same_tree = local_dir.is_relative_to(running_dir) or running_dir.is_relative_to(
             local_dir
         )
-        if not config_files or not is_same_tree:
+        if self._main_file not in config_files and not (config_files and is_same_tree):
             raise EngineError(
                 f"Another project named {self.project} is running, from {running_dir}. "
                 "Stop it, or set COMPOSE_PROJECT_NAME."
             )
         _learn_env_files([running_dir / ".env", *env_files])
+        self.files = list(dict.fromkeys(config_files + self._given_files))
         self._options = ["--project-directory", labels[WORKING_DIR], "--project-name", self.project]
-        self._options += [f"--file={name}" for name in dict.fromkeys(config_files + self._files)]
+        self._options += [f"--file={path}" for path in self.files]
         self._options += [f"--env-file={path}" for path in env_files]
-        self.model = self._read_model()
+        self.model = self._read_running_model(set(map(self.service_in, running)))
 
     def _folder(self) -> Path:
-        return Path(self._files[0]).parent if self._files else Path.cwd()
+        return self._given_files[0].parent if self._given_files else Path.cwd()
 
-    def _read_model(self) -> Model:
-        words = ["compose", *self._options, "config", "--format", "json"]
-        model: Model = json.loads(ask_docker(words, what="the compose file cannot be read"))
+    # -- the model ---------------------------------------------------------------------------------
+
+    def _read_running_model(self, running: Collection[str]) -> Model:
+        """Return a model with an entry for each running service, even if the files have none."""
+        try:
+            model = self._read_model()
+        except EngineError:
+            # A variable may have been set only for `docker compose up`.
+            raw = json.loads(self.ask_compose("config", "--no-interpolate", "--format", "json"))
+            model = {"name": self.project, "services": {}, KEY: raw.get(KEY)}
+        services = dict(model["services"])
+        missing = [service for service in running if service not in services]
+        in_profiles: Model = {}
+        if missing:
+            with suppress(EngineError):
+                in_profiles = self._read_model("--profile=*")["services"]
+        services |= {service: in_profiles.get(service, {}) for service in missing}
+        return {**model, "services": services}
+
+    def _read_model(self, *options: str) -> Model:
+        model: Model = json.loads(self.ask_compose(*options, "config", "--format", "json"))
         if not model.get("services"):
             raise EngineError("The compose file has no services. Choose another one with --file.")
         gate.learn_public_names(model["services"])
@@ -100,23 +156,7 @@ class Application:
             gate.learn_environment(settings_of(service).items())
         return model
 
-    def compose(self, *arguments: str, added: str = "") -> ComposeCall:
-        """Build a `docker compose` command. `added` is the content of an override file."""
-        options = tuple(self._options)
-        return ComposeCall(arguments, options=options, added=added, budget_s=COMPOSE_TIMEOUT_S)
-
-    # -- containers --------------------------------------------------------------------------------
-
-    def summaries(self, *states: str) -> list[Summary]:
-        """Return the services' containers, excluding proxies. Filter by `states`, if given."""
-        summaries = []
-        for summary in self.engine.containers(self.label):
-            labels = summary["Labels"]
-            if labels.get(ONE_OFF) != "False" or labels[SERVICE] not in self.model["services"]:
-                continue
-            if not states or summary["State"] in states:
-                summaries.append(summary)
-        return summaries
+    # -- a look at the connections, without attaching ----------------------------------------------
 
     def containers(self) -> Containers:
         """Return all containers of the project, as they are now."""
@@ -124,82 +164,35 @@ class Application:
         containers.find()
         return containers
 
-    def exposed_ports(self) -> dict[str, list[int]]:
-        """Return the TCP ports that each running service exposes."""
-        exposed = {}
-        for summary in self.summaries("running"):
-            ports = {port["PrivatePort"] for port in summary["Ports"] if port["Type"] == "tcp"}
-            exposed[service_in(summary)] = sorted(ports)
-        return exposed
-
-    def volumes(self) -> dict[str, list[str]]:
-        """Return the names of the volumes of each running service."""
-        volumes = {}
-        for summary in self.summaries("running"):
-            names = [mount["Name"] for mount in summary["Mounts"] if mount["Type"] == "volume"]
-            volumes[service_in(summary)] = names
-        return volumes
-
-    def await_health(self) -> None:
-        """Wait until no service is starting. Raises EngineError unless all are healthy then."""
-        LIVE.wait_until(lambda: not self._with_status("starting"), READY_S, every_s=0.1)
-        if unhealthy := self._with_status("starting", "unhealthy", "Paused"):
-            name = unhealthy[0]
-            raise EngineError(f"{name} did not become healthy. See `docker compose logs {name}`.")
-
-    def _with_status(self, *words: str) -> list[str]:
-        """Return the started services whose status has one of these words."""
-        return [
-            service_in(summary)
-            for summary in self.summaries(*STARTED)
-            if any(word in summary["Status"] for word in words)
-        ]
-
-    # -- who calls whom ----------------------------------------------------------------------------
-
-    def links(self) -> dict[ComposeLink, str]:
-        """Return the links between services, each with the reason why it was inferred."""
-        return find_links(self.model, self.exposed_ports())
-
     def connections(self) -> Counter[ComposeLink]:
         """Count the connections that are open or were closed in the last minute.
 
         Connections to proxies are ignored. An external callee is identified by its address.
         """
-        services = self._services_by_address()
+        owners = {
+            address: summary for summary in self.members() for address in addresses_of(summary)
+        }
+        services = set(map(self.service_in, self.summaries("running")))
         containers = self.containers()
         counts: Counter[ComposeLink] = Counter()
         for name in containers:
             caller = service_of(name)
-            if caller not in self.model["services"]:
+            if caller not in services:
                 continue
             tables = ""
-            with suppress(EngineError):  # the container is not running
-                words = ["cat", "/proc/net/tcp", "/proc/net/tcp6"]
-                tables = containers.execute(name, words, check=False)
-            for address, port in connections_in(tables):
-                callee = services.get(address, address)
-                if callee not in (caller, *self.added.proxies):
-                    counts[ComposeLink(caller, callee, port)] += 1
+            with suppress(EngineError):  # the container has exited
+                tables = containers.execute(name, ["cat", *map(str, TABLES)], check=False)
+            for sock in outgoing(parse_sockets(tables)):
+                labels = owners[sock.peer]["Labels"] if sock.peer in owners else {}
+                callee = labels.get(SERVICE, sock.peer)
+                if callee != caller and labels.get(RUN) != self.run_label:
+                    counts[ComposeLink(caller, callee, sock.peer_port)] += 1
         return counts
-
-    def _services_by_address(self) -> dict[str, str]:
-        services = {}
-        for summary in self.engine.containers(self.label):
-            for network in summary["NetworkSettings"]["Networks"].values():
-                for key in ("IPAddress", "GlobalIPv6Address"):
-                    services[network.get(key)] = summary["Labels"].get(SERVICE)
-        return services
-
-
-def service_in(summary: Summary) -> str:
-    """Return the service that a container belongs to."""
-    return str(summary["Labels"][SERVICE])
 
 
 def _existing_files(paths: str) -> list[Path]:
     """Return the files in a comma-separated list that still exist."""
-    return [Path(name) for name in paths.split(",") if Path(name).is_file()]
+    return [Path(name).resolve() for name in paths.split(",") if os.path.isfile(name)]  # noqa: PTH113 - it ignores files that this user may not see
 
 
 def _learn_env_files(paths: Sequence[Path]) -> None:

@@ -16,9 +16,10 @@ from straybit.capture.logins import UNKNOWN
 from straybit.capture.messages import TrafficReader
 from straybit.target import Exit
 from straybit.targets.compose.services import ComposeServices
-from straybit.targets.compose.traffic import Proxies
+from straybit_faults.client import ProxyServer
 from straybit_faults.flip import FlipIdError
 from straybit_faults.names import suggest_alternatives
+from straybit_faults.traffic import TrafficEvent
 from straybit_faults.values import known_schemes
 
 
@@ -29,7 +30,7 @@ class ComposeHost:
     clock = LIVE
     fronted = False
 
-    def __init__(self, services: ComposeServices, proxy: Proxies, seed: int) -> None:
+    def __init__(self, services: ComposeServices, proxy: ProxyServer, seed: int) -> None:
         self.services = services
         self.proxy = proxy
         self.seed = seed
@@ -37,10 +38,18 @@ class ComposeHost:
         self.serials = itertools.count()
         self._wires: dict[str, str] = {}
         self._exits: list[Exit] = []
+        self._next_event = 0
+
+    def new_events(self) -> list[TrafficEvent]:
+        """Return the recorded traffic since the last call."""
+        events = self.proxy.traffic(self._next_event).passages
+        if events:
+            self._next_event = events[-1].seq + 1
+        return events
 
     def recognise(self) -> None:
         """Detect each link's protocol from its traffic or its port, then stop recording."""
-        messages = TrafficReader().read(self.proxy.traffic().passages).messages
+        messages = TrafficReader().read(self.new_events()).messages
         wires_by_link = {message.link: message.wire for message in messages}
         wires_by_port: dict[str, str] = {}
         for wire, default_port in known_schemes().values():

@@ -19,11 +19,17 @@ from straybit.backends.containers.engine import Engine
 BASE_IMAGE = "python:3.12-slim"
 PROXY_DEPENDENCIES = ("aiohttp", "google-crc32c", "hpack", "msgspec", "prometheus-client")
 
+# Official images have no bytecode for the standard library. Importing the programs writes it.
 DOCKERFILE = """\
 FROM {base}
+RUN useradd --uid 10001 --no-create-home straybit \\
+ && (command -v nft && command -v ss || (apt-get update \\
+ && apt-get install --yes --no-install-recommends nftables iproute2 && rm -r /var/lib/apt/lists/*))
 RUN pip install --no-cache-dir --root-user-action=ignore {dependencies}
 COPY straybit /opt/straybit
-RUN python3 -m compileall -q /opt/straybit
+RUN python3 -m compileall -q /opt/straybit \\
+ && PYTHONPATH=/opt/straybit PYTHONDONTWRITEBYTECODE= python3 -c \\
+ 'import straybit_faults.attach.hub, straybit_faults.attach.sidecar'
 ENV PYTHONPATH=/opt/straybit PYTHONUNBUFFERED=1
 USER 10001
 ENTRYPOINT ["python3", "-P", "-m", "straybit_faults.proxy"]

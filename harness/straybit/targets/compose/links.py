@@ -1,13 +1,11 @@
-"""Find out which service of a compose application calls which; pure.
+"""Guess from a compose file which service calls which; pure.
 
 The model is what `docker compose config --format json` prints.
 """
 
 from __future__ import annotations
 
-import re
-from collections.abc import Iterator, Mapping, Sequence
-from ipaddress import ip_address
+from collections.abc import Collection, Mapping, Sequence
 from typing import Any
 
 import msgspec
@@ -18,6 +16,9 @@ from straybit_faults.values import known_schemes
 Model = Mapping[str, Any]
 """A compose application, or one of its services."""
 
+UNKNOWN_PORT = 65_535
+"""Stands for the port of a link that only the callee's image knows."""
+
 
 class ComposeLink(msgspec.Struct, frozen=True, order=True):
     """Connections from the service `caller` to a port of the service `callee`."""
@@ -27,7 +28,8 @@ class ComposeLink(msgspec.Struct, frozen=True, order=True):
     port: int
 
     def __str__(self) -> str:
-        return f"{self.caller} -> {self.callee}:{self.port}"
+        port = "" if self.port == UNKNOWN_PORT else f":{self.port}"
+        return f"{self.caller} -> {self.callee}{port}"
 
 
 def find_links(model: Model, exposed: Mapping[str, Sequence[int]] = {}) -> dict[ComposeLink, str]:
@@ -48,11 +50,17 @@ def find_links(model: Model, exposed: Mapping[str, Sequence[int]] = {}) -> dict[
                 ports_of(other, exposed.get(callee, ())), key=lambda port: port not in usual
             )
             names = names_of(callee, other, service.get("links", ()))
-            links = dict(find_ports(names, settings_of(service), default=ports[0] if ports else 0))
-            if not links and callee in service.get("depends_on", {}) and ports:
-                links = {ports[0]: "depends_on"}
+            default = ports[0] if ports else UNKNOWN_PORT
+            links = dict(find_ports(names, settings_of(service), default=default))
+            dependency = service.get("depends_on", {}).get(callee)
+            if not links and dependency is not None and (ports or not _is_job(dependency)):
+                links = {default: "depends_on"}
             found |= {ComposeLink(caller, callee, port): reason for port, reason in links.items()}
     return found
+
+
+def _is_job(dependency: Model) -> bool:
+    return dependency.get("condition") == "service_completed_successfully"
 
 
 def owner_of(model: Model, name: str) -> str:
@@ -93,10 +101,13 @@ def ports_of(service: Model, exposed: Sequence[int] = ()) -> tuple[int, ...]:
     """Return the TCP ports on which a service listens, according to its settings and image."""
     entries = (str(entry).partition("/") for entry in service.get("expose", ()))
     declared = [int(port) for port, _, protocol in entries if port.isdigit() and protocol != "udp"]
-    published = [
-        port["target"] for port in service.get("ports", ()) if port.get("protocol", "tcp") == "tcp"
-    ]
-    return tuple(dict.fromkeys((*exposed, *declared, *published)))
+    return tuple(dict.fromkeys((*exposed, *declared, *published_ports(service))))
+
+
+def published_ports(service: Model) -> list[int]:
+    """Return the TCP ports of a service that are published, in the order of the compose file."""
+    ports = service.get("ports", ())
+    return [port["target"] for port in ports if port.get("protocol", "tcp") == "tcp"]
 
 
 def settings_of(service: Model) -> dict[str, str]:
@@ -128,18 +139,20 @@ def outside_hosts(model: Model) -> dict[str, str]:
     return {host: setting for host, setting in found.items() if host not in inside}
 
 
-def connections_in(tables: str) -> Iterator[tuple[str, int]]:
-    """Yield the address and port at the other end of each connection that a container has opened.
+def callees_first(links: Collection[ComposeLink]) -> list[str]:
+    """Return the services of these links, each after those that it calls, unless they call it."""
+    ordered: list[str] = []
+    visited: set[str] = set()
 
-    `tables` is the content of /proc/net/tcp and /proc/net/tcp6,
-    which also list connections of the last minute.
-    """
-    rows = [line.split()[1:4] for line in tables.splitlines() if re.match(r"\s*\d+: ", line)]
-    listening = {local.rpartition(":")[2] for local, _, state in rows if state == "0A"}
-    for local, remote, _ in rows:
-        address, _, port = remote.rpartition(":")
-        if local.rpartition(":")[2] not in listening and int(port, 16):
-            words = (bytes.fromhex(word)[::-1] for word in re.findall(".{8}", address))
-            found = ip_address(b"".join(words).removeprefix(bytes(10) + b"\xff\xff"))
-            if not found.is_loopback:
-                yield str(found), int(port, 16)
+    def visit(service: str) -> None:
+        if service in visited:
+            return
+        visited.add(service)
+        for link in sorted(links):
+            if link.caller == service:
+                visit(link.callee)
+        ordered.append(service)
+
+    for link in sorted(links):
+        visit(link.caller)
+    return ordered

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import time
 from collections import Counter
-from collections.abc import Collection, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from contextlib import suppress
 
 from straybit.backends.clock import LIVE
@@ -14,8 +14,9 @@ from straybit.quoting import gate
 from straybit.quoting.complaints import MAX_BRIEF_LENGTH, SERVICE_LOGS, Complaint
 from straybit.state.lines import BaselineLines
 from straybit.target import Exit
-from straybit.targets.compose.application import READY_S, Application
+from straybit.targets.compose.group import READY_S, ContainerGroup, Summary, container_name
 from straybit.targets.compose.hints import Hints
+from straybit.targets.compose.proxies import ApplicationProxies
 
 MAX_LINES_AFTER_EXIT = 200
 """How many lines to read from the end of a log to find the last line before an exit."""
@@ -24,23 +25,41 @@ MAX_LINES_AFTER_EXIT = 200
 class ComposeServices(Containers):
     """The containers of an application that is behind proxies. Methods raise BackendError.
 
-    `names` lists the containers under test. It excludes proxies and finished jobs.
+    `names` lists the containers under test. It excludes finished jobs.
+    `say` announces restarts that the user has not asked for.
     """
 
-    def __init__(self, application: Application, hints: Hints) -> None:
-        super().__init__(application.engine, application.label, harness=application.added.proxies)
+    def __init__(
+        self,
+        application: ContainerGroup,
+        hints: Hints,
+        proxies: ApplicationProxies,
+        say: Callable[[str], None],
+    ) -> None:
+        super().__init__(application.engine, application.label)
         self.application = application
         self.hints = hints
+        self.proxies = proxies
         self.baseline_states: dict[str, BaselineLines] = {}
         """The output of each service's `state` command after a baseline run."""
+        self._say = say
         self._signalled: set[str] = set()
         self.find()
         self.watch()
-        services = application.model["services"]
-        self.names = [name for name in self._containers if service_of(name) in services]
+        self.names = list(self._containers)
         for name in self.names:
             self._learn_secrets(name)
         self.forget_finished()
+        self.forget_past()
+
+    def _list(self) -> Mapping[str, Summary]:
+        summaries = self.application.by_name()
+        self._engine_names = {name: container_name(summary) for name, summary in summaries.items()}
+        return summaries
+
+    def forget_past(self) -> None:
+        """Ignore all exits and log lines so far."""
+        self.forget_exits()
         self._read_until = {name: self._time_of_last_line(name) for name in self.names}
 
     def _learn_secrets(self, name: str) -> None:
@@ -92,14 +111,58 @@ class ComposeServices(Containers):
                     return gate.mask(line.strip())[:MAX_BRIEF_LENGTH]
         return ""
 
+    # -- restarts ----------------------------------------------------------------------------------
+
     def revive(self, restart: Collection[str] = ()) -> None:
         """Start the containers that have exited, and restart the services in `restart`."""
-        self.restart(
-            [name for name in self.names if service_of(name) in restart or not self.running(name)]
-        )
+        self._restart([name for name in self.names if not self.running(name)])
+        self.restart_services(restart, "the test keeps failing")
 
     def restart(self, names: Collection[str]) -> None:
-        """Stop containers, start them again, and wait until they are healthy."""
+        """Stop containers, start them again, and wait until they are healthy and have proxies."""
+        self._restart(names)
+        self.close_gaps()
+
+    def restart_services(self, services: Collection[str], reason: str) -> None:
+        """Restart those of the services that may be restarted, and say so first."""
+        self._restart_permitted(services, reason)
+        self.close_gaps()
+
+    def close_gaps(self) -> bool:
+        """Make sure that no connection bypasses the proxies. Return whether any had to end."""
+        if not self.proxies.close_gaps():
+            return False
+        reason = "the kernel cannot close its connections"
+        self._restart_permitted(self.proxies.bypassing_callers(), reason)
+        return True
+
+    def may_restart(self, service: str) -> bool:
+        """Return whether a restart keeps a service's files, or the user has allowed their loss."""
+        if service in self.hints.may_restart:
+            return True
+        details = map(self.inspect, self._containers_of(service))
+        return not any(map(self.application.has_tmpfs, details))
+
+    def restartable(self, services: Collection[str]) -> list[str]:
+        """Return the containers of the services that may be restarted, callers after callees."""
+        callers = [service for service in self.proxies.callers() if service in services]
+        others = sorted(set(services).difference(callers))
+        permitted = filter(self.may_restart, [*others, *callers])
+        return [name for service in permitted for name in self._containers_of(service)]
+
+    def engine_names(self, names: Iterable[str]) -> tuple[str, ...]:
+        """Return the names that the engine has for these containers."""
+        return tuple(self._engine_names[name] for name in names)
+
+    def _containers_of(self, service: str) -> list[str]:
+        return [name for name in self.names if service_of(name) == service]
+
+    def _restart_permitted(self, services: Collection[str], reason: str) -> None:
+        for name in self.restartable(services):
+            self._say(f"Restarting {name}: {reason}.")
+            self._restart([name])
+
+    def _restart(self, names: Collection[str]) -> None:
         for name in names:
             self.terminate(name)
             self.start(name)

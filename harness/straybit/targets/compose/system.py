@@ -21,6 +21,7 @@ from straybit.experiment.runner import BASELINE_RUNS
 from straybit.quoting import gate
 from straybit.quoting.complaints import KnownComplaints
 from straybit.target import Answer, Notice, State, Step, System
+from straybit.targets.compose.errors import FailingTestError
 from straybit.targets.compose.host import ComposeHost
 from straybit.targets.compose.services import ComposeServices
 from straybit.targets.reference.host_faults import HostFault, HostReceipt, inject_host_fault
@@ -101,8 +102,8 @@ class ComposeSystem(System):
         states = []
         for _ in range(BASELINE_RUNS):
             self._services.reset()
-            if failure := _describe_failure(self._run()):
-                raise TargetError(f"without any fault, {failure}. Make it pass every time.")
+            if failure := describe_failure(self._run()):
+                raise FailingTestError(failure)
             states.append(self._services.print_state())
             new_complaints = self._baseline_complaints.new_among(self._services.complaints())
             self._baseline_complaints.add(new_complaints)
@@ -144,10 +145,10 @@ class ComposeSystem(System):
         with suppress(BackendError, ProxyError):
             self.backend.proxy.reset()
             self._observed_links.clear()
-            for restart in ((), self._services.application.added.changed):
+            for restart in ((), self._services.proxies.callers()):
                 self._services.revive(restart)
                 self._services.reset()
-                failure = _describe_failure(self._run())
+                failure = describe_failure(self._run())
                 if not failure and not self._is_damaged():
                     self._status.has_recovered = True
                     return True
@@ -161,6 +162,8 @@ class ComposeSystem(System):
                     link, "observe", {"brief": True}, stream=stream, name=f"observe-{stream}"
                 )
             self._observed_links.add(link)
+        if self._services.close_gaps():
+            self._status.has_recovered = False
         if self._is_damaged():
             self._services.reset()
             self._run()
@@ -183,7 +186,7 @@ class ComposeSystem(System):
         # After an unfinished run, a wrong answer may be that run's late result.
         if wrong_answers and was_settled:
             self._status.wrong_answers = wrong_answers
-        failure = _describe_failure(answers)
+        failure = describe_failure(answers)
         self._status.has_recovered = not failure
         return [failure] if failure else []
 
@@ -198,7 +201,7 @@ class ComposeSystem(System):
                 self._services.reset()
                 is_reset = self._status.is_settled
         answers = self._run()
-        self._status.is_exact = is_reset and not _describe_failure(answers)
+        self._status.is_exact = is_reset and not describe_failure(answers)
         return answers
 
     def reread(self) -> Iterable[Answer]:
@@ -234,7 +237,7 @@ class ComposeSystem(System):
 
     def felt(self, receipt: Receipt) -> float | None:
         """Return when the receiver of a changed message next used or closed that connection."""
-        self._events += self.backend.proxy.traffic().passages
+        self._events += self.backend.new_events()
         sent_at = receipt.sent or 0.0
         on_link = [event for event in self._events if event.proxy == receipt.proxy]
         # The changed message is the last data that was sent in its direction by then.
@@ -263,7 +266,7 @@ def _has_failed(answer: Answer) -> bool:
     return bool(answer.wrong or answer.noticed_by or answer.lost or answer.hung)
 
 
-def _describe_failure(answers: Iterable[Answer]) -> str:
+def describe_failure(answers: Iterable[Answer]) -> str:
     """Describe the first failure in a traffic run. Return "" if the run passed."""
     for answer in answers:
         if _has_failed(answer):

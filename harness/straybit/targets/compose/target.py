@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import logging
 import os
 import re
 import shlex
@@ -13,18 +14,18 @@ from pathlib import Path
 import msgspec
 
 from straybit.backends.containers.engine import find_engine
-from straybit.capture.allowlist import HostAllowlist
 from straybit.experiment.command import CommandRunner
 from straybit.quoting import gate
 from straybit.target import Answer, System
 from straybit.targets.compose.application import Application
-from straybit.targets.compose.hints import Hints, hints_in
+from straybit.targets.compose.attach.reconnection import RunTest
+from straybit.targets.compose.hints import Hints
 from straybit.targets.compose.host import ComposeHost
-from straybit.targets.compose.proxying import behind_proxies
-from straybit.targets.compose.refusals import check_connections
-from straybit.targets.compose.services import ComposeServices
-from straybit.targets.compose.system import ComposeSystem
+from straybit.targets.compose.session import behind_proxies, command_as_test, read_hints
+from straybit.targets.compose.system import ComposeSystem, describe_failure
 from straybit.trial.errors import TargetError
+
+_LOG = logging.getLogger(__name__)
 
 TRAFFIC_TIMEOUT_S = 15.0
 """Time limit for the command that sends the traffic. It is killed a few seconds later."""
@@ -57,33 +58,54 @@ def start_compose(target: Compose, seed: int) -> Iterator[System]:
         raise TargetError(f"there is no compose file {file} in {Path.cwd()}")
     with closing(find_engine()) as engine:
         application = Application(engine, [str(file)])
-        hints = hints_in(application.model, Hints())
-        send = _sender(target, hints)
-        allowlist = HostAllowlist(hints.may_damage)
-        with (
-            behind_proxies(application, allowlist, say=lambda _: None) as proxies,
-            closing(ComposeServices(application, hints)) as services,
-        ):
-            system = ComposeSystem(ComposeHost(services, proxies, seed), send)
+        hints = read_hints(application, Hints(), _announce)
+        with behind_proxies(
+            application, hints, _as_test(target, hints), say=_announce, show_progress=_LOG.info
+        ) as session:
+            host = ComposeHost(session.services, session.proxies.server, seed)
+
+            def learn() -> ComposeSystem:
+                system = ComposeSystem(host, _sender(target, hints))
+                system.learn()
+                return system
+
+            system = session.repeat_if_excused(learn)
             system.found_as = "" if target.traffic else os.path.relpath(file)
-            system.learn()
-            check_connections(application, allowlist)
+            session.proxies.check_outside()
             yield system
 
 
+def _announce(text: str) -> None:
+    _LOG.warning("straybit: %s", gate.quote(text))
+
+
+def _as_test(target: Compose, hints: Hints) -> RunTest:
+    """Return a function that runs the traffic once, without comparing its output."""
+    if target.traffic is not None:
+        send = _sender(target, hints)
+        return lambda _: describe_failure(send())
+    run = command_as_test(_traffic_command(target, hints))
+    return lambda _: run(TRAFFIC_TIMEOUT_S)
+
+
 def _sender(target: Compose, hints: Hints) -> Callable[[], list[Answer]]:
-    """Return a function that runs the traffic once. Raises TargetError."""
+    """Return a function that runs the traffic once."""
     if target.traffic is not None:
         return partial(_call_function, target.traffic)
+    words = _traffic_command(target, hints)
+    runner = CommandRunner(words, ignore=[_DURATION], limit_s=TRAFFIC_TIMEOUT_S)
+    return partial(_run_command, runner)
+
+
+def _traffic_command(target: Compose, hints: Hints) -> list[str]:
+    """Return the command in `x-straybit`. Raises TargetError if there is none."""
     if not hints.traffic:
         raise TargetError(
             f"{target.file} does not say how to use the application. "
             "Add x-straybit: {traffic: COMMAND}"
         )
     folder = Path(target.file).resolve().parent
-    words = ["sh", "-c", f"cd {shlex.quote(str(folder))} && {hints.traffic}"]
-    runner = CommandRunner(words, ignore=[_DURATION], limit_s=TRAFFIC_TIMEOUT_S)
-    return partial(_run_command, runner)
+    return ["sh", "-c", f"cd {shlex.quote(str(folder))} && {hints.traffic}"]
 
 
 def _call_function(traffic: Callable[[], Iterable[Answer] | None]) -> list[Answer]:

@@ -1,0 +1,114 @@
+"""The TCP sockets of a network namespace; see proc_net(5) and ss(8)."""
+
+from __future__ import annotations
+
+import re
+import socket
+import subprocess
+from collections.abc import Iterable, Iterator, Sequence
+from contextlib import suppress
+from ipaddress import ip_address
+from pathlib import Path
+from typing import NamedTuple
+
+TABLES = (Path("/proc/net/tcp"), Path("/proc/net/tcp6"))
+LISTENING = "0A"
+OPEN = ("01", "03")
+"""The states ESTABLISHED and SYN_RECV."""
+MAX_CLOSED_AT_ONCE = 100
+"""Limits the length of a filter for `ss`."""
+
+_IPV4_IN_IPV6 = bytes(10) + b"\xff\xff"
+
+
+class TcpSocket(NamedTuple):
+    """One socket. `peer` and `peer_port` are its other end, unless it is listening."""
+
+    address: str
+    port: int
+    peer: str
+    peer_port: int
+    state: str
+
+    @property
+    def ends(self) -> tuple[int, str, int]:
+        """What identifies a connection, whatever its state."""
+        return self.port, self.peer, self.peer_port
+
+
+def read_sockets() -> list[TcpSocket]:
+    """Return the sockets of this process's namespace."""
+    return parse_sockets("".join(table.read_text() for table in TABLES if table.exists()))
+
+
+def parse_sockets(tables: str) -> list[TcpSocket]:
+    """Return the sockets in the content of `TABLES`, except for those on loopback.
+
+    The tables also list connections that were closed in the last minute.
+    """
+    sockets = []
+    for local, remote, state in re.findall(r"^\s*\d+: (\S+) (\S+) (\w\w)", tables, re.MULTILINE):
+        address, port = _parse_end(local)
+        peer, peer_port = _parse_end(remote)
+        if not ip_address(address).is_loopback and not ip_address(peer).is_loopback:
+            sockets.append(TcpSocket(address, port, peer, peer_port, state))
+    return sockets
+
+
+def _parse_end(text: str) -> tuple[str, int]:
+    address, _, port = text.partition(":")
+    words = (bytes.fromhex(word)[::-1] for word in re.findall(".{8}", address))
+    return str(ip_address(b"".join(words).removeprefix(_IPV4_IN_IPV6))), int(port, 16)
+
+
+def listening_ports(sockets: Iterable[TcpSocket]) -> set[int]:
+    """Return the ports on which other containers can connect."""
+    return {sock.port for sock in sockets if sock.state == LISTENING}
+
+
+def incoming(sockets: Sequence[TcpSocket]) -> Iterator[TcpSocket]:
+    """Yield the open connections that came from elsewhere."""
+    ports = listening_ports(sockets)
+    for sock in sockets:
+        if sock.port in ports and sock.state in OPEN and sock.peer != sock.address:
+            yield sock
+
+
+def outgoing(sockets: Sequence[TcpSocket]) -> Iterator[TcpSocket]:
+    """Yield the connections that were opened here and lead elsewhere, also closed ones."""
+    ports = listening_ports(sockets)
+    for sock in sockets:
+        if sock.port not in ports and sock.peer != sock.address:
+            yield sock
+
+
+def count_accepted() -> int:
+    """Return how many connections the namespace has ever accepted."""
+    lines = Path("/proc/net/snmp").read_text().splitlines()
+    names, values = (line.split() for line in lines if line.startswith("Tcp:"))
+    return int(values[names.index("PassiveOpens")])
+
+
+def close_sockets(sockets: Sequence[TcpSocket]) -> None:
+    """Reset these connections. A kernel without CONFIG_INET_DIAG_DESTROY silently keeps them."""
+    filters = []
+    for sock in sockets:
+        peer = f"[{sock.peer}]" if ":" in sock.peer else sock.peer
+        filters.append(f"( sport = :{sock.port} and dst {peer}:{sock.peer_port} )")
+    for start in range(0, len(filters), MAX_CLOSED_AT_ONCE):
+        any_of_them = " or ".join(filters[start : start + MAX_CLOSED_AT_ONCE])
+        with suppress(FileNotFoundError):  # without `ss`, they stay open as well
+            subprocess.run(
+                ["ss", "--kill", "--tcp", "-n", any_of_them], capture_output=True, check=False
+            )
+
+
+def can_close() -> bool:
+    """Return whether `close_sockets` works, by trying it on a connection of this process."""
+    with (
+        socket.create_server(("127.0.0.1", 0)) as server,
+        socket.create_connection(server.getsockname()) as client,
+    ):
+        address, port = client.getsockname()
+        close_sockets([TcpSocket(address, port, address, server.getsockname()[1], OPEN[0])])
+        return client.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR) != 0

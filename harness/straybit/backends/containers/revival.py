@@ -1,0 +1,72 @@
+"""Get an application's containers running again after its connections were closed."""
+
+from __future__ import annotations
+
+import os
+import sys
+import time
+from contextlib import suppress
+from typing import Any
+
+import msgspec
+
+from straybit.backends.containers.containers import GRACE_S
+from straybit.backends.containers.engine import Engine, EngineError
+
+POLL_INTERVAL_S = 0.1
+MAX_STARTS = 3
+"""A container that exits more often than this is left alone."""
+
+
+class Revival(msgspec.Struct, frozen=True, kw_only=True, tag=True):
+    """Make sure that the containers `running` run, and restart those in `restart`, in that order.
+
+    Containers that exit within the next `watch_s` seconds are started again, too.
+    If `jobs_may_finish` is true, a container that has exited with status 0 stays so.
+    """
+
+    running: tuple[str, ...]
+    restart: tuple[str, ...] = ()
+    jobs_may_finish: bool = False
+    watch_s: float = 0.0
+
+
+def revive(engine: Engine, revival: Revival) -> list[str]:
+    """Perform a revival, and return its errors. Containers that were removed are ignored."""
+    errors: dict[str, str] = {}
+    starts = dict.fromkeys(revival.running, 0)
+
+    def attempt(name: str, method: str, **options: int) -> Any:  # noqa: ANN401 - as the SDK's methods
+        try:
+            return engine.ask(
+                lambda api: getattr(api, method)(name, **options), f"{name} cannot be restored"
+            )
+        except EngineError as error:
+            if error.reason != "not found":
+                errors[name] = str(error)
+            return None
+
+    def resume_all() -> None:
+        for name in revival.running:
+            details = attempt(name, "inspect_container")
+            if details is None:
+                continue
+            state = details["State"]
+            has_finished = revival.jobs_may_finish and state["ExitCode"] == 0
+            if state.get("Paused"):
+                attempt(name, "unpause")
+            elif not state["Running"] and not has_finished and starts[name] < MAX_STARTS:
+                starts[name] += 1
+                attempt(name, "start")
+
+    resume_all()
+    for name in revival.restart:
+        with suppress(OSError):  # the terminal may be gone
+            line = f"Restarting {name}: it may not survive a closed connection.\n"
+            os.write(sys.stderr.fileno(), line.encode())
+        attempt(name, "restart", timeout=GRACE_S)
+    deadline = time.monotonic() + revival.watch_s
+    while time.monotonic() < deadline:
+        time.sleep(POLL_INTERVAL_S)
+        resume_all()
+    return list(errors.values())

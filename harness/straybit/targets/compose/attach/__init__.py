@@ -1,0 +1,1 @@
+"""Attach the proxy to running containers; `straybit_faults.attach` explains the mechanism."""

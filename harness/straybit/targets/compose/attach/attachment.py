@@ -1,0 +1,190 @@
+"""The links of an attached application: their names, and the connections that bypass them."""
+
+from __future__ import annotations
+
+import threading
+from collections import Counter
+from collections.abc import Collection, Iterable
+
+from straybit.backends.containers.engine import EngineError
+from straybit.capture.proxy_links import OBSERVE
+from straybit.targets.compose.attach.outside import OutsideServers
+from straybit.targets.compose.attach.sidecars import Sidecar, Sidecars
+from straybit.targets.compose.group import ContainerGroup, addresses_of
+from straybit.targets.compose.links import ComposeLink, callees_first, owner_of, published_ports
+from straybit.targets.compose.traffic import TEST, link_name
+from straybit_faults.attach.frames import Route
+from straybit_faults.client import ProxyServer
+
+
+class Attachment:
+    """See `ApplicationProxies`. A link is created when its first connection arrives.
+
+    Call `start` first, and `close` in any case. `may_damage` is as in `Hints`.
+    """
+
+    def __init__(
+        self, application: ContainerGroup, image: str, may_damage: Collection[str] = ()
+    ) -> None:
+        self._application = application
+        self._outside = OutsideServers(application, may_damage)
+        self._guesses = list(self._guess_links())
+        self._names: dict[ComposeLink, str] = {}
+        self._naming = threading.Lock()
+        self.used: set[ComposeLink] = set()
+        """The links that have had a connection."""
+        self._bypassed: set[ComposeLink] = set()
+        self._gaps: set[str] = set()
+        self.is_closed = False
+        self.sidecars = Sidecars(
+            application, image, on_route=self._route, on_release=self._remember
+        )
+
+    @property
+    def server(self) -> ProxyServer:
+        """See ApplicationProxies."""
+        return self.sidecars.hub
+
+    def start(self) -> None:
+        """Attach to the running containers. Raises CannotAttachError and EngineError."""
+        self.sidecars.start()
+        for sidecar, ports in self.sidecars.ask_each("listening"):
+            if sidecar.service == TEST and ports:
+                raise EngineError(
+                    f"A server is called {TEST}, which is the name of the test. Rename or stop it."
+                )
+
+    def close(self) -> None:
+        """Detach. All connections that pass the proxy are closed."""
+        if not self.is_closed:
+            self.is_closed = True
+            self.sidecars.close()
+
+    # -- names -------------------------------------------------------------------------------------
+
+    def _guess_links(self) -> Iterable[ComposeLink]:
+        model = self._application.model
+        for link in sorted(self._application.guess_links()):
+            yield ComposeLink(owner_of(model, link.caller), link.callee, link.port)
+        for name, service in model["services"].items():
+            yield from (ComposeLink(TEST, name, port) for port in published_ports(service))
+
+    def add_guessed_links(self) -> None:
+        """Create the links that the compose file suggests, so that they can get toxics early."""
+        running = {sidecar.service for sidecar in self.sidecars}
+        for sidecar, ports in self.sidecars.ask_each("listening"):
+            for link in self._guesses:
+                is_possible = link.callee == sidecar.service and link.port in ports
+                if is_possible and link.caller in (TEST, *running):
+                    self._find_or_create(link, sidecar)
+
+    def _route(self, sidecar: Sidecar, route: Route) -> None:
+        link = ComposeLink(self._caller_at(route.caller), sidecar.service, route.port)
+        name = self._find_or_create(link, sidecar)
+        self.used = self.used | {link}  # a new set, because other threads may be reading
+        self.sidecars.hub.ask("", "route", route.sidecar, route.caller, route.port, name)
+
+    def _find_or_create(self, link: ComposeLink, sidecar: Sidecar) -> str:
+        with self._naming:
+            if link not in self._names:
+                name = self._choose_name(link, sidecar)
+                self.server.create(name, f"{link.callee}:{link.port}", wire="auto", toxics=OBSERVE)
+                self._names = self._names | {link: name}
+            return self._names[link]
+
+    def _choose_name(self, link: ComposeLink, sidecar: Sidecar) -> str:
+        """Return `web:db` for the main port of a callee, and `web:db..PORT` for the others.
+
+        The main port is the first that the compose file suggests, or else the first that is used.
+        """
+        plain = link_name(link.caller, link.callee)
+        guessed = [
+            guess.port
+            for guess in self._guesses
+            if (guess.caller, guess.callee) == (link.caller, link.callee)
+        ]
+        main_port = link.port
+        if guessed and guessed[0] != link.port:
+            listening = self.sidecars.listening(sidecar)
+            main_port = next((port for port in guessed if port in listening), link.port)
+        if main_port == link.port and plain not in self._names.values():
+            return plain
+        return link_name(link.caller, link.callee, link.port)
+
+    def _caller_at(self, address: str) -> str:
+        """Return the service that has an address. All other callers count as the test."""
+        members = self._application.members()
+        for summary in members:
+            if address in addresses_of(summary):
+                return self._application.service_in(summary) or TEST
+        # The engine lists an address only after the start, but `inspect` waits for that.
+        for summary in members:
+            if address in addresses_of(self._application.inspect(summary) or {}):
+                return self._application.service_in(summary) or TEST
+        return TEST
+
+    def callers(self) -> list[str]:
+        """See ApplicationProxies."""
+        links = self.used | self._bypassed
+        callers = {link.caller for link in links} - {TEST}
+        return [service for service in callees_first(links) if service in callers]
+
+    # -- connections -------------------------------------------------------------------------------
+
+    def proxied(self) -> Counter[ComposeLink]:
+        """Count the open connections that pass the proxy."""
+        counts = self.sidecars.hub.ask("", "count")
+        return +Counter({link: counts.get(name, 0) for link, name in self._names.items()})
+
+    def direct(self) -> Counter[ComposeLink]:
+        """Count the open connections that bypass the proxy, because they are older."""
+        counts: Counter[ComposeLink] = Counter()
+        for sidecar, routes in self.sidecars.ask_each("direct"):
+            for address, port, count in routes:
+                counts[ComposeLink(self._caller_at(address), sidecar.service, port)] += count
+        self._bypassed |= counts.keys()
+        return counts
+
+    def close_proxied(self) -> Counter[ComposeLink]:
+        """Close the connections that pass the proxy, as detaching will, and count them."""
+        counts = self.proxied()
+        for link in counts:
+            self.server.cut(self._names[link])
+        return counts
+
+    def close_gaps(self) -> set[str]:
+        """See ApplicationProxies. The kernel may be unable to close them."""
+        if self.is_closed:
+            return set()
+        self.sidecars.update()
+        links = self.direct()
+        if links:
+            self.sidecars.ask_each("close_direct")
+        self._gaps = set()
+        for sidecar in self.sidecars:
+            sidecar.has_missed = False
+        return {link.caller for link in links}
+
+    def bypassing_callers(self) -> set[str]:
+        """See ApplicationProxies."""
+        return {link.caller for link in self.direct()} - {TEST}
+
+    def gaps(self) -> set[str]:
+        """See ApplicationProxies."""
+        self.sidecars.update()
+        missed = {sidecar.service for sidecar in self.sidecars if sidecar.has_missed}
+        return self._gaps | missed | {link.callee for link in self.direct()}
+
+    def unproxied_links(self) -> list[ComposeLink]:
+        """See ApplicationProxies."""
+        return sorted([*self.direct(), *self._outside.links(self.sidecars)])
+
+    def check_outside(self) -> None:
+        """See ApplicationProxies."""
+        self._outside.check(self.sidecars)
+
+    def _remember(self, sidecar: Sidecar) -> None:
+        """Keep what a sidecar knows before it exits."""
+        self._outside.record(sidecar, self.sidecars.hub.ask(sidecar.name, "destinations"))
+        if sidecar.has_missed:
+            self._gaps = self._gaps | {sidecar.service}

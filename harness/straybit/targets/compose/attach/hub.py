@@ -1,0 +1,148 @@
+"""The hub's container, and calls to it over its standard input and output."""
+
+from __future__ import annotations
+
+import itertools
+import subprocess
+import threading
+from collections.abc import Callable, Mapping
+from contextlib import suppress
+from queue import Empty, SimpleQueue
+from tempfile import TemporaryFile
+from typing import Any
+from urllib.parse import urlencode
+
+from straybit.backends.containers.engine import client_environment
+from straybit_faults.attach.frames import (
+    Attached,
+    Call,
+    Lost,
+    Reply,
+    Route,
+    read_frame,
+    write_frame,
+)
+from straybit_faults.client import ProxyError, ProxyServer
+
+CALL_TIMEOUT_S = 20.0
+"""Time limit for one call. Answers pass through the engine, and may have 64 MiB of traffic."""
+START_TIMEOUT_S = 300.0
+"""Time limit for the first call. The engine may have to download the image."""
+EXIT_TIMEOUT_S = 10.0
+
+Notice = Attached | Route | Lost
+
+
+class HubConnection(ProxyServer):
+    """Starts the hub in the container `name`, and is a client for its proxy's API. Thread-safe.
+
+    `on_notice` is called on a separate thread, and must not wait for a call.
+    The hub exits when this object is closed, or when this process dies.
+    """
+
+    def __init__(
+        self, image: str, name: str, labels: Mapping[str, str], on_notice: Callable[[Notice], None]
+    ) -> None:
+        super().__init__()
+        self.failure = ""
+        """Why no more calls are possible; empty while they are."""
+        self._on_notice = on_notice
+        self._ids = itertools.count()
+        self._waiting: dict[int, SimpleQueue[Reply]] = {}
+        self._write_lock = threading.Lock()
+        self._errors = TemporaryFile()  # noqa: SIM115 - closed by `close`
+        self._client = subprocess.Popen(
+            _run_command(image, name, labels),
+            env=client_environment(),
+            stdin=subprocess.PIPE,
+            stdout=subprocess.PIPE,
+            stderr=self._errors,
+            start_new_session=True,  # so that Ctrl-C does not reach it
+        )
+        self._reader = threading.Thread(target=self._read, name="straybit-hub", daemon=True)
+        self._reader.start()
+
+    def await_start(self) -> None:
+        """Wait until the hub answers. Raises ProxyError."""
+        self.ask("", "count", timeout_s=START_TIMEOUT_S)
+
+    def ask(
+        self, sidecar: str, method: str, *arguments: object, timeout_s: float = CALL_TIMEOUT_S
+    ) -> Any:  # noqa: ANN401 - each method has its own result
+        """Call a method of a sidecar, or of the hub if `sidecar` is empty. Raises ProxyError."""
+        call = Call(next(self._ids), sidecar, method, arguments)
+        replies = self._waiting[call.id] = SimpleQueue()
+        try:
+            if self.failure:
+                raise ProxyError(self.failure)
+            assert self._client.stdin is not None
+            with self._write_lock, suppress(OSError, ValueError):  # `_read` will report the exit
+                write_frame(self._client.stdin, call)
+            reply = replies.get(timeout=timeout_s)
+        except Empty:
+            raise ProxyError(f"the proxy did not answer within {timeout_s:g} s") from None
+        finally:
+            del self._waiting[call.id]
+        if reply.error:
+            raise ProxyError(self.failure or f"the proxy failed: {reply.error}")
+        return reply.result
+
+    def fail(self, reason: str) -> None:
+        """Make all calls fail, including those that are waiting. The first reason is kept."""
+        self.failure = self.failure or reason
+        for id, replies in list(self._waiting.items()):
+            replies.put(Reply(id, error=self.failure))
+
+    def close(self) -> None:
+        """Let the hub detach its sidecars, and wait until it has exited."""
+        self.fail("the proxies were removed")
+        assert self._client.stdin is not None
+        with suppress(OSError):
+            self._client.stdin.close()
+        try:
+            self._client.wait(EXIT_TIMEOUT_S)
+        except subprocess.TimeoutExpired:
+            self._client.kill()
+            self._client.wait()
+        self._reader.join(EXIT_TIMEOUT_S)
+        self._errors.close()
+
+    def _read(self) -> None:
+        assert self._client.stdout is not None
+        with self._client.stdout as output:
+            while (frame := read_frame(output)) is not None:
+                if isinstance(frame, Reply):
+                    if replies := self._waiting.get(frame.id):
+                        replies.put(frame)
+                elif not isinstance(frame, Call):
+                    self._on_notice(frame)
+        self.fail(self._explain_exit())
+
+    def _explain_exit(self) -> str:
+        status = self._client.wait()
+        self._errors.seek(0)
+        output = self._errors.read().decode(errors="replace")
+        if "No module named" in output:
+            return "the proxy's image is from an older version of straybit"
+        lines = [line for line in output.splitlines() if line.strip() and "--help" not in line]
+        return f"the proxy's container has exited: {lines[-1] if lines else f'status {status}'}"
+
+    def _describe(self) -> str:
+        return "the proxy"
+
+    def _request(self, method: str, path: str, where: str, **rest: Any) -> tuple[int, bytes]:  # noqa: ANN401 - see ProxyServer
+        query = urlencode(rest.get("fields") or {})
+        status, body = self.ask("", "http", method, f"{path}?{query}", rest.get("body"))
+        return status, body
+
+
+def _run_command(image: str, name: str, labels: Mapping[str, str]) -> list[str]:
+    return [
+        *("docker", "run", "--rm", "--interactive", f"--name={name}"),
+        *(f"--label={key}={value}" for key, value in labels.items()),
+        "--network=none",
+        "--ipc=shareable",  # for the socket in /dev/shm
+        "--log-driver=none",  # its output has the application's traffic
+        *("--cap-drop=ALL", "--security-opt=no-new-privileges", "--entrypoint=python3"),
+        *(image, "-P", "-m", "straybit_faults.attach.hub"),
+    ]

@@ -1,0 +1,256 @@
+"""Close an application's connections, and help it until its test passes steadily again.
+
+Theory of operation.
+Connections that are older than the proxy bypass it, and those that pass it end when it detaches.
+Both times, the application is disturbed as by a restart of its database: a pool fails once for
+each connection, a simple worker exits, and some clients hang for good.
+
+So the test must pass before anything is closed. After that, a failure is the fault of the closed
+connections, and the test is repeated. Services that exit are started again, and callers that stay
+broken are restarted. These services are *fragile*: they are restarted after detaching, too, and
+the guardian does that if this process is killed.
+"""
+
+from __future__ import annotations
+
+import time
+from collections import Counter
+from collections.abc import Callable, Collection
+
+from straybit.backends.clock import LIVE
+from straybit.backends.containers.containers import service_of
+from straybit.backends.containers.engine import EngineError
+from straybit.backends.containers.guardian import Guardian
+from straybit.backends.containers.revival import Revival
+from straybit.experiment.command import SLOWDOWN_FACTOR
+from straybit.experiment.rerun import BASELINE_LIMIT_S
+from straybit.targets.compose.attach.attachment import Attachment
+from straybit.targets.compose.errors import FailingTestError
+from straybit.targets.compose.links import ComposeLink
+from straybit.targets.compose.services import ComposeServices
+from straybit.targets.compose.traffic import TEST
+
+MIN_TRIES = 2
+"""A test fails this often before it is blamed, or before services are restarted."""
+MAX_FAILING_S = 20.0
+"""Once failed runs have taken this long, no more than `MIN_TRIES` of them are excused."""
+STEADY_RUNS = 3
+MAX_STEADY_RUNS = 10
+"""The range of the number of runs in a row that must pass while pools may have dead connections."""
+
+STARTING_S = 10.0
+"""How long an application that straybit has started may need until its test passes."""
+NOT_LISTENING_S = 30.0
+"""How long after its start a service that declares a port may begin to listen."""
+RETRY_PAUSE_S = 1.0
+WATCH_S = 2.0
+"""How long the guardian waits for services to exit if no test can show that they work."""
+
+SPARE_S = 15.0
+"""A run of the test hangs if it takes this much longer than usual, with a margin."""
+
+RunTest = Callable[[float], str]
+"""Runs the test once within this many seconds. Returns why it failed, or an empty string."""
+
+SERVICES_UNDO = "services"
+"""The key of the guardian's action for the services."""
+
+
+class Reconnection:
+    """Call `begin` after attaching, and `end` to detach. Methods raise BackendError and ProxyError.
+
+    If `was_running` is false, straybit has started the application and will stop it.
+    """
+
+    def __init__(
+        self,
+        services: ComposeServices,
+        attachment: Attachment,
+        guardian: Guardian,
+        run_test: RunTest,
+        *,
+        was_running: bool,
+    ) -> None:
+        self._services = services
+        self._attachment = attachment
+        self._guardian = guardian
+        self._run_test = run_test
+        self._was_running = was_running
+        self._closed: Counter[ComposeLink] = Counter()
+        self._failures = 0
+        self._limit_s = BASELINE_LIMIT_S
+        self._created_at = time.time()
+        self._fragile: set[str] = set()
+        self._arrange_revival((), jobs_may_finish=True)
+
+    def begin(self) -> None:
+        """Get the test to pass with every connection behind the proxy. Raises FailingTestError."""
+        self._await_first_pass()
+        self._services.forget_finished()
+        self._services.forget_past()
+
+        self._arrange_revival(_callers(self._attachment.proxied() + self._attachment.direct()))
+        # Detaching will close the connections that pass the proxy. Learn now what that does.
+        self._closed = self._attachment.close_proxied() if self._was_running else Counter()
+        self._closed += self._attachment.direct()
+        self._services.close_gaps()
+        if self._closed:
+            self._recover(self._count_unreplaced)
+        self._arrange_revival(self._fragile)
+        self._services.forget_past()
+
+    def excuses_failure(self) -> bool:
+        """Return whether a closed connection may explain a later failure; if so, recover."""
+        if self._failures >= self._closed.total():
+            return False
+        self._failures += 1
+        self._recover(self._count_unreplaced)
+        self._arrange_revival(self._fragile)
+        self._services.forget_past()
+        return True
+
+    def end(self) -> None:
+        """Detach, and make sure that the application works as before."""
+        closing = self._attachment.proxied()
+        self._attachment.close()
+        if not self._was_running:
+            return
+        self._services.restart_services(
+            self._fragile & _callers(closing), "it does not survive a closed connection"
+        )
+        is_known_to_cope = not self._failures and closing.keys() <= self._closed.keys()
+        if _callers(closing) - self._fragile and not is_known_to_cope:
+            self._closed, self._failures = closing, 0
+            self._recover(lambda: closing.total() if self._failures else 0)
+        self._arrange_revival((), watch_s=0.0)
+
+    # -- before anything is closed -----------------------------------------------------------------
+
+    def _await_first_pass(self) -> None:
+        tries = 0
+        while failure := self._try_test():
+            tries += 1
+            if self._is_starting():
+                ports = self._listening_ports()
+                LIVE.wait_until(lambda: self._listening_ports() != ports, RETRY_PAUSE_S)  # noqa: B023 - called at once
+            elif tries >= MIN_TRIES:
+                raise FailingTestError(failure)
+
+    def _is_starting(self) -> bool:
+        for sidecar, ports in self._attachment.sidecars.ask_each("listening"):
+            age_s = time.time() - sidecar.started_at
+            is_new = not self._was_running and age_s < STARTING_S
+            is_silent = sidecar.declares_ports and not ports and age_s < NOT_LISTENING_S
+            # Otherwise a service that keeps restarting would always be new.
+            if (is_new or is_silent) and sidecar.started_at < self._created_at:
+                return True
+        return False
+
+    def _listening_ports(self) -> list[list[int]]:
+        return [ports for _, ports in self._attachment.sidecars.ask_each("listening")]
+
+    # -- afterwards --------------------------------------------------------------------------------
+
+    def _recover(self, count_doubtful: Callable[[], int]) -> None:
+        """Repeat the test until it passes steadily, and restart callers if it does not.
+
+        `count_doubtful` returns how many dead connections may still be in pools.
+        """
+        restarted: set[str] = set()
+        while failure := self._repeat_test(count_doubtful):
+            suspects = self._suspects(restarted)
+            if not suspects:
+                raise self._error_for(failure)
+            restarted |= suspects
+            self._fragile |= suspects
+            self._services.restart_services(
+                suspects, "it has not recovered from a closed connection"
+            )
+
+    def _repeat_test(self, count_doubtful: Callable[[], int]) -> str:
+        """Return an empty string once the test passes steadily, or else its last failure."""
+        passes = failures = 0
+        failing_s = 0.0
+        while passes < self._steady_runs(count_doubtful()):
+            began = time.monotonic()
+            exits_before = len(self._services.exits())
+            self._services.revive()
+            failure = self._try_test()
+            self._fragile |= {service_of(exit.service) for exit in self._services.exits()}
+            if not failure and len(self._services.exits()) == exits_before:
+                passes += 1
+                continue
+            passes = 0
+            failures += 1
+            self._failures += 1
+            failing_s += time.monotonic() - began
+            is_too_much = failures > self._closed.total() or failing_s > MAX_FAILING_S
+            if is_too_much and failures >= MIN_TRIES:
+                return failure or f"{self._services.exits()[-1].service} keeps exiting"
+        return ""
+
+    def _steady_runs(self, doubtful: int) -> int:
+        if not doubtful:
+            return 1
+        if not self._failures:
+            return MIN_TRIES
+        return min(max(STEADY_RUNS, 2 * doubtful), MAX_STEADY_RUNS)
+
+    def _unreplaced(self) -> Counter[ComposeLink]:
+        """Count the closed connections for which no new one is open."""
+        if self._attachment.is_closed:
+            return self._closed
+        return self._closed - self._attachment.proxied()
+
+    def _count_unreplaced(self) -> int:
+        return self._unreplaced().total()
+
+    def _suspects(self, restarted: Collection[str]) -> set[str]:
+        """Return the callers to restart next: first those that have not connected again."""
+        for links in (self._unreplaced(), self._closed):
+            callers = {name for name in _callers(links) if self._services.may_restart(name)}
+            if untried := callers.difference(restarted):
+                return untried
+        return set()
+
+    def _error_for(self, failure: str) -> FailingTestError:
+        spared = [name for name in _callers(self._closed) if not self._services.may_restart(name)]
+        if not spared:
+            return FailingTestError(failure)
+        options = " ".join(f"--may-restart {name}" for name in sorted(spared))
+        advice = (
+            f"It passed until straybit closed the connections of {min(spared)}. "
+            f"A restart may help, but would empty its tmpfs. Allow it with {options}, "
+            "or with `may_restart` in x-straybit."
+        )
+        return FailingTestError(failure, advice)
+
+    def _try_test(self) -> str:
+        try:
+            self._services.reset()
+        except EngineError as error:  # the service may be starting
+            return str(error)
+        began = time.monotonic()
+        failure = self._run_test(self._limit_s)
+        if not failure and self._limit_s == BASELINE_LIMIT_S:
+            self._limit_s = SLOWDOWN_FACTOR * (time.monotonic() - began) + SPARE_S
+        return failure
+
+    def _arrange_revival(
+        self, restart: Collection[str], *, jobs_may_finish: bool = False, watch_s: float = WATCH_S
+    ) -> None:
+        """Tell the guardian what to do for the services after the proxies are gone."""
+        if not self._was_running:
+            return
+        services = self._services
+        revival = Revival(
+            running=services.engine_names(services.names),
+            restart=services.engine_names(services.restartable(restart)),
+            jobs_may_finish=jobs_may_finish,
+            watch_s=watch_s,
+        )
+        self._guardian.set_undo(SERVICES_UNDO, [revival])
+
+
+def _callers(links: Collection[ComposeLink]) -> set[str]:
+    return {link.caller for link in links} - {TEST}

@@ -1,0 +1,268 @@
+"""Keep one sidecar in the network namespace of each running container."""
+
+from __future__ import annotations
+
+import secrets
+import threading
+import time
+from collections.abc import Callable, Iterator
+from contextlib import suppress
+from dataclasses import dataclass, field
+from datetime import datetime
+from functools import partial
+from queue import Empty, SimpleQueue
+from typing import Any
+
+from docker import APIClient
+from docker.types import CancellableStream
+
+from straybit.backends import BackendError
+from straybit.backends.clock import LIVE
+from straybit.backends.containers.engine import EngineError
+from straybit.backends.containers.owner import OWNER, RUN, this_owner
+from straybit.targets.compose.attach.hub import HubConnection, Notice
+from straybit.targets.compose.errors import CannotAttachError
+from straybit.targets.compose.group import ContainerGroup, Details, addresses_of
+from straybit_faults.attach.frames import Attached, Lost, Route
+from straybit_faults.client import ProxyError
+
+ATTACH_TIMEOUT_S = 30.0
+MAX_STARTS_AT_ONCE = 8
+"""The Docker SDK keeps ten connections to the engine."""
+
+
+@dataclass(kw_only=True)
+class Sidecar:
+    """The sidecar for one start of a container. `started_at` is a Unix timestamp.
+
+    `has_missed` means that the service may have accepted connections before it was attached.
+    """
+
+    name: str
+    service: str
+    container_id: str
+    addresses: set[str]
+    started_at: float
+    declares_ports: bool
+    has_missed: bool = False
+    greetings: SimpleQueue[Attached] = field(default_factory=SimpleQueue)
+
+
+class Sidecars:
+    """Runs the hub and the sidecars of an application. Methods raise BackendError and ProxyError.
+
+    `on_route` is called on a separate thread for each route whose link the hub does not know.
+    `on_release` is called with each sidecar whose container has exited, while it still answers.
+    """
+
+    def __init__(
+        self,
+        application: ContainerGroup,
+        image: str,
+        *,
+        on_route: Callable[[Sidecar, Route], None],
+        on_release: Callable[[Sidecar], None],
+    ) -> None:
+        self._application = application
+        self._engine = application.engine
+        self._image = image
+        self._on_route = on_route
+        self._on_release = on_release
+        self._labels = {RUN: application.run_label, OWNER: this_owner()}
+        self._hub_name = f"straybit-proxy-{secrets.token_hex(4)}"
+        self._lock = threading.RLock()
+        self._sidecars: dict[str, Sidecar] = {}
+        self._routes: SimpleQueue[Route | None] = SimpleQueue()
+        self._events: CancellableStream[dict[str, Any]] | None = None
+        self._threads: list[threading.Thread] = []
+        self.addresses: set[str] = set()
+        """All addresses that the application's containers have had."""
+        self.hub = HubConnection(image, self._hub_name, self._labels, self._handle_notice)
+
+    def __iter__(self) -> Iterator[Sidecar]:
+        return iter(list(self._sidecars.values()))
+
+    def start(self) -> None:
+        """Attach to the running containers, and to all that start later.
+
+        Raises CannotAttachError.
+        """
+        filters = {"type": "container", "event": ["start", "die"]}
+        if self._application.label:
+            filters["label"] = self._application.label
+        since = int(time.time())  # the engine replies before the subscription takes effect
+        self._events = self._engine.ask(
+            lambda api: api.events(since=since, filters=filters, decode=True),
+            "events cannot be followed",
+        )
+        try:
+            self.hub.await_start()
+        except ProxyError as error:
+            raise CannotAttachError(str(error)) from None
+        self._start_thread(self._serve_routes)
+        self.update()
+        self._start_thread(self._follow_events)
+
+    def close(self) -> None:
+        """Detach from all containers."""
+        self.hub.close()
+        self._routes.put(None)
+        if self._events is not None:
+            self._events.close()
+        for thread in self._threads:
+            thread.join()
+
+    def ask_each(self, method: str, *arguments: object) -> list[tuple[Sidecar, Any]]:
+        """Call a method of each sidecar, and return the results."""
+        with self._lock:
+            return [(sidecar, self.hub.ask(sidecar.name, method, *arguments)) for sidecar in self]
+
+    def listening(self, sidecar: Sidecar) -> list[int]:
+        """Return the ports on which a service listens; none if it has just exited."""
+        with suppress(ProxyError):
+            return list(self.hub.ask(sidecar.name, "listening"))
+        return []
+
+    def update(self) -> None:
+        """Replace the sidecars of containers that have exited, restarted or started."""
+        with self._lock:
+            wanted = {sidecar.name: sidecar for sidecar in self._wanted()}
+            for sidecar in self:
+                if sidecar.name not in wanted:
+                    self._release(sidecar)
+            new = [sidecar for name, sidecar in wanted.items() if name not in self._sidecars]
+            self._sidecars |= {sidecar.name: sidecar for sidecar in new}
+            attaching = [partial(self._attach, sidecar) for sidecar in new]
+            LIVE.together(attaching, at_once=MAX_STARTS_AT_ONCE)
+
+    # -- which containers need one -----------------------------------------------------------------
+
+    def _wanted(self) -> Iterator[Sidecar]:
+        """Yield a sidecar for each running service that has a network namespace of its own."""
+        for summary in self._application.members():
+            is_over = summary["State"] in ("exited", "dead")
+            details = None if is_over else self._application.inspect(summary)
+            if details is None or not _is_running(details):
+                continue
+            self.addresses |= addresses_of(details)
+            service = self._application.service_in(summary)
+            mode = details["HostConfig"]["NetworkMode"]
+            if service and mode not in ("host", "none") and not mode.startswith("container:"):
+                yield _describe(service, details)
+
+    # -- one sidecar -------------------------------------------------------------------------------
+
+    def _attach(self, sidecar: Sidecar) -> None:
+        try:
+            self._engine.ask(partial(self._run, sidecar), f"{sidecar.service} cannot get a proxy")
+            self._await_greeting(sidecar)
+        except EngineError as error:
+            del self._sidecars[sidecar.name]
+            details = self._application.inspect({"Id": sidecar.container_id})
+            if details is not None and _is_running(details) and _name_of(details) == sidecar.name:
+                raise CannotAttachError(str(error)) from None
+
+    def _run(self, sidecar: Sidecar, api: APIClient) -> None:
+        host_config = api.create_host_config(
+            network_mode=f"container:{sidecar.container_id}",
+            ipc_mode=f"container:{self._hub_name}",
+            cap_drop=["ALL"],
+            cap_add=["NET_ADMIN"],
+            security_opt=["no-new-privileges"],
+            auto_remove=True,
+        )
+        created = api.create_container(
+            self._image,
+            entrypoint=["python3", "-P", "-S", "-m", "straybit_faults.attach.sidecar"],
+            command=[sidecar.name],
+            name=f"{self._hub_name}-{sidecar.service}-{secrets.token_hex(2)}",
+            user="0",
+            labels=self._labels,
+            host_config=host_config,
+        )
+        api.start(created)
+
+    def _await_greeting(self, sidecar: Sidecar) -> None:
+        deadline = time.monotonic() + ATTACH_TIMEOUT_S
+        while not self.hub.failure and time.monotonic() < deadline:
+            with suppress(Empty):
+                greeting = sidecar.greetings.get(timeout=0.2)
+                if greeting.error:
+                    raise EngineError(greeting.error)
+                sidecar.has_missed = greeting.has_missed
+                return
+        if self.hub.failure:
+            raise ProxyError(self.hub.failure)
+        raise EngineError(f"the proxy of {sidecar.service} did not start in {ATTACH_TIMEOUT_S:g} s")
+
+    def _release(self, sidecar: Sidecar) -> None:
+        self._on_release(sidecar)
+        self.hub.ask("", "release", sidecar.name)
+        del self._sidecars[sidecar.name]
+        # The container's network may have gone before the proxy could pass its last packets on.
+        self.ask_each("disconnect", sorted(sidecar.addresses))
+
+    # -- other threads -----------------------------------------------------------------------------
+
+    def _handle_notice(self, notice: Notice) -> None:
+        sidecar = self._sidecars.get(notice.sidecar)
+        if sidecar is None:
+            return
+        match notice:
+            case Attached():
+                sidecar.greetings.put(notice)
+            case Route():
+                self._routes.put(notice)
+            case Lost():
+                self.hub.fail(f"another program stopped the proxy of {sidecar.service}")
+
+    def _serve_routes(self) -> None:
+        while route := self._routes.get():
+            if sidecar := self._sidecars.get(route.sidecar):
+                self._on_route(sidecar, route)
+
+    def _follow_events(self) -> None:
+        assert self._events is not None
+        for event in self._events:
+            if event["Actor"]["Attributes"].get(RUN) != self._application.run_label:
+                self.hub.ask("", "forget_routes")
+                self.update()
+        raise EngineError("the Docker engine no longer reports events")
+
+    def _start_thread(self, work: Callable[[], None]) -> None:
+        """Start a thread whose failure makes all later calls to the hub fail."""
+
+        def run() -> None:
+            try:
+                work()
+            except (BackendError, ProxyError) as error:
+                self.hub.fail(str(error))
+            except Exception as error:
+                self.hub.fail(f"the containers cannot be watched: {error!r}")
+
+        thread = threading.Thread(target=run, name="straybit-sidecars", daemon=True)
+        thread.start()
+        self._threads.append(thread)
+
+
+def _is_running(details: Details) -> bool:
+    state = details["State"]
+    return bool((state["Running"] or state.get("Paused")) and not state.get("Restarting"))
+
+
+def _name_of(details: Details) -> str:
+    """Return a name for the current start of a container, which has a namespace of its own."""
+    return f"{details['Id'][:12]}@{details['State']['StartedAt']}"
+
+
+def _describe(service: str, details: Details) -> Sidecar:
+    return Sidecar(
+        name=_name_of(details),
+        service=service,
+        container_id=details["Id"],
+        addresses=addresses_of(details),
+        started_at=datetime.fromisoformat(details["State"]["StartedAt"]).timestamp(),
+        declares_ports=any(
+            port.endswith("/tcp") for port in details["Config"].get("ExposedPorts") or ()
+        ),
+    )

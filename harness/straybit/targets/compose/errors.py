@@ -1,0 +1,18 @@
+"""Errors that callers handle apart from all others."""
+
+from __future__ import annotations
+
+from straybit.backends.containers.engine import EngineError
+from straybit.trial.errors import TargetError
+
+
+class CannotAttachError(EngineError):
+    """Raised when the engine, its kernel or the proxy's image lacks something that is needed."""
+
+
+class FailingTestError(TargetError):
+    """Raised when the test fails without a fault."""
+
+    def __init__(self, failure: str, advice: str = "Make it pass every time.") -> None:
+        super().__init__(f"The test does not pass without a flip: {failure}. {advice}")
+        self.failure = failure

@@ -1,0 +1,129 @@
+"""Create the services of a compose application again, with proxies between them.
+
+A helper process, the `Guardian`, makes each change and undoes it even if this process is killed.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Sequence
+from dataclasses import dataclass
+
+from straybit.backends.containers.engine import EngineError
+from straybit.backends.containers.guardian import DockerCall, Guardian, Removal
+from straybit.backends.containers.owner import OWNER, RUN, this_owner
+from straybit.backends.readiness import await_proxy
+from straybit.capture.allowlist import HostAllowlist
+from straybit.targets.compose.application import Application
+from straybit.targets.compose.fallback.override import API, Override, build_override
+from straybit.targets.compose.fallback.refusals import (
+    check_connections,
+    check_recreation,
+    check_settings,
+)
+from straybit.targets.compose.fallback.servers import ProxyServers
+from straybit.targets.compose.group import READY_S, container_name
+from straybit.targets.compose.hints import Hints
+from straybit.targets.compose.links import UNKNOWN_PORT, ComposeLink
+from straybit.targets.compose.ownership import STOP_TIMEOUT
+from straybit_faults.client import ProxyServer
+
+
+@dataclass(frozen=True)
+class FallbackProxies:
+    """See `ApplicationProxies`. These proxies are services, so a restart leaves no gap."""
+
+    server: ProxyServer
+    application: Application
+    allowlist: HostAllowlist
+    recreated: Sequence[str]
+
+    def callers(self) -> Sequence[str]:
+        """See ApplicationProxies."""
+        return self.recreated
+
+    def unproxied_links(self) -> list[ComposeLink]:
+        """See ApplicationProxies."""
+        return sorted(self.application.connections())
+
+    def check_outside(self) -> None:
+        """See ApplicationProxies."""
+        check_connections(self.application, self.allowlist)
+
+    def close_gaps(self) -> Sequence[str]:
+        """See ApplicationProxies."""
+        return ()
+
+    bypassing_callers = gaps = close_gaps
+
+
+def recreate_behind_proxies(
+    application: Application, hints: Hints, image: str, guardian: Guardian, *, was_running: bool
+) -> FallbackProxies:
+    """Route the known links through proxies, until `guardian` is closed.
+
+    Raises EngineError and TargetError, before any change if that could lose something.
+    """
+    allowlist = HostAllowlist(hints.may_damage)
+    check_settings(application, allowlist)
+    override = _plan_override(application, image)
+    check_recreation(application, override.changed, hints.may_restart)
+    server = _insert_proxies(application, override, guardian, was_running=was_running)
+    return FallbackProxies(server, application, allowlist, override.changed)
+
+
+def _plan_override(application: Application, image: str) -> Override:
+    """Return the compose override that adds proxies for the running services."""
+    running = {application.service_in(summary) for summary in application.summaries("running")}
+    all_services = application.model["services"]
+    services = {name: service for name, service in all_services.items() if name in running}
+    guesses = [link for link in application.guess_links() if link.port != UNKNOWN_PORT]
+    all_links = {*application.connections(), *guesses}
+    links = [link for link in all_links if link.caller in running and link.callee in running]
+    override = build_override(
+        {"services": services},
+        links,
+        image,
+        exposed=application.exposed_ports(),
+        keepers={service for service, volumes in application.volumes().items() if volumes},
+        labels={RUN: application.run_label, OWNER: this_owner()},
+    )
+    if not override.proxies:
+        raise EngineError(
+            "No running service calls another one or publishes a port. See `straybit links`."
+        )
+    return override
+
+
+def _insert_proxies(
+    application: Application, override: Override, guardian: Guardian, *, was_running: bool
+) -> ProxyServers:
+    """Stop the services that change, start the proxies, and recreate those services."""
+    running = application.summaries("running")
+    services = {container_name(summary): application.service_in(summary) for summary in running}
+    replicas = Counter(services.values())
+    scales = [f"--scale={name}={replicas[name]}" for name in override.changed]
+    up = ("up", "--no-deps", "--no-build", *STOP_TIMEOUT, *scales)
+    stop = application.compose("stop", *STOP_TIMEOUT, *override.changed)
+
+    restore: list[DockerCall] = []
+    unchanged = [name for name, service in services.items() if service not in override.changed]
+    if unchanged and was_running:  # a fault may have stopped them
+        restore.append(DockerCall(("start", *unchanged)))
+    mode = "--wait" if was_running else "--no-start"
+    restore.append(application.compose(*up, mode, *override.changed))
+    guardian.do(stop, undo=restore)  # this frees the ports that the proxies take over
+
+    unpause = DockerCall(("unpause", *services), may_fail=True)
+    guardian.do(
+        application.compose("up", "--detach", "--no-deps", *override.proxies, added=override.text),
+        undo=[unpause, stop, Removal(application.run_label)],
+    )
+    containers = application.containers()
+    addresses = [("127.0.0.1", containers.port(name, API)) for name in override.proxies]
+    for name, address in zip(override.proxies, addresses, strict=True):
+        await_proxy(ProxyServer(*address), name, containers, budget_s=READY_S)
+
+    guardian.do(application.compose(*up, "--detach", *override.changed, added=override.text))
+    application.await_health()
+    return ProxyServers(addresses)

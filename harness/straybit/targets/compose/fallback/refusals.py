@@ -1,0 +1,75 @@
+"""Refuse applications that could not be restored, or whose damage could reach other servers."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Collection, Mapping
+
+from straybit.backends.containers.engine import EngineError, explain_no_proxies
+from straybit.capture.allowlist import HostAllowlist
+from straybit.targets.compose.application import Application
+from straybit.targets.compose.env_files import read_env_file
+from straybit.targets.compose.hints import refuse_hosts
+from straybit.targets.compose.links import outside_hosts
+
+CONFIG_HASH = "com.docker.compose.config-hash"
+"""The label with a digest of the settings from which compose created a container."""
+
+
+def check_settings(application: Application, allowlist: HostAllowlist) -> None:
+    """Raise EngineError if the engine is unsuitable, or if settings name external servers."""
+    if reason := explain_no_proxies(application.engine):
+        raise EngineError(reason)
+    _require_allowed(outside_hosts(application.model), allowlist)
+
+
+def check_connections(application: Application, allowlist: HostAllowlist) -> None:
+    """Raise EngineError if a service is connected to an external server not in `allowlist`."""
+    links = sorted(application.connections())
+    outside = {
+        link.callee: f"{link.caller} connects to"
+        for link in links
+        if link.callee not in application.model["services"]
+    }
+    _require_allowed(outside, allowlist)
+
+
+def check_recreation(
+    application: Application, services: Collection[str], may_restart: Collection[str]
+) -> None:
+    """Raise EngineError if creating one of these services again could change or lose something."""
+    output = application.ask_compose("config", f"--hash={','.join(services)}")
+    hashes = dict(line.split() for line in output.splitlines() if line)
+    for summary in application.summaries("running"):
+        name = application.service_in(summary)
+        details = application.inspect(summary)
+        if name not in services or details is None:
+            continue
+        if hashes.get(name) != summary["Labels"].get(CONFIG_HASH):
+            raise EngineError(
+                f"{name} is running with other settings than the compose file has now. "
+                "Set the variables that it was started with, or run `docker compose up` again."
+            )
+        if application.has_tmpfs(details) and name not in may_restart:
+            raise EngineError(
+                f"Creating {name} again would empty its tmpfs. "
+                f"Allow that with --may-restart {name}, or with `may_restart` in x-straybit."
+            )
+    _require_secrets(application, services)
+
+
+def _require_secrets(application: Application, services: Collection[str]) -> None:
+    """Raise EngineError if a secret comes from a variable that is not set. Hashes omit secrets."""
+    model = application.model
+    in_env_file = dict(read_env_file(application.files[0].parent / ".env"))
+    for name in services:
+        for kind in ("secrets", "configs"):
+            for reference in model["services"][name].get(kind, ()):
+                variable = model[kind][reference["source"]].get("environment")
+                if variable and variable not in os.environ and variable not in in_env_file:
+                    raise EngineError(f"{name} cannot be created again without {variable}. Set it.")
+
+
+def _require_allowed(sources: Mapping[str, str], allowlist: HostAllowlist) -> None:
+    """Raise EngineError for hosts not in `allowlist`. `sources` says where each host was found."""
+    refuse_hosts({host: source for host, source in sources.items() if not allowlist.allows(host)})

@@ -1,0 +1,77 @@
+"""The proxy servers of the fallback, behind one API."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Any
+
+import msgspec
+
+from straybit.target import Address
+from straybit_faults.client import ProxyInfo, ProxyServer
+from straybit_faults.receipt import Receipt
+from straybit_faults.traffic import ObservedTraffic, TrafficEvent
+
+
+class ProxyServers(ProxyServer):
+    """A single interface to an application's proxy servers. Each caller has its own server.
+
+    A call about one link goes to that link's server. Other calls merge the results of all servers.
+    """
+
+    def __init__(self, addresses: Sequence[Address]) -> None:
+        super().__init__(*addresses[0])
+        self._servers = [ProxyServer(*address) for address in addresses]
+        self._next_event = dict.fromkeys(self._servers, 0)
+        self._owners: dict[str, ProxyServer] = {}
+        for server in self._servers:
+            self._owners |= dict.fromkeys(server.proxies(), server)
+        self._receipt_numbers: dict[tuple[str, int], int] = {}
+
+    def proxies(self) -> dict[str, ProxyInfo]:
+        """See ProxyServer."""
+        proxies: dict[str, ProxyInfo] = {}
+        for server in self._servers:
+            proxies |= server.proxies()
+        return proxies
+
+    def reset(self) -> None:
+        """See ProxyServer."""
+        for server in self._servers:
+            server.reset()
+
+    def missed(self, toxic: str) -> str:
+        """See ProxyServer."""
+        return "".join(server.missed(toxic) for server in self._servers)
+
+    def receipts(
+        self, proxy: str | None = None, *, toxic: str | None = None, since: int = 0
+    ) -> list[Receipt]:
+        """See ProxyServer. Receipts are numbered in the order in which they were first fetched."""
+        servers = [self._owners[proxy]] if proxy in self._owners else self._servers
+        numbers = self._receipt_numbers
+        receipts = []
+        for server in servers:
+            for receipt in server.receipts(proxy, toxic=toxic):
+                receipt.seq = numbers.setdefault((receipt.proxy, receipt.seq), len(numbers))
+                if receipt.seq >= since:
+                    receipts.append(receipt)
+        return sorted(receipts, key=lambda receipt: receipt.seq)
+
+    def traffic(
+        self, since: int = 0, receipts: int = 0, *, remove: tuple[str, str] | None = None
+    ) -> ObservedTraffic:
+        """Return the events since the last call, numbered from `since` on."""
+        if remove is not None:
+            self.remove_toxic(*remove)
+        events: list[TrafficEvent] = []
+        for server in self._servers:
+            for event in server.traffic(self._next_event[server]).passages:
+                self._next_event[server] = event.seq + 1
+                events.append(msgspec.structs.replace(event, seq=since + len(events)))
+        return ObservedTraffic(passages=events, receipts=self.receipts(since=receipts))
+
+    def _call(self, method: Any, path: str, *args: Any, **kwargs: Any) -> Any:  # noqa: ANN401 - see ProxyServer
+        link = path.removeprefix("/proxies/").partition("/")[0]
+        server = self._owners.get(link, self._servers[0])
+        return server._call(method, path, *args, **kwargs)

@@ -1,0 +1,197 @@
+"""Put proxies into an application for one run of straybit, and leave it as it was."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import AbstractContextManager, closing, contextmanager
+from dataclasses import dataclass
+from typing import TypeVar
+
+from straybit.backends import clean_up_on_error
+from straybit.backends.containers.engine import EngineError
+from straybit.backends.containers.guardian import Guardian, Removal
+from straybit.experiment.command import CommandRunner
+from straybit.quoting import gate
+from straybit.targets.compose import ownership
+from straybit.targets.compose.application import Application
+from straybit.targets.compose.attach.attachment import Attachment
+from straybit.targets.compose.attach.reconnection import SERVICES_UNDO, Reconnection, RunTest
+from straybit.targets.compose.errors import CannotAttachError, FailingTestError
+from straybit.targets.compose.fallback.proxying import recreate_behind_proxies
+from straybit.targets.compose.group import STARTED, ContainerGroup
+from straybit.targets.compose.hints import Hints, hints_in, ignored_hints
+from straybit.targets.compose.image import proxy_image
+from straybit.targets.compose.proxies import ApplicationProxies
+from straybit.targets.compose.services import ComposeServices
+
+Say = Callable[[str], None]
+T = TypeVar("T")
+
+
+@dataclass(frozen=True)
+class Session:
+    """An application behind proxies.
+
+    `excuses_failure` returns whether a failed baseline run should be repeated,
+    because a connection that straybit has closed may be the cause.
+    """
+
+    services: ComposeServices
+    proxies: ApplicationProxies
+    excuses_failure: Callable[[], bool] = lambda: False
+
+    def repeat_if_excused(self, record_baseline: Callable[[], T]) -> T:
+        """Return the result of `record_baseline`. Repeat it after an excused failure."""
+        while True:
+            try:
+                return record_baseline()
+            except FailingTestError:
+                if not self.excuses_failure():
+                    raise
+
+
+def read_hints(application: ContainerGroup, overrides: Hints, say: Say) -> Hints:
+    """Return the application's hints, and warn of those that are not read. Raises TargetError."""
+    if isinstance(application, Application):
+        for warning in ignored_hints(application.files):
+            say(warning)
+    return hints_in(application.model, overrides)
+
+
+def command_as_test(command: Sequence[str]) -> RunTest:
+    """Return a function that runs a command once, and only looks at its exit code."""
+
+    def run(limit_s: float) -> str:
+        runner = CommandRunner(command, is_test=True, limit_s=limit_s)
+        failure = runner.call(limit_s, lambda: None)
+        return "" if failure is None else gate.quote(failure.what)
+
+    return run
+
+
+@contextmanager
+def behind_proxies(
+    application: ContainerGroup, hints: Hints, run_test: RunTest, *, say: Say, show_progress: Say
+) -> Iterator[Session]:
+    """Route all links through proxies; restore everything afterwards.
+
+    A compose application is started if none of its services is running.
+    `say` gets what the user must know, such as restarts.
+    Raises BackendError, ProxyError and TargetError, which includes FailingTestError.
+    """
+    _refuse_host_network(application)
+    image = proxy_image(application.engine, show_progress)
+    guardian = ownership.lock(application, show_progress)
+    with clean_up_on_error(guardian.close):
+        was_running = bool(application.summaries(*STARTED))
+        if not was_running and isinstance(application, Application):
+            show_progress(f"Starting {application.project}.")
+            ownership.start(application, guardian)
+        application.await_health()
+        _check_namespaces(application, say)
+
+        show_progress("Attaching proxies to the running containers.")
+        setup = _Setup(application, hints, image, guardian, was_running, say)
+        with setup.attach_or_fall_back(run_test) as session:
+            yield session
+    guardian.close()
+
+
+@dataclass(frozen=True)
+class _Setup:
+    """What both ways of adding proxies need."""
+
+    application: ContainerGroup
+    hints: Hints
+    image: str
+    guardian: Guardian
+    was_running: bool
+    say: Say
+
+    def attach_or_fall_back(self, run_test: RunTest) -> AbstractContextManager[Session]:
+        # Undone from last to first. A proxy that was being created may appear after a removal.
+        removal = Removal(self.application.run_label)
+        self.guardian.set_undo("late proxies", [removal])
+        self.guardian.set_undo(SERVICES_UNDO, [])
+        self.guardian.set_undo("proxies", [removal])
+
+        attachment = Attachment(self.application, self.image, self.hints.may_damage)
+        try:
+            with clean_up_on_error(attachment.close):
+                attachment.start()
+        except CannotAttachError as error:
+            if not isinstance(self.application, Application):
+                raise EngineError(f"Cannot attach: {error}. See `straybit doctor`.") from None
+            self.guardian.do(removal)
+            return self._fall_back(self.application, str(error))
+        return self._attached(attachment, run_test)
+
+    @contextmanager
+    def _attached(self, attachment: Attachment, run_test: RunTest) -> Iterator[Session]:
+        with (
+            closing(attachment),
+            closing(
+                ComposeServices(self.application, self.hints, attachment, self.say)
+            ) as services,
+        ):
+            reconnection = Reconnection(
+                services, attachment, self.guardian, run_test, was_running=self.was_running
+            )
+            reconnection.begin()
+            attachment.add_guessed_links()
+            yield Session(services, attachment, reconnection.excuses_failure)
+            try:
+                reconnection.end()
+            except FailingTestError as error:
+                self.say(f"The test fails now that the proxies are gone: {error.failure}.")
+
+    @contextmanager
+    def _fall_back(self, application: Application, reason: str) -> Iterator[Session]:
+        self.say(
+            f"Cannot attach: {reason}. Falling back to creating the services again, "
+            "with proxies only on the links that the compose file shows."
+        )
+        proxies = recreate_behind_proxies(
+            application, self.hints, self.image, self.guardian, was_running=self.was_running
+        )
+        with closing(ComposeServices(application, self.hints, proxies, self.say)) as services:
+            yield Session(services, proxies)
+
+
+def _refuse_host_network(application: ContainerGroup) -> None:
+    """Raise EngineError for a service on the host's network. Its rules would be the machine's."""
+    modes = {
+        application.service_in(summary): (summary.get("HostConfig") or {}).get("NetworkMode")
+        for summary in application.summaries(*STARTED)
+    }
+    if not modes:
+        services = application.model["services"]
+        modes = {name: service.get("network_mode") for name, service in services.items()}
+    for name, mode in modes.items():
+        if mode == "host":
+            raise EngineError(
+                f"{name} has `network_mode: host`, which bypasses the proxies. Give it a network."
+            )
+
+
+def _check_namespaces(application: ContainerGroup, say: Say) -> None:
+    """Name the services that share a network. Raises EngineError if its owner is missing."""
+    summaries = application.summaries(*STARTED)
+    for summary in summaries:
+        mode = (summary.get("HostConfig") or {}).get("NetworkMode") or ""
+        if not mode.startswith("container:"):
+            continue
+        name = application.service_in(summary)
+        owner_id = mode.removeprefix("container:")
+        details = application.inspect({"Id": owner_id}) or {}
+        owners = [other for other in summaries if other["Id"] == details.get("Id")]
+        if not owners:
+            raise EngineError(
+                f"{name} uses the network of a container outside the application. "
+                "Name all containers with --container."
+            )
+        owner = application.service_in(owners[0])
+        say(
+            f"{name} shares the network of {owner}. Its traffic counts as that of {owner}, "
+            "and calls between the two are not seen."
+        )
