@@ -125,7 +125,7 @@ class TestOnOneApplication:
         with cluster.fault(Pause("worker")) as receipt:
             assert (receipt.after, cluster.steady()) == ("paused", ["worker is paused"])
 
-    def test_what_cannot_be_done_is_refused(self, cluster, straybit_target):
+    def test_what_cannot_be_done_is_refused(self, cluster, straybit_target, monkeypatch):
         """An unknown link or service,
         an unsupported fault and a second run on the application are refused.
         """
@@ -134,6 +134,7 @@ class TestOnOneApplication:
         for fault, words in ((Kill("wroker"), "worker"), (FullDisk("db"), "Use Kill")):
             with pytest.raises(FlipIdError, match=words), cluster.fault(fault):
                 pass
+        monkeypatch.setattr("straybit.targets.compose.ownership.LOCK_TIMEOUT_S", 0.0)
         with (
             pytest.raises(BackendError, match="another run of straybit"),
             start_target(Compose(straybit_target)),

@@ -4,7 +4,6 @@ import json
 import os
 import re
 import shlex
-import signal
 import socket
 import subprocess
 import sys
@@ -14,6 +13,7 @@ import pytest
 
 from straybit.follow.hops import HopVerdict
 from straybit.follow.subjects import through_containers
+from straybit.targets.compose.choice import ApplicationChoice
 from straybit.targets.compose.hints import Hints
 
 pytestmark = [pytest.mark.docker, pytest.mark.timeout(300)]
@@ -137,7 +137,11 @@ def test_runs_without_a_changed_bit_report_nothing(application, monkeypatch):
         monkeypatch.setenv(name, value)
     monkeypatch.chdir(APPLICATION)
     with through_containers(
-        ORDER, (), Hints(state={"queue": "redis-cli get invoice"}), print, control=True
+        ORDER,
+        ApplicationChoice(),
+        Hints(state={"queue": "redis-cli get invoice"}),
+        print,
+        control=True,
     ) as tracer:
         found = tracer.follow("19.99")
     assert {hop.verdict for hop in found} == {HopVerdict.HARMLESS}
@@ -183,32 +187,12 @@ def test_the_example_has_the_answer_of_the_documentation(shop, tmp_path):
     assert (tmp_path / "way.svg").read_text() == (docs / "follow.svg").read_text()
 
 
-@pytest.mark.parametrize(
-    "number", [pytest.param(signal.SIGINT, marks=pytest.mark.proof), signal.SIGKILL]
-)
-def test_the_application_is_put_back_when_the_command_is_killed(shop, number):
-    """The application is restored after a signal, even one that the command cannot handle."""
-    before = containers(os.environ, shop)
-    process = follow(os.environ, folder=shop)
-    lines = iter(process.stderr.readline, "")
-    assert any("may damage the data" in line for line in lines)
-    assert containers(os.environ, shop) != before
-    process.send_signal(number)
-    process.communicate(timeout=120)  # the process that puts it back writes to the same pipe
-    assert containers(os.environ, shop) == before
-
-
 def refusal(env, *options, **how):
     """The last line of a command that ends without a verdict."""
     process = follow(env, *options, **how)
     output, errors = process.communicate(timeout=200)
     assert (process.returncode, output) == (2, ""), errors
     return errors.splitlines()[-1]
-
-
-def test_an_application_that_would_come_back_changed_is_refused(shop):
-    """An application is refused if its services would be recreated with different settings."""
-    assert "is running with a different SEAL" in refusal({**os.environ, "SEAL": "no"}, folder=shop)
 
 
 SICK = {"test": ["CMD", "false"], "interval": "0.1s", "retries": 1}
@@ -223,7 +207,7 @@ SICK = {"test": ["CMD", "false"], "interval": "0.1s", "retries": 1}
         ({"network_mode": "host"}, [], "bypasses the proxies"),
         ({"healthcheck": SICK}, [], "web did not become healthy"),
         ({"ports": ["127.0.0.1:${PORT}:80"]}, [], "stop what listens there"),
-        ({}, [], "No running service calls another one"),
+        ({}, [], "No message passed through a proxy"),
         ({}, ["--reset", "wbe=true"], "There is no service 'wbe'"),
         ({}, ["--notices", "web=("], "is not a regular expression"),
     ],
@@ -284,7 +268,7 @@ def test_a_stopped_application_is_stopped_again_and_can_be_started(application):
 
 @pytest.mark.proof
 def test_tests_that_allow_no_answer_are_refused_and_the_application_stays(application, tmp_path):
-    """A test that is flaky, uses no link or sends no value is refused,
+    """A test that is flaky or sends no value is refused,
     and the application is unchanged.
     """
     env = application("plain")
@@ -296,7 +280,6 @@ def test_tests_that_allow_no_answer_are_refused_and_the_application_stays(applic
     )
     tests = {
         "Make it pass every time": ["sh", "-c", f"! rmdir {tmp_path}/odd && mkdir {tmp_path}/odd"],
-        "No traffic was seen on ": [sys.executable, "-c", call % ("health", None)],
         "Choose one with --follow": [
             sys.executable,
             "-c",

@@ -106,6 +106,7 @@ class FakeEngine:
             {
                 "Id": "1",
                 "State": "running",
+                "Ports": [],
                 "Labels": {RUN: "a-run", SERVICE: NAME, ONE_OFF: "False"},
             }
         ]

@@ -2,6 +2,8 @@
 
 import os
 import sys
+from functools import partial
+from unittest.mock import Mock
 
 import docker
 import pytest
@@ -10,6 +12,7 @@ from straybit.backends.containers import engine as engine_module
 from straybit.backends.containers.engine import EngineError, find_engine
 from straybit.backends.doctor import examine
 from straybit.cli import main
+from straybit.targets.compose.attach import probe
 from straybit.targets.reference.on_containers import DockerBackend
 
 HERE = os.uname().release
@@ -209,12 +212,20 @@ def test_an_engine_that_stops_answering_is_reported(engine, monkeypatch):
     }
 
 
-def test_the_doctor_says_what_works_with_a_compose_file(engine):
-    """The doctor says what works with a compose file, as the table of platforms does."""
-    for info, words in (
-        ({}, "and trials work"),
-        ({"KernelVersion": "6.0-linuxkit"}, "but no trials"),
-        ({"Components": [{"Name": "Podman Engine"}]}, "Podman has no `links`"),
-    ):
-        engine(**info)
-        assert [words in found.seen for found in examine() if found.backend == "compose"] == [True]
+@pytest.mark.parametrize(
+    ("info", "attempt", "words"),
+    [
+        ({}, [True], "and trials work"),
+        ({}, [False], "the kernel cannot close connections"),
+        ({"KernelVersion": "6.0-linuxkit"}, [True], "but no trials"),
+        ({}, EngineError("no nftables"), "no nftables; with a compose file, straybit falls back"),
+        ({"Components": [{"Name": "Podman Engine"}]}, EngineError("no"), "Podman has no `links`"),
+    ],
+)
+def test_the_doctor_says_what_works_with_containers(engine, monkeypatch, info, attempt, words):
+    """The advice depends on the engine, and on the attempt to attach, which tests/docker makes."""
+    engine(**info)
+    monkeypatch.setattr(probe, "_try_attaching", Mock(side_effect=attempt))
+    findings = examine(partial(probe.check_attaching, say=print))
+    (found,) = (found for found in findings if found.backend == "compose")
+    assert words in f"{found.seen}; {found.help}"

@@ -2,7 +2,13 @@
 
 import pytest
 
-from straybit.targets.compose.links import ComposeLink, connections_in, find_links, outside_hosts
+from straybit.targets.compose.links import (
+    UNKNOWN_PORT,
+    ComposeLink,
+    callees_first,
+    find_links,
+    outside_hosts,
+)
 
 
 def model(**services):
@@ -63,10 +69,12 @@ def test_other_texts_with_the_same_word_are_no_links(settings):
     assert found(settings, expose=["99"]) == []
 
 
-def test_a_dependency_is_a_link_if_the_port_is_known():
-    """`depends_on` is a link only if the image declares a port, since the compose file has none."""
-    application = model(web={"depends_on": {"db": {}}}, db={})
-    assert find_links(application) == {}
+def test_a_dependency_is_a_link_even_if_the_port_is_unknown():
+    """Only the image may know the port. A job that has to finish first is not called."""
+    finished = {"condition": "service_completed_successfully"}
+    application = model(web={"depends_on": {"db": {}, "job": finished}}, db={}, job={})
+    assert [*find_links(application)] == [ComposeLink("web", "db", UNKNOWN_PORT)]
+    assert [*map(str, find_links(application))] == ["web -> db"]
     assert find_links(application, {"db": [5432]}) == {ComposeLink("web", "db", 5432): "depends_on"}
 
 
@@ -102,14 +110,11 @@ def test_services_without_a_common_network_do_not_call_each_other():
     assert find_links(application) == {}
 
 
-def test_connections_of_a_container_are_those_that_it_opened():
-    """The table of the kernel also lists accepted connections and listening sockets."""
-    table = """  sl  local_address rem_address   st tx_queue
-   0: 00000000:1F40 00000000:0000 0A 00000000:00000000
-   1: 0300A8C0:1F40 0200A8C0:D431 01 00000000:00000000
-   2: 0300A8C0:D431 0400A8C0:1538 06 00000000:00000000
-"""
-    assert list(connections_in(table)) == [("192.168.0.4", 5432)]
+def test_callers_come_after_their_callees():
+    """Services that call each other do not make the order endless."""
+    calls = [("api", "db"), ("door", "api"), ("api", "queue"), ("queue", "api")]
+    links = [ComposeLink(caller, callee, 1) for caller, callee in calls]
+    assert callees_first(links) == ["db", "queue", "api", "door"]
 
 
 def test_hosts_that_are_no_services_are_outside():

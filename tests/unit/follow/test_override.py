@@ -7,8 +7,8 @@ import json
 import re
 
 import pytest
-from straybit.targets.compose.override import build_override
 
+from straybit.targets.compose.fallback.override import build_override
 from straybit.targets.compose.links import ComposeLink
 from straybit.trial.errors import TargetError
 

@@ -26,6 +26,7 @@ class Shop(ComposeServices):
 
     def __init__(self):
         self.application = SimpleNamespace(model={"services": {}})
+        self.proxies = SimpleNamespace(close_gaps=set, callers=list)
         self.hints = Hints(reset={"db": "reset"}, state={"db": "state"})
         self.names, self.rows, self.waiting, self.answers = [], [], [], []
 

@@ -3,6 +3,7 @@
 import itertools
 import zlib
 from collections import Counter
+from types import SimpleNamespace
 
 import pytest
 
@@ -120,6 +121,7 @@ class Services(ComposeServices):
         self.rows = set()
         self.exited = []
         self.restarted = []
+        self.proxies = SimpleNamespace(gaps=set)
 
     def exits(self):
         return tuple(self.exited)
@@ -205,6 +207,19 @@ def test_a_value_that_the_receiver_replaces_is_harmless():
         network.get("web:db", b"19.99")
 
     assert verdicts(play) == ["test web harmless", "web db unnoticed", "db web harmless"]
+
+
+def test_a_gap_only_voids_what_rests_on_unseen_traffic():
+    """The wrong value may have left through the gap, so no hop is harmless. Holes still count."""
+
+    def play(network):
+        network.post("test:web", b"19.99")
+        network.post("web:store", b"insert into invoice values (%d, 19.99)" % next(network.ids))
+
+    services = Services()
+    assert verdicts(play, services) == ["test web harmless", "web store unnoticed"]
+    services.proxies.gaps = lambda: {"store"}
+    assert verdicts(play, services) == ["test web unseen", "web store unnoticed"]
 
 
 def test_a_consumer_at_the_end_of_the_way_is_not_called_harmless():
