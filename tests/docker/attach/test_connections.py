@@ -95,7 +95,7 @@ def test_the_fallback_is_announced_and_loses_nothing(app, altered_image):
     app.web["environment"] |= {"STORE": "store", "STORE_URL": "redis://store"}
     app.web["labels"] = {"flavour": "${FLAVOUR:-plain}"}
     app.web["healthcheck"] = {
-        "test": ["CMD", "bash", "-c", "</dev/tcp/::1/8000"],
+        "test": ["CMD", "bash", "-c", "</dev/tcp/127.0.0.1/8000"],
         "interval": "0.2s",
         "retries": 100,
     }

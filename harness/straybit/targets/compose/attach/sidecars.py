@@ -111,6 +111,8 @@ class Sidecars:
             self._events.close()
         for thread in self._threads:
             thread.join()
+        for _ in self._events or ():
+            pass  # the SDK releases the socket only at the end of the stream
 
     def ask_each(self, method: str, *arguments: object) -> list[tuple[Sidecar, Any]]:
         """Call a method of each sidecar, and return the results."""
