@@ -34,12 +34,24 @@ class Value(msgspec.Struct, frozen=True):
     """Application data: `length` bytes at offset `at` of a message, within the field `field`.
 
     Values with the same `name` belong together, such as the prices in a list of orders.
+    `former` is the name that version 0.3 used, if it was another one.
+
+    `encoding` is only needed if the bytes do not show how they hold the value. It is one of:
+
+    - `int-be`, `float-be`, `pg-numeric`, `pg-timestamp`, `pg-date`, `uuid` or `decimal128`;
+    - `br` or `deflate`, as in HTTP's Content-Encoding; `protobuf`;
+    - `mask`, `deflate-stream` or `mask deflate-stream`, as in WebSocket.
+      `context` then has the 4 bytes of the mask, if any, followed by the compressor's window;
+    - `unread: REASON`, for data that cannot be decoded.
     """
 
     name: str
     field: str
     at: int
     length: int
+    encoding: str = ""
+    context: bytes = b""
+    former: str = ""
 
 
 def drop_namesakes(fields: Iterable[Field]) -> Iterable[Field]:
@@ -67,7 +79,7 @@ def payload(message: WholeMessage) -> Iterator[Value]:
 def whole(message: WholeMessage, field: Field, name: str) -> Value:
     """Return the value that fills a field."""
     length = len(message.data) - field.at if field.length is None else field.length
-    return Value(name, field.name, field.at, length)
+    return Value(name, field.name, field.at, length, field.encoding, field.context)
 
 
 def by_kind(message: WholeMessage) -> str:

@@ -69,6 +69,8 @@ class Field(msgspec.Struct, frozen=True):
     Bit 0 of any other field is the least significant of its first byte (byte = bit // 8).
     `form` says how a number is written, unless it is an unsigned big-endian integer.
     `cls` is the field's class.
+    `encoding` and `context` say how its bytes hold a value; see `straybit_faults.about.Value`.
+    `label` is a name for people, such as the column of a parameter. Flip ids do not use it.
     """
 
     name: str
@@ -77,6 +79,9 @@ class Field(msgspec.Struct, frozen=True):
     cls: FieldClass = FieldClass.PAYLOAD
     number: bool = False
     form: Form | None = None
+    encoding: str = ""
+    context: bytes = b""
+    label: str = ""
 
     @property
     def is_number(self) -> bool:
@@ -85,7 +90,7 @@ class Field(msgspec.Struct, frozen=True):
 
     def move(self, by: int) -> Field:
         """Return the same field, `by` bytes later."""
-        return Field(self.name, self.at + by, self.length, self.cls, self.number, self.form)
+        return msgspec.structs.replace(self, at=self.at + by)
 
     def with_class(self, cls: FieldClass) -> Field:
         """Return the same field with another class."""
