@@ -28,6 +28,7 @@ _StreamKey = tuple[str, Direction, str]
 
 _SEPARATORS = re.compile(r"([\s:/?&=,;|.#@_-]+)")
 _VERSION = re.compile(r"v\d{1,2}")
+_UUID = re.compile(r"[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}", re.IGNORECASE)
 _ADJACENT_WILDCARDS = re.compile(r"\*(?:[-_.]\*)+")
 
 
@@ -194,8 +195,9 @@ def _kinds_by_identity(runs: Sequence[Sequence[CapturedMessage]]) -> dict[str, s
 
 @cache
 def generalise(identity: str) -> str:
-    """Write `*` for each part that has a digit: `GET order:7` becomes `GET order:*`."""
+    """Write `*` for each UUID and each part with a digit: `GET order:7` becomes `GET order:*`."""
     verb, space, rest = identity.partition(" ")
+    rest = _UUID.sub("0", rest)  # one of its groups may have no digit
     parts = ["*" if _is_variable(part) else part for part in _SEPARATORS.split(rest)]
     return verb + space + _ADJACENT_WILDCARDS.sub("*", "".join(parts))
 

@@ -1,9 +1,11 @@
 """Where a login ends if the protocol is unknown."""
 
 import msgspec
+import pytest
 from check_samples import exchange, reply, sent
 
 from straybit.capture.recording import record
+from straybit.quoting import gate
 
 
 def conversation(*texts, first=0, connection=0):
@@ -69,3 +71,33 @@ def test_a_connection_from_a_fixture_is_already_logged_in():
     assert ("text of price", b"apples") in values(
         *conversation(b">price apples", b"<19.99", first=4)
     )
+
+
+@pytest.mark.parametrize(
+    "login",
+    [
+        (b">AUTH LOGIN c2hvcA==\r\n", b"<334 UGFzc3dvcmQ6\r\n", b">TWFwbGVDYW5kbGU=\r\n"),
+        (b">AUTH PLAIN AHNob3AATWFwbGVDYW5kbGU=\r\n",),
+        (b">USER shop\r\n", b"<331 go on\r\n", b">PASS MapleCandle\r\n"),
+        (b'>a2 LOGIN shop "MapleCandle"\r\n',),
+        (b">shop\n", b"<Password: ", b">MapleCandle\n"),
+    ],
+)
+def test_a_login_after_a_negotiation_is_neither_flipped_nor_shown(login):
+    """The answers before it differ in size, which otherwise marks the end of a login."""
+    gate.forget()
+    negotiation = (b"<220 mail", b">EHLO web", b"<250 many features", b">NOOP", b"<250")
+    found = values(*conversation(*negotiation, *login, b"<235 welcome", b">OWES 19.99"))
+    assert found == {("text of OWES", b"OWES"), ("numbers of OWES", b"19.99")}
+    assert gate.mask("wrong: MapleCandle") == "wrong: ***"
+    gate.forget()
+
+
+def test_a_request_with_a_known_password_belongs_to_the_login():
+    """A binary protocol has no telling words, but its password is in the environment."""
+    gate.learn("QUEUE_PASSWORD", "MapleCandle")
+    negotiation = (b">\1versions", b"<\1one two", b">\2mechanisms", b"<\2plain")
+    login = (b">\3shop\0MapleCandle", b"<\3fine")
+    found = values(*conversation(*negotiation, *login, b">\4put 19.99"))
+    gate.forget()
+    assert {text for _, text in found} == {b"put", b"19.99"}

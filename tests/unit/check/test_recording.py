@@ -23,6 +23,12 @@ def test_numbers_and_ids_are_written_as_a_star():
     assert merge("SET session:abc", "GET session:abc") is None
 
 
+def test_a_uuid_is_one_star_even_if_a_group_has_no_digit():
+    """One UUID in 25 has a group of letters, and must not make a kind of its own."""
+    assert generalise("GET /notes/3f0e9a52-abcd-4c1e-beef-0a1b2c3d4e5f") == "GET /notes/*"
+    assert generalise("GET note-deadbeef-1b7c-4c1e-9d62-abcdefabcdef:a") == "GET note-*:a"
+
+
 def test_only_what_the_second_and_third_run_send_is_reached():
     """A message is not a target if only the first run sends it, like a cached read,
     or if it is intermittent.
