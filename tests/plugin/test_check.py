@@ -354,7 +354,7 @@ def test_with_tls_every_flip_is_noticed(check, server, tls):
     total = next(line for line in result.stdout.lines if line.startswith("total"))
     assert total.endswith("100%")
     assert total.split()[1] == total.split()[2], "by a check"
-    assert "2 of 2 values are protected." in result.stdout.lines
+    result.stdout.fnmatch_lines(["No value could be read. * flips in encrypted data were noticed."])
     result.stdout.fnmatch_lines(["- Flips in TLS connections only test TLS*"])
 
 

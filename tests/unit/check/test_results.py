@@ -272,3 +272,37 @@ def test_the_page_shows_no_credentials_of_a_message(tmp_path):
     assert '<mark class="bad" title="body: bit 1: pass">1</mark>9.99' in page
     assert "Content-Length: 5" in page
     assert not any("s3cret" in path.read_text() for path in tmp_path.iterdir())
+
+
+def test_encrypted_data_is_not_counted_among_the_values():
+    """TLS hides how many values there are, so its two directions are not two values."""
+    flips = [noticed("encrypted data", check="TLS", direction=way) for way in Direction]
+    assert headline(flips, coverage_of(flips)) == (
+        "No value could be read. 2 of 2 flips in encrypted data were noticed."
+    )
+    flips.append(repetition())
+    assert headline(flips, coverage_of(flips)).startswith("0 of 1 value is protected. 1 lets")
+
+
+@pytest.mark.parametrize(
+    ("kind", "name", "before"),
+    [
+        ("SELECT ... FROM item", "LIMIT", "21"),
+        ("SELECT", "set_config", "UTC"),
+        ("SELECT", "?column?", "1"),
+        ("SELECT ... FROM item", "a", "1"),
+    ],
+)
+def test_constants_of_frameworks_are_reported_last(kind, name, before):
+    """Even a failure that such a constant causes matters less than the application's own text."""
+    constant = repetition(
+        FlipResult.RETURNED,
+        of=shot(kind, value=name),
+        change=ChangedValue(about=kind, before=before, after="3"),
+        failure=Failure(what="AssertionError"),
+    )
+    title = repetition(
+        of=shot(value="title"), change=ChangedValue(about="GET", before="tea", after="tee")
+    )
+    assert worst([constant, title]) == (title, constant)
+    assert next(names_of(coverage_of([constant, title]), Protection.THROUGH)).startswith("title")

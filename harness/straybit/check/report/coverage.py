@@ -11,12 +11,12 @@ from typing import NamedTuple
 
 import msgspec
 
-from straybit.capture.candidates import PlannedFlip
+from straybit.capture.candidates import ENCRYPTED, PlannedFlip
 from straybit.capture.link_names import display_name
 from straybit.check.judge import FlipResult
-from straybit.check.report.findings import is_finding
+from straybit.check.report.findings import is_boilerplate, is_finding
 from straybit.check.result import Repetition
-from straybit.check.values import JudgedValue, Protection, judge_values
+from straybit.check.values import JudgedValue, Protection, is_telling, judge_values
 from straybit_faults.wire import Direction
 
 VERDICT_WORDS = {Protection.THROUGH: "let damage through", Protection.UNCLEAR: "unclear"}
@@ -136,7 +136,7 @@ def coverage_of(repetitions: Sequence[Repetition]) -> Coverage:
 
 
 def headline(repetitions: Sequence[Repetition], coverage: Coverage) -> str:
-    """Return the result in one or two sentences."""
+    """Return the result in up to three short sentences."""
     controls = [repetition for repetition in repetitions if repetition.planned.control]
     if controls:
         effects = sum(control.evidence.has_effect for control in controls)
@@ -145,20 +145,40 @@ def headline(repetitions: Sequence[Repetition], coverage: Coverage) -> str:
             f"and {effects} of them ended differently."
         )
     if coverage.values:
-        return _describe_verdicts(coverage.total)
+        return " ".join(_describe_values(coverage))
     harmless = sum(repetition.evidence.is_harmless for repetition in repetitions)
     if harmless:
         return f"None of {harmless} flips changed the result."
     return "No value was flipped."
 
 
-def _describe_verdicts(total: MessageCoverage) -> str:
-    values = _with_count(len(total.values), "value is", "values are")
-    first_sentence = f"{total.count(Protection.PROTECTED)} of {values} protected."
+def _describe_values(coverage: Coverage) -> Iterator[str]:
+    """Yield the verdicts. Nobody can count the values in encrypted data, so count its flips."""
+    readable = [value for value in coverage.values if value.name != ENCRYPTED]
+    yield _describe_verdicts(readable) if readable else "No value could be read."
+    encrypted = [
+        flip
+        for flip in coverage.total.repetitions
+        if flip.planned.value == ENCRYPTED and is_telling(flip)
+    ]
+    if encrypted:
+        noticed = sum(
+            flip.ending is FlipResult.NOTICED or flip.evidence.by_check for flip in encrypted
+        )
+        flips = _with_count(
+            len(encrypted), "flip in encrypted data was", "flips in encrypted data were"
+        )
+        yield f"{noticed} of {flips} noticed."
+
+
+def _describe_verdicts(judged: Sequence[JudgedValue]) -> str:
+    counts = Counter(value.verdict for value in judged)
+    values = _with_count(len(judged), "value is", "values are")
+    first_sentence = f"{counts[Protection.PROTECTED]} of {values} protected."
     others = []
-    if through := total.count(Protection.THROUGH):
+    if through := counts[Protection.THROUGH]:
         others.append(_with_count(through, "lets damage through", "let damage through"))
-    if unclear := total.count(Protection.UNCLEAR):
+    if unclear := counts[Protection.UNCLEAR]:
         others.append(_with_count(unclear, "is unclear", "are unclear"))
     if not others:
         return first_sentence
@@ -173,7 +193,7 @@ def names_of(coverage: Coverage, verdict: Protection) -> Iterator[str]:
     """Yield the values with this verdict by message: `price, note in GET order:* (reply)`."""
     several_links = len({value.planned.link for value in coverage.values}) > 1
     by_message: dict[str, list[str]] = defaultdict(list)
-    for value in coverage.values:
+    for value in sorted(coverage.values, key=lambda value: is_boilerplate(value.example)):
         if value.verdict is not verdict:
             continue
         message = row_name(value.planned, several_links=several_links)

@@ -29,6 +29,24 @@ _UNCHECKED_NUMBER_SEVERITY = 2
 _SEVERITY_BY_VALUE = {"key": 5, COUNT: 6}
 """These rarely do harm: a wrong key usually finds nothing, and few programs read a count."""
 
+_BOILERPLATE_NAMES = frozenset({"LIMIT", "OFFSET", "set_config"})
+"""Values that drivers and frameworks add to an application's statements, as Django's LIMIT 21."""
+
+_UNNAMED_COLUMNS = frozenset({"?column?", "1", "a", "one"})
+"""The column of `SELECT 1` in PostgreSQL, MySQL, Django and Rails."""
+
+
+def is_boilerplate(repetition: Repetition) -> bool:
+    """Return whether a flip hit a constant of a driver or a framework, not application data."""
+    flip = repetition.planned
+    if flip.value in _BOILERPLATE_NAMES:
+        return True
+    is_one = repetition.change is not None and repetition.change.before == "1"
+    if not (is_one and flip.kind.upper().startswith("SELECT")):
+        return False
+    # Pools probe a connection with SELECT 1, and ORMs look for a row with SELECT 1 FROM.
+    return " FROM " not in flip.kind.upper() or flip.value in _UNNAMED_COLUMNS
+
 
 def is_finding(repetition: Repetition) -> bool:
     """Return whether a wrong value was delivered and nothing noticed it."""
@@ -113,7 +131,8 @@ def _rank(finding: Repetition) -> tuple[object, ...]:
     else:
         severity = _SEVERITY[finding.ending]
     awkwardness = abs(len(change.before) - BEST_EXAMPLE_LENGTH)
-    return (severity, is_header, not is_numeric, not is_readable, awkwardness, str(finding.planned))
+    clarity = (is_header, not is_numeric, not is_readable, awkwardness)
+    return (is_boilerplate(finding), severity, *clarity, str(finding.planned))
 
 
 def _is_number(text: str) -> bool:
