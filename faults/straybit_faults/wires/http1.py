@@ -1,7 +1,8 @@
 """The wire `http1`: HTTP/1.x, according to RFC 9112.
 
 Requests travel upstream; replies, including 1xx replies, travel downstream.
-Kinds: `request`, `reply`, `continue` (any 1xx but 101).
+Kinds: `request`, `reply`, `continue` (any 1xx but 101),
+and `upgrade` (101), after which `websocket` reads the kinds `frame` and `control`.
 Fields: `method`, `target`, `version`, `status`, `reason`, `header.NAME` (in lower case;
 the value is trimmed)
 and `body`, which comes in parts if it is chunked.
@@ -10,7 +11,7 @@ Identity: `METHOD target`; a reply has the identity of its request.
 The parsers share a queue of requests, because a reply to HEAD has no body (RFC 9112, 6.3).
 A client that sent `Expect: 100-continue` may leave out the body if it gets a final reply first.
 Such a message is open until the client sends the body, or the next request.
-A connection becomes unreadable after CONNECT, an upgrade,
+A connection becomes unreadable after CONNECT, an upgrade to anything but WebSocket,
 or anything else that would require guessing.
 """
 
@@ -24,7 +25,9 @@ from typing import ClassVar
 
 from straybit_faults.about import ProtocolInfo, Value, WholeMessage, whole
 from straybit_faults.wire import Conversation, Direction, Field, FieldClass, Message, Part, Wire
+from straybit_faults.wires import websocket
 from straybit_faults.wires.bounded import Pending
+from straybit_faults.wires.content_codings import body_encoding, parse_codings
 from straybit_faults.wires.header_names import header_class
 
 MAX_HEAD = 65_536
@@ -88,6 +91,8 @@ class _Requests(Pending[_Request]):
 
     lost_up = ""
     lost_down = ""
+    frames: dict[str, websocket.FrameParser] | None = None
+    """The parser for each sender after an upgrade to WebSocket."""
 
 
 class _Parser(ABC):
@@ -96,6 +101,8 @@ class _Parser(ABC):
     Subclasses name each message and determine how its body is delimited.
     """
 
+    sender: ClassVar[str]
+    """`client` or `server`."""
     line: ClassVar[re.Pattern[bytes]]
     """Matches the complete first line."""
     parts: ClassVar[tuple[tuple[str, FieldClass], ...]]
@@ -116,6 +123,8 @@ class _Parser(ABC):
         if self._late:
             late, self._late = self._late, 0
             return Part(late, "body", 0, late, last=True)
+        if self.requests.frames:
+            return self.requests.frames[self.sender].read(data)
         blank = _BLANK.match(data)  # RFC 9112, 2.2: a line end before a head is ignored
         return self._message(data) if blank is None else Part(blank.end())
 
@@ -158,10 +167,16 @@ class _Parser(ABC):
         for index, (name, cls) in enumerate(self.parts, 1):
             if line[index]:
                 yield Field(name, line.start(index), len(line[index]), cls)
+        codings: list[bytes] = []
+        content_type = b""
         for match in _HEADER.finditer(data, line.end(), stop):
             size = len(match[2].rstrip())
             if size:
                 name = match[1].decode().lower()
+                if name in ("content-encoding", "transfer-encoding"):
+                    codings.append(match[2])
+                elif name == "content-type":
+                    content_type = match[2]
                 found = (
                     FieldClass.CHECKSUM
                     if name.startswith("x-amz-checksum-")
@@ -169,7 +184,9 @@ class _Parser(ABC):
                 )
                 yield Field(f"header.{name}", match.start(2), size, found or header_class(name))
         if length != 0:
-            yield Field("body", stop, None if length == _CHUNKED else length)
+            names = parse_codings(b",".join(codings).decode("latin-1"))
+            encoding = body_encoding(names, content_type.decode("latin-1"))
+            yield Field("body", stop, None if length == _CHUNKED else length, encoding=encoding)
 
     def _chunk(self, data: bytes) -> Part | int:
         """Return the next chunk (RFC 9112, 7.1).
@@ -219,6 +236,7 @@ def _body_length(headers: bytes) -> int | None:
 
 
 class _Up(_Parser):
+    sender = "client"
     line = _REQUEST
     begin = re.compile(rb"[!#$%&'*+.^_`|~0-9A-Za-z-]{0,32}(?: [^\r\n]*)?\r?\Z")
     parts = (
@@ -292,7 +310,14 @@ def _host(headers: bytes) -> bytes:
     return b"" if found is None else found[1].strip()
 
 
+def _header(headers: bytes, name: bytes) -> str:
+    """Return the values of all headers with this name, separated by commas."""
+    values = [value.strip() for key, value in _HEADER.findall(headers) if key.lower() == name]
+    return b",".join(values).decode("latin-1")
+
+
 class _Down(_Parser):
+    sender = "server"
     line = re.compile(rb"(HTTP/1\.[0-9]) ([1-9][0-9][0-9])(?: ([^\r\n]*))?\r?\n")
     begin = re.compile(rb"(?:H(?:T(?:T(?:P(?:/(?:1[^\r\n]*)?)?)?)?)?)?\r?\Z")
     parts = (
@@ -312,8 +337,7 @@ class _Down(_Parser):
                 self.requests.lost or f"the request cannot be read: {self.requests.lost_up}"
             )
         if status == b"101":
-            self.requests.lost_up = "an upgrade, after which bytes are not HTTP/1"
-            raise ValueError(self.requests.lost_up)
+            return "upgrade", self._upgrade(headers), 0, b""
         length = _body_length(headers)
         request = self.requests[0] if self.requests else _Request()
         if status.startswith(b"1"):
@@ -326,6 +350,25 @@ class _Down(_Parser):
             length = 0
         return "reply", request.identity, None if length == _OTHER_CODING else length, b""
 
+    def _upgrade(self, headers: bytes) -> str:
+        """Switch both directions to WebSocket, and return the identity of the request.
+
+        Raises ValueError for any other protocol.
+        """
+        protocol = _header(headers, b"upgrade")
+        if protocol.lower() != "websocket":
+            named = f" to {protocol:.60}" if protocol else ""
+            self.requests.lost_up = f"an upgrade{named}, after which bytes are not HTTP/1"
+            raise ValueError(self.requests.lost_up)
+        request = self.requests.popleft() if self.requests else _Request()
+        target = request.identity.partition(" ")[2]
+        extensions = _header(headers, b"sec-websocket-extensions")
+        self.requests.frames = {
+            sender: websocket.FrameParser(target, extensions, sender)
+            for sender in (_Up.sender, _Down.sender)
+        }
+        return request.identity
+
 
 # -- what the messages mean ------------------------------------------------------------------------
 
@@ -337,10 +380,13 @@ _ACCESS = re.compile(
 
 
 def _data(message: WholeMessage) -> Iterator[Value]:
-    """Yield the body, and the arguments in the target; headers are about the message."""
+    """Yield the body or a frame's payload, and the arguments in the target.
+
+    Headers are about the message.
+    """
     for field in message.fields:
-        if field.name == "body":
-            yield whole(message, field, "body")
+        if field.name == "body" or (field.name == "payload" and message.kind == "frame"):
+            yield whole(message, field, field.name)
         elif field.name == "target":
             for match in _QUERY.finditer(message.data, field.at, field.at + (field.length or 0)):
                 name = match[1].decode("latin-1")
@@ -349,26 +395,41 @@ def _data(message: WholeMessage) -> Iterator[Value]:
 
 
 def _error(message: WholeMessage) -> str:
-    """Return the status if it is an error.
+    """Return the status, or the code of a WebSocket's close frame, if it is an error.
 
     404 and 410 do not count, because a flipped name just looks like a missing one.
     """
+    if message.kind == "control":
+        return websocket.close_error(message.data)
     status = message.data[9:12].decode("latin-1") if message.kind == "reply" else ""
     return status if status.startswith(("4", "5")) and status not in ("404", "410") else ""
 
 
+def _is_setup(message: WholeMessage) -> bool:
+    """Return whether a message only opens, keeps or closes a WebSocket.
+
+    A close frame with an error does not count, because errors in set-up messages are ignored.
+    """
+    return message.kind in ("upgrade", "control") and not _error(message)
+
+
 class Http1Wire(Wire):
-    """HTTP/1.0 and 1.1."""
+    """HTTP/1.0 and 1.1, and WebSocket."""
 
     name = "http1"
-    kinds: ClassVar = {"request": Direction.UP, "reply": Direction.DOWN, "continue": Direction.DOWN}
+    kinds: ClassVar = {
+        "request": Direction.UP,
+        **dict.fromkeys(("reply", "continue", "upgrade"), Direction.DOWN),
+        **dict.fromkeys(websocket.KINDS),
+    }
     identity = "PUT /bucket/key"
     # or a long target
     opening = rb"(?:\r?\n)?[A-Z]+ (?:[^ \r\n]+ HTTP/1\.[01]\r?\n|(?:/|https?://)[^ \r\n]*\Z)"
     about = ProtocolInfo(
         values=_data,
         error=_error,
-        schemes={"http": 80, "https": 443},
+        is_setup=_is_setup,
+        schemes={"http": 80, "https": 443, "ws": 80, "wss": 443},
         remedy=(
             "use https, or send a digest of the body: Content-MD5, or x-amz-checksum-crc32c with S3"
         ),
@@ -381,10 +442,12 @@ class Http1Wire(Wire):
 
     def fields(self, kind: str) -> tuple[tuple[str, FieldClass, int | None], ...]:
         """Return the first line's parts, any header (`header.NAME`, lower case), and the body."""
+        if kind in websocket.KINDS:
+            return websocket.frame_fields(kind)
         names = (_Up if kind == "request" else _Down).parts
         rest = (
             ("header.NAME", FieldClass.PAYLOAD),
-            *(() if kind == "continue" else (("body", FieldClass.PAYLOAD),)),
+            *(() if kind in ("continue", "upgrade") else (("body", FieldClass.PAYLOAD),)),
         )
         return tuple((name, cls, None) for name, cls in (*names, *rest))
 

@@ -20,6 +20,7 @@ from straybit_faults.about import ProtocolInfo, payload
 from straybit_faults.wire import Direction, Field, Message
 from straybit_faults.wire import FieldClass as C
 from straybit_faults.wires.bounded import Recent
+from straybit_faults.wires.content_codings import body_encoding, parse_codings
 from straybit_faults.wires.framed import Framed, Frames, Kind, Kinds, Part, number
 from straybit_faults.wires.grpc_messages import HEAD, Messages
 from straybit_faults.wires.header_names import header_class
@@ -111,16 +112,40 @@ def _locate_headers(block: memoryview, names: Iterable[str]) -> Iterator[Field]:
             )
 
 
+class _Body:
+    """The encoding of a body, which only holds for its first DATA frame."""
+
+    def __init__(self, headers: dict[str, str]) -> None:
+        codings = parse_codings(headers.get("content-encoding", ""))
+        self._encoding = body_encoding(codings, headers.get("content-type", ""))
+        self._later = "unread: a compressed body is split into several frames" if codings else ""
+        if self._encoding.startswith("unread"):
+            self._later = self._encoding
+
+    def field(self, at: int, size: int) -> Field:
+        """Return the field for the next piece of the body."""
+        encoding = self._encoding
+        if size:
+            self._encoding = self._later
+        return Field("body", at, size, encoding=encoding)
+
+
 class _Stream:
-    """One request: its name, and the gRPC messages of both directions."""
+    """One request: its name, and the bodies or gRPC messages of both directions."""
 
     def __init__(self) -> None:
         self.identity: str | None = None
         self.is_grpc = False
         self.messages = {direction: Messages() for direction in Direction}
+        self.bodies: dict[Direction, _Body] = {}
 
-    def note(self, headers: dict[str, str]) -> str:
-        """Take the name of the request from its headers.
+    def body(self, direction: Direction, at: int, size: int) -> Field:
+        """Return the field for the next piece of a body that is not gRPC."""
+        body = self.bodies.get(direction)
+        return Field("body", at, size) if body is None else body.field(at, size)
+
+    def note(self, direction: Direction, headers: dict[str, str]) -> str:
+        """Take the name of the request, and the encoding of a body, from headers.
 
         Return the code of an error that they report.
         """
@@ -129,6 +154,8 @@ class _Stream:
         ):  # a later path belongs to a PUSH_PROMISE
             self.is_grpc = headers.get("content-type", "").startswith("application/grpc")
             self.identity = path if self.is_grpc else f"{headers.get(':method', '')} {path}"
+        if not self.is_grpc and (":method" if direction is Direction.UP else ":status") in headers:
+            self.bodies[direction] = _Body(headers)
         status, grpc = headers.get(":status", ""), headers.get("grpc-status", "0")
         if grpc != "0":
             return f"grpc-status {grpc}"
@@ -164,6 +191,8 @@ class _Session:
         padding = bool(flags & _PADDED) and kind != "continuation"
         messages, limit = stream.messages[self.direction], MAX_CONTENT
         if kind == "data" and not padding:
+            if not stream.is_grpc and size:
+                fields = (*fields[:4], stream.body(self.direction, body.at, size))
             if not stream.is_grpc or messages.skip(size):
                 return Message(kind, message.size, fields, stream.identity)
             limit = messages.needs(text(body, HEAD), size)
@@ -182,12 +211,11 @@ class _Session:
             headers, found = self.blocks[self.direction].read(
                 content, is_last=bool(flags & _END_HEADERS)
             )
-            error = stream.note(headers)
+            error = stream.note(self.direction, headers)
+        elif stream.is_grpc:
+            fields, found = fields[:4], messages.read(content, size)
         else:
-            fields, found = (
-                fields[:4],
-                messages.read(content, size) if stream.is_grpc else [Field("body", 0, size)],
-            )
+            fields, found = fields[:4], [stream.body(self.direction, 0, size)]
         fields += tuple(one.move(body.at + start) for one in found)
         return Message(kind, message.size, fields, stream.identity, error=error)
 

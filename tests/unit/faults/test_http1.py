@@ -54,7 +54,7 @@ def test_a_head_is_held_and_a_body_is_not() -> None:
 
 
 def test_an_upgrade_is_lost() -> None:
-    """A connection is unreadable after status 101, since it no longer carries HTTP/1."""
+    """A connection is unreadable after an upgrade to anything but WebSocket."""
     with pytest.raises(UnreadableError, match="upgrade"):
         read(b"GET / HTTP/1.1\r\nUpgrade: x\r\n\r\n", b"HTTP/1.1 101 Switching Protocols\r\n\r\n")
 
@@ -135,7 +135,7 @@ def test_what_may_be_a_body_or_a_request_is_neither() -> None:
 
 
 def test_both_sides_stop_after_an_upgrade() -> None:
-    """After an upgrade neither side is parsed,
+    """After an upgrade to an unknown protocol, neither side is parsed,
     even if the client's next bytes look like a request.
     """
     connection = Connection(find_wire("http1"))
