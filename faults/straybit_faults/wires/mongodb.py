@@ -16,7 +16,7 @@ from collections.abc import Callable, Iterator
 
 import msgspec
 
-from straybit_faults.about import COUNT, ProtocolInfo, Value, WholeMessage, payload
+from straybit_faults.about import COUNT, ProtocolInfo, Value, WholeMessage, payload, whole
 from straybit_faults.numbers import read_number
 from straybit_faults.wire import Field, Message
 from straybit_faults.wire import FieldClass as C
@@ -26,7 +26,7 @@ from straybit_faults.wires.framed import Framed, Frames, Kind, Kinds, Part, numb
 
 _DATA = re.compile(
     r"(?:documents|(?:updates|deletes)\.\d+\.[qu]|filter|query|update|pipeline|cursor\.\w+Batch|"
-    r"values?|upserted)\."
+    r"values?|upserted|ops\.\d+\.(?:document|filter|updateMods))\."
     r"|(?:n|nModified|limit|skip)$"
 )
 """Paths of data; everything else is part of the protocol, such as sessions and times."""
@@ -140,14 +140,26 @@ _HEAD = {"message": 6, "compressed": 5, "query": 8, "answer": 7}
 
 _CODES = ("code", "writeErrors.0.code", "writeConcernError.code")
 
-_CONTAINER = re.compile(r"^(?:documents|cursor\.\w+Batch|updates|deletes)\.\d+\.|\.\d+(?=\.|$)")
+_CONTAINER = re.compile(
+    r"^(?:documents|cursor\.\w+Batch|updates|deletes)\.\d+\."
+    r"|^ops\.\d+\.(?:document\.)?"  # of bulkWrite
+    r"|\.\d+(?=\.|$)"
+)
+
+_COMPRESSED = "unread: MongoDB's compression; connect without compressors="
 
 
 def _data(message: WholeMessage) -> Iterator[Value]:
     """Yield documents and conditions by the names of their members."""
-    for one in payload(message):
-        name = COUNT if one.name in ("n", "nModified") else _CONTAINER.sub("", one.name)
-        yield Value(name, one.field, one.at, one.length)
+    if message.kind == "compressed":
+        for field in message.fields:
+            if field.name == "data":
+                value = whole(message, field, field.name)
+                yield msgspec.structs.replace(value, encoding=_COMPRESSED)
+        return
+    for value in payload(message):
+        name = COUNT if value.name in ("n", "nModified") else _CONTAINER.sub("", value.name)
+        yield msgspec.structs.replace(value, name=name)
 
 
 _SETUP = (

@@ -5,6 +5,7 @@ Source: https://dev.mysql.com/doc/dev/mysql-server/latest/PAGE_PROTOCOL.html
 Commands have the documentation's names: `query`, `prepare`, `execute`, ...
 A result consists of `columns`, a `column` for each, rows, and `end` or `ok`.
 Each value has the name `column.NAME`.
+A parameter's label is its column, if the statement tells. Query attributes are skipped.
 Identity: the statement without its details,
 such as `SELECT ... FROM account`, also for the whole answer.
 After the client has begun to use TLS, messages are those of the wire `tls`.
@@ -142,7 +143,11 @@ WIRE = Framed(
         opaque=OPAQUE,
         schemes={"mysql": 3306, "mariadb": 3306},
         usual=("query", "row"),
-        readable="connect without TLS, for example with ssl_disabled=True",
+        readable=(
+            "connect with ssl_disabled=True (PyMySQL, Connector/Python), "
+            "sslMode=DISABLED&allowPublicKeyRetrieval=true (JDBC) "
+            "or --ssl-mode=DISABLED --get-server-public-key (mysql)"
+        ),
         remedy="MySQL has no checksum on the wire: use TLS",
     ),
 )

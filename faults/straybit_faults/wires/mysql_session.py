@@ -3,13 +3,16 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
+
+import msgspec
 
 from straybit_faults.numbers import Form, read_number, size_of
 from straybit_faults.wire import Direction, Field, FieldClass, Message
 from straybit_faults.wires.bounded import Pending, Recent
 from straybit_faults.wires.framed import Expected
-from straybit_faults.wires.sql import abridge, name_columns, rename_fields
+from straybit_faults.wires.sql import MAX_PREPARED, abridge, name_columns, rename_fields
+from straybit_faults.wires.sql_names import name_parameters
 
 HEAD = 2
 """Number of fields in front of a packet's content."""
@@ -19,6 +22,14 @@ MAX_STATEMENTS = 1_024
 
 LONGEST = 0xFFFFFF + 4
 """Size of the longest packet. Only rows can be that long."""
+
+MAX_ATTRIBUTES = 65_536
+"""Maximum number of bytes of query attributes in front of a statement."""
+
+_COMPRESSED = (
+    "the connection uses MySQL's compression: "
+    "connect without compress=True, useCompression=true or --compress"
+)
 
 _COMPRESS, _ATTRIBUTES = (
     0x400_0020,
@@ -35,6 +46,7 @@ class _Statement:
 
     def __init__(self, identity: str) -> None:
         self.identity = identity
+        self.sql = b""
         self.params: Sequence[Column] = ()
         self.columns: list[tuple[bytes, int]] = []
 
@@ -84,7 +96,7 @@ class MysqlSession:
             kind = "text"
         return "error" if first == 0xFF else kind
 
-    def name(self, message: Message, text: Callable[[Field], bytes]) -> Message:
+    def name(self, message: Message, text: Callable[..., bytes]) -> Message:
         """Name a message after its statement, and its values after their columns."""
         kind, fields = message.kind, message.fields
         if fields[0].name == "type":  # a record of TLS
@@ -96,6 +108,11 @@ class MysqlSession:
         words = defaultdict(
             bytes, {field.name: text(field) for field in fields if field.name in _WORDS}
         )
+        if kind == "query" and fields[-1].at == _SQL_AT and words["sql"][1:2] == b"\1":
+            fields = _skip_attributes(fields, text(fields[-1], MAX_ATTRIBUTES))
+            words["sql"] = text(fields[-1])
+        elif kind == "prepare" and "sql" in words:
+            words["prepared"] = text(fields[-1], MAX_PREPARED)
         statement = (
             self._answer(kind, words)
             if self.direction is Direction.DOWN
@@ -119,7 +136,8 @@ class MysqlSession:
             statement.params, found = params_in(
                 words["values"], fields[-1].at, statement.params, named
             )
-            fields = (*fields[:-1], *found)
+            layout = _label_params(fields[:-1], found, statement.sql)
+            return Message(kind, message.size, layout, statement.identity)
         return Message(kind, message.size, fields, statement.identity, error=message.error)
 
     def _ask(self, kind: str, words: defaultdict[str, bytes]) -> _Statement:
@@ -129,11 +147,12 @@ class MysqlSession:
         if kind == "login":
             self.flags &= _integer(words["flags"])
             if self.flags & _COMPRESS:
-                self.waiting.lose("the connection is compressed: connect without compression")
+                self.waiting.lose(_COMPRESSED)
                 raise ValueError(self.waiting.lost)
         name = abridge(words["sql"].replace(rb"\'", b"")) if "sql" in words else kind.upper()
         statement = self.known.get(words["statement"]) or _Statement(name)
         if kind == "prepare":
+            statement.sql = words["prepared"]
             self.known[_LATEST] = statement
         elif kind == "close":
             self.known.pop(words["statement"], None)
@@ -244,15 +263,54 @@ def params_in(
     and query attributes may follow them.
     """
     count, place = _length(data, 0) if named else (len(known), 0)
-    start = place + (count + 7) // 8 + 1
-    missing = int.from_bytes(data[place : start - 1], "little")
-    if data[start - 1 : start] == b"\1":
-        types = []
-        for number in range(1, count + 1):
-            types.append((f"param{number}", int.from_bytes(data[start : start + 2], "little")))
-            start = sum(_length(data, start + 2)) if named else start + 2
+    types, start, missing = _read_types(data, count, place, named)
+    if types is not None:
         known = types[: len(known)]
     return known, _values(data, start, missing, at, known)
+
+
+def _read_types(
+    data: bytes, count: int, place: int, named: bool
+) -> tuple[list[Column] | None, int, int]:
+    """Return the types at `place` if they are sent, where the values begin, and which are NULL."""
+    start = place + (count + 7) // 8 + 1
+    missing = int.from_bytes(data[place : start - 1], "little")
+    if data[start - 1 : start] != b"\1":
+        return None, start, missing
+    types = []
+    for number in range(1, count + 1):
+        types.append((f"param{number}", int.from_bytes(data[start : start + 2], "little")))
+        start = sum(_length(data, start + 2)) if named else start + 2
+    return types, start, missing
+
+
+def _label_params(head: Iterable[Field], params: Iterable[Field], sql: bytes) -> Iterator[Field]:
+    """Yield the fields of an `execute` with the columns of its parameters, on demand."""
+    yield from head
+    names = name_parameters(sql, standard=False)
+    for field in params:
+        yield msgspec.structs.replace(field, label=names.get(field.name, ""))
+
+
+_SQL_AT = 5
+"""The offset of a query's text if nothing stands in front of it."""
+
+
+def _skip_attributes(fields: Sequence[Field], data: bytes) -> tuple[Field, ...]:
+    """Return the fields of a query whose last field, `data`, begins with query attributes.
+
+    They are sent like named parameters, but their number is followed by the byte 1,
+    which no statement has there. So they are found even if the login was not seen.
+    """
+    *head, rest = fields
+    types, start, missing = _read_types(data, data[0], 2, named=True)
+    sql_at = rest.at + start
+    for value in _values(data, start, missing, rest.at, types or ()):
+        sql_at = value.at + (value.length or 0)
+    if sql_at > rest.at + len(data):
+        raise ValueError(f"query attributes that do not end within {len(data)} bytes")
+    sql = Field("sql", sql_at, rest.at + (rest.length or 0) - sql_at)
+    return (*head, Field("attributes", rest.at, 2, FieldClass.FLAGS), sql)
 
 
 def _length(data: bytes, place: int) -> tuple[int, int]:

@@ -10,6 +10,7 @@ A column is called `column3` instead if its name has characters other than lette
 digits, `_` and `-`,
 if an earlier column has the same name,
 or if the wire began to read after the columns were described.
+A parameter's label is its column, if the statement tells; see `pg_values` for binary values.
 Identity: the statement without its details, such as `SELECT ... FROM account`,
 for a request and all its answers;
 `STARTUP` from the first packet until the server is ready.
@@ -21,8 +22,7 @@ GSSAPI sends only `application_data`.
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Iterator, Sequence
-from functools import partial
+from collections.abc import Callable, Iterator
 
 import msgspec
 
@@ -32,7 +32,9 @@ from straybit_faults.wire import FieldClass as C
 from straybit_faults.wires.bounded import Pending, Recent
 from straybit_faults.wires.framed import Expected, Framed, Frames, Kind, Kinds, Part, Repeat, number
 from straybit_faults.wires.pg_replication import COPIED, Replication
-from straybit_faults.wires.sql import abridge, data_in_sql, name_columns, rename_fields
+from straybit_faults.wires.pg_values import data_in_postgres, label_values
+from straybit_faults.wires.sql import MAX_PREPARED, abridge, name_columns, rename_fields
+from straybit_faults.wires.sql_names import name_parameters
 from straybit_faults.wires.tls import OPAQUE, RECORDS
 from straybit_faults.wires.tls import SETUP as TLS_SETUP
 
@@ -197,11 +199,21 @@ _UP = Frames(  # the first packet has no type, so it begins with a zero of its l
 )
 
 
+class _Columns(msgspec.Struct, frozen=True):
+    """A `row_description`: the names of a row's fields, and the types and formats as sent."""
+
+    names: tuple[str, ...] = ()
+    types: bytes = b""
+    formats: bytes = b""
+
+
 class _Statement(msgspec.Struct):
-    """A statement without its details, and the columns of its result if they are known."""
+    """A statement without its details, and its parameters and columns as far as they are known."""
 
     identity: str | None = None
-    columns: tuple[str, ...] = ()
+    sql: bytes = b""
+    parameter_types: bytes = b""
+    columns: _Columns = _Columns()
     replication: Replication | None = None
 
 
@@ -231,6 +243,8 @@ class _Request(msgspec.Struct, frozen=True):
     statement: _Statement
     replaced: tuple[tuple[bytes, bytes], _Statement] | None = None
     """A prepared statement of the same name, which stays if this one is refused."""
+    formats: bytes | None = None
+    """The formats of the result, if a `bind` chose them."""
 
 
 class _Session:
@@ -239,6 +253,8 @@ class _Session:
     def __init__(self) -> None:
         self.known: Recent[tuple[bytes, bytes], _Statement] = Recent(2 * MAX_STATEMENTS)
         """Statements (`S`) and portals (`P`) by name."""
+        self.formats: Recent[bytes, bytes | None] = Recent(MAX_STATEMENTS)
+        """The formats of each portal's result. They may differ for one statement, as in JDBC."""
         self.last = _Statement()
         self.waiting: Pending[_Request] = Pending()
         self.copies = ""  # who sends copied data: the `client`, the `server`, or nobody
@@ -251,13 +267,11 @@ class _Session:
         replication = self.waiting[0].statement.replication if self.waiting else None
         return replication.copied if replication is not None else "data"
 
-    def name(self, message: Message, text: Callable[[Field], bytes]) -> Message:
+    def name(self, message: Message, text: Callable[..., bytes]) -> Message:
         """Name the message after its statement, and the values of a row after their columns."""
         kind = message.kind
         if kind in _ASKING or (kind in _COPYING and self.copies != "server"):
-            words = {field.name: text(field) for field in message.fields if field.name in _WORDS}
-            self.last = self._ask(kind, words)
-            return msgspec.structs.replace(message, identity=self.last.identity)
+            return self._name_request(message, text)
         if kind == "startup":
             self.completed = kind
             self.waiting.add(_Request("query", _Statement("STARTUP")))
@@ -270,12 +284,35 @@ class _Session:
         statement = self.waiting[0].statement
         if kind == "copy_data" and statement.replication is not None:
             return statement.replication.name(message, text)
-        if kind == "row_description":
-            names = tuple(text(field) for field in message.fields if field.name.startswith("name"))
-            statement.columns = name_columns(names)
-        fields = _row(message, statement.columns) if kind == "data_row" else message.fields
+        fields = message.layout
+        if kind == "data_row":
+            fields = _row(message, statement.columns, self.waiting[0].formats)
+        elif kind == "row_description":
+            statement.columns = _read_columns(message, text)
+        elif kind == "parameter_description":
+            statement.parameter_types = _read_list(message, "types", 4, text) or b""
         self._note_answer(text(message.fields[0]) if kind == "copy_response" else b"", kind)
         return msgspec.structs.replace(message, identity=statement.identity, layout=fields)
+
+    def _name_request(self, message: Message, text: Callable[..., bytes]) -> Message:
+        kind = message.kind
+        words = {field.name: text(field) for field in message.fields if field.name in _WORDS}
+        fields = message.layout
+        if kind == "parse":
+            types = _read_list(message, "types", 4, text)
+            sql = message.field("sql")
+            prepared = b"" if sql is None else text(sql, MAX_PREPARED)
+            self.last = self._ask(kind, words)
+            self.last.sql = prepared
+            self.last.parameter_types = types or b""
+        elif kind == "bind":
+            formats = _read_list(message, "formats", 2, text)
+            self.formats[words.get("portal", b"")] = _read_list(message, "results", 2, text)
+            self.last = self._ask(kind, words)
+            fields = _bound(message, self.last.sql, self.last.parameter_types, formats or b"")
+        else:
+            self.last = self._ask(kind, words)
+        return msgspec.structs.replace(message, identity=self.last.identity, layout=fields)
 
     def _ask(self, kind: str, words: dict[str, bytes]) -> _Statement:
         """Return the statement that a request refers to."""
@@ -306,7 +343,8 @@ class _Session:
         elif kind in _DATA_ENDS or (
             kind in _ENDS and not (kind == "sync" and self.copies == "client")
         ):
-            self.waiting.add(_Request(kind, statement, replaced))
+            formats = self.formats.get(words.get("portal", b"")) if kind == "execute" else None
+            self.waiting.add(_Request(kind, statement, replaced, formats))
         return statement
 
     def _find(self, what: bytes, name: bytes) -> _Statement:
@@ -359,9 +397,35 @@ class _Session:
         ]
 
 
-def _row(message: Message, columns: Sequence[str]) -> Iterator[Field]:
-    """Yield the fields of a row with the names of their columns, on demand."""
-    yield from rename_fields(message.fields, len(_HEADER) + 1, columns)
+def _read_list(message: Message, name: str, size: int, text: Callable[..., bytes]) -> bytes | None:
+    """Return the items, of `size` bytes each, that follow the count called `name`."""
+    for field in message.fields:
+        if field.name == name:
+            start = field.at + 2
+            length = min(size * int.from_bytes(text(field)), (message.size or 0) - start)
+            return text(Field(name, start, length)) if length else b""
+    return None
+
+
+def _read_columns(message: Message, text: Callable[..., bytes]) -> _Columns:
+    fields = message.fields[len(_HEADER) + 1 :]
+    step = len(_COLUMN)
+    names = tuple([text(field) for field in fields[::step]])
+    types = b"".join([text(field) for field in fields[3::step]])
+    formats = b"".join([text(field) for field in fields[6::step]])
+    return _Columns(name_columns(names), types, formats)
+
+
+def _bound(message: Message, sql: bytes, types: bytes, formats: bytes) -> Iterator[Field]:
+    """Yield the fields of a `bind` with the columns and encodings of its parameters, on demand."""
+    yield from label_values(message.fields, types, formats, name_parameters(sql, standard=True))
+
+
+def _row(message: Message, columns: _Columns, formats: bytes | None) -> Iterator[Field]:
+    """Yield the fields of a row with the names and encodings of their columns, on demand."""
+    fields = rename_fields(message.fields, len(_HEADER) + 1, columns.names)
+    formats = columns.formats if formats is None else formats
+    yield from label_values(fields, columns.types, formats) if any(formats) else fields
 
 
 _ASKING = frozenset({*_ENDS, "flush"})
@@ -376,7 +440,7 @@ Only nested queries name the catalogue, and `abridge` leaves those out.
 
 # -- what the messages mean ------------------------------------------------------------------------
 
-_CATALOGUE = re.compile(r"\b(?:pg_|information_schema\b)", re.IGNORECASE)
+_CATALOGUE = re.compile(r"\b(?:pg_(?!notify\b)|information_schema\b)", re.IGNORECASE)
 _SETTING = re.compile(rb"\bset_config\(\s*'search_path'|\bpg_is_in_recovery\(", re.IGNORECASE)
 """Matches the statements with which a restore begins."""
 
@@ -423,13 +487,14 @@ WIRE = Framed(
         ),
     },
     about=ProtocolInfo(
-        values=partial(data_in_sql, standard=True),
+        values=data_in_postgres,
         error=_error,
         is_setup=_is_setup,
         opaque=OPAQUE,
         schemes={"postgres": 5432, "postgresql": 5432},
         usual=("query", "data_row"),
         state="straybit.state.sources:postgres_state",
+        readable="add sslmode=disable to the database's URL, or set PGSSLMODE=disable",
         remedy="PostgreSQL has no checksum on the wire: connect with sslmode=require",
     ),
 )

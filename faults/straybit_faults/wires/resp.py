@@ -26,7 +26,9 @@ from typing import ClassVar
 from straybit_faults.about import COUNT, ProtocolInfo, Value, WholeMessage, whole
 from straybit_faults.wire import Conversation, Direction, Field, FieldClass, Message, Part, Wire
 from straybit_faults.wires.bounded import Pending
+from straybit_faults.wires.resp_streams import name_arguments, name_items
 from straybit_faults.wires.snapshot import values_at
+from straybit_faults.wires.sql import rename_value
 
 SMALL = 4_096
 """A last value of up to this many bytes is waited for,
@@ -307,14 +309,17 @@ def _data(message: WholeMessage) -> Iterator[Value]:
         event = _EVENT.fullmatch(texts[0]) if is_unasked and len(texts) > 1 else None
         if event is not None and event["confirms"]:
             return
+        entries = name_items(message, fields, texts)
         for index, field in enumerate(fields):
             if _type_of(message, field) not in (b"+", b"-") and (index or event is None):
-                yield whole(message, field, _reply_name(message, texts, index))
+                value = whole(message, field, _reply_name(message, texts, index))
+                yield rename_value(value, entries.get(index, ""))
         return
-    options = _options(message, command, texts)
+    entries = name_arguments(texts) if command == "XADD" else {}
+    options = _options(message, command, texts) - entries.keys()
     for index, field in enumerate(fields):
         if index not in options and (name := _argument_name(command, texts, index)):
-            yield whole(message, field, name)
+            yield rename_value(whole(message, field, name), entries.get(index, ""))
 
 
 def _type_of(message: WholeMessage, field: Field) -> bytes:

@@ -6,8 +6,21 @@ import re
 from collections.abc import Iterator, Sequence
 from functools import lru_cache
 
+import msgspec
+
 from straybit_faults.about import COUNT, Value, WholeMessage, whole
 from straybit_faults.wire import Field, FieldClass
+from straybit_faults.wires.sql_names import (
+    COMMENT,
+    DATA_VERBS,
+    ESCAPED_TEXT,
+    STANDARD_TEXT,
+    find_data_statements,
+    name_literals,
+)
+
+MAX_PREPARED = 16_384
+"""Number of bytes of a prepared statement that are kept to name its parameters."""
 
 _DETAILS = re.compile(r"--[^\n]*|/\*.*?\*/|'(?:[^']|'')*'", re.DOTALL)
 _NESTED = re.compile(r"\([^()]*\)")
@@ -19,12 +32,23 @@ _LIST = re.compile(r"\bFROM\s+unnest\b.{,100}?\bJOIN\s", re.IGNORECASE | re.DOTA
 """A list of ids with which a table is joined."""
 _VARIABLE = re.compile(r"@@\w")
 """A variable of a MySQL server, which drivers ask for when they connect."""
+_AFTER_PREAMBLE = re.compile(
+    r"(?:\s*+(?:BEGIN(?!\s+NOT\b)|START|SAVEPOINT|RELEASE|COMMIT|ROLLBACK|SET|USE|LOCK|LISTEN)\b"
+    rf"[^;]*+;)++\s*+((?:{DATA_VERBS})\b[^;]*)",
+    re.IGNORECASE,
+)
+"""Matches a statement with data that follows others which only prepare for it."""
 
 
 @lru_cache(maxsize=256)
 def abridge(sql: bytes) -> str:
-    """Return a statement's short form, such as `SELECT ... FROM account` or `BEGIN`."""
+    """Return a statement's short form, such as `SELECT ... FROM account` or `BEGIN`.
+
+    `BEGIN; INSERT INTO account ...; COMMIT` is named after its INSERT.
+    """
     text = _DETAILS.sub(" ", sql.decode(errors="replace")).replace("`", "")
+    if main := _AFTER_PREAMBLE.match(text):
+        text = main[1]
     nested = 1
     while nested:
         text, nested = _NESTED.subn(" ", text)
@@ -59,19 +83,10 @@ def rename_fields(fields: Sequence[Field], head: int, names: Sequence[str]) -> t
     return (*fields[:head], *found, *fields[head + len(found) :])
 
 
-_COMMENT = rb"--[^\n]*|/\*.*?(?:\*/|\Z)"
-_WITH_DATA = re.compile(
-    rb"(?>\s+|%s)*(?:SELECT|INSERT|REPLACE|UPDATE|DELETE|MERGE|VALUES|WITH|CALL|EXECUTE)\b"
-    % _COMMENT,
-    re.IGNORECASE | re.DOTALL,
-)
-_ESCAPED = rb"[^'\\]*(?:(?:''|\\.)[^'\\]*)*"
-
-
 def _literal(text: bytes) -> re.Pattern[bytes]:
     """Return a pattern for literals, given one for what stands between the quotes of a text."""
     return re.compile(
-        _COMMENT  # matched so that its content is skipped
+        COMMENT  # matched so that its content is skipped
         # compared with, or assigned to
         + rb"""|(?:["`]?\b(?P<name>\w+)["`]?\s*(?:=|<>|!=|<=?|>=?|\bI?LIKE\b)\s*)?"""
         rb"""(?:'(?P<text>%s)(?:'|\\?\Z)(?P<table>\s*::\s*reg(?:class|type))?"""
@@ -80,8 +95,8 @@ def _literal(text: bytes) -> re.Pattern[bytes]:
     )
 
 
-_LITERAL = _literal(_ESCAPED)
-_STANDARD_LITERAL = _literal(rb"(?<=\bE')%s|[^']*(?:''[^']*)*" % _ESCAPED)
+_LITERAL = _literal(ESCAPED_TEXT)
+_STANDARD_LITERAL = _literal(STANDARD_TEXT)
 
 
 def data_in_sql(message: WholeMessage, *, standard: bool = False) -> Iterator[Value]:
@@ -93,31 +108,46 @@ def data_in_sql(message: WholeMessage, *, standard: bool = False) -> Iterator[Va
     """
     for field in message.fields:
         if field.name == "sql" and message.kind in ("query", "parse", "prepare"):
-            yield from _literals(message, field, _STANDARD_LITERAL if standard else _LITERAL)
+            yield from _literals(message, field, standard)
         elif field.cls is not FieldClass.PAYLOAD or field.number:
             continue
         elif field.name.startswith(("param", "column", "old", "data", "wal")) or (
             field.name in (COUNT, "new_id") and message.data[field.at]
         ):
-            yield whole(message, field, field.name.removeprefix("column."))
+            value = whole(message, field, field.name.removeprefix("column."))
+            yield rename_value(value, field.label)
+
+
+def rename_value(value: Value, name: str) -> Value:
+    """Return the value with a better name, if there is one, and its present name as `former`."""
+    if not name or name == value.name:
+        return value
+    return msgspec.structs.replace(value, name=name, former=value.name)
 
 
 _NEXT_ROW = re.compile(rb"\)\s*,\s*\(")
 
 
-def _literals(message: WholeMessage, sql: Field, literal: re.Pattern[bytes]) -> Iterator[Value]:
-    """Yield the texts and numbers in a statement.
+def _literals(message: WholeMessage, field: Field, standard: bool) -> Iterator[Value]:
+    """Yield the texts and numbers in the statements of a query.
 
     Keywords and names are not data: a flip there is a syntax error.
-    They are numbered within each row, as restores insert thousands of rows in one statement.
+    Literals without a column are numbered within each row,
+    as restores insert thousands of rows in one statement.
     """
-    stop = sql.at + (sql.length or 0)
-    if _WITH_DATA.match(message.data, sql.at, stop):
-        number, end = 0, sql.at
-        for match in literal.finditer(message.data, sql.at, stop):
+    sql = message.data[field.at : field.at + (field.length or 0)]
+    literal = _STANDARD_LITERAL if standard else _LITERAL
+    number = end = 0
+    for start, stop in find_data_statements(sql, standard=standard):
+        columns = name_literals(sql, start, stop, standard=standard)
+        for match in literal.finditer(sql, start, stop):
             group = match.lastgroup
-            if group in ("text", "number"):
-                number = 1 if _NEXT_ROW.search(message.data, end, match.start()) else number + 1
-                end = match.end()
-                name = match["name"].decode() if match["name"] else f"literal{number}"
-                yield Value(name, sql.name, match.start(group), len(match[group]))
+            if group not in ("text", "number"):
+                continue
+            number = 1 if _NEXT_ROW.search(sql, end, match.start()) else number + 1
+            end = match.end()
+            at = match.start(group)
+            name = match["name"].decode() if match["name"] else f"literal{number}"
+            value = Value(name, field.name, field.at + at, len(match[group]))
+            has_sign = group == "number" and match[group].startswith(b"-")
+            yield rename_value(value, columns.get(at + has_sign, ""))

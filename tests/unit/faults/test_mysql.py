@@ -217,7 +217,7 @@ def test_tls_begins_after_the_greeting() -> None:
 @pytest.mark.parametrize("flags", [b"\x2d\xa2\x3a\0", b"\x0d\xa2\x3a\4"], ids=["zlib", "zstd"])
 def test_a_compressed_connection_is_left_alone(flags: bytes) -> None:
     """A compressed connection is unreadable, and the reason says what to do."""
-    with pytest.raises(UnreadableError, match="without compression"):
+    with pytest.raises(UnreadableError, match="compression: connect without compress=True"):
         heard("mysql", MYSQL_8, b">" + packet(1, flags + bytes(28) + b"root\0"))
 
 
@@ -331,7 +331,7 @@ def test_parameters_with_query_attributes(greeting: bytes, values: bytes) -> Non
     login = b">" + packet(1, b"\x0d\xa2\x3a\x08" + bytes(28) + b"root\0")
     assert heard("mysql", greeting, login, IN[-1], PREPARE, PREPARED, execute(values))[
         -1
-    ].values == {"param1": NUMBER}
+    ].values == {"id": NUMBER}
 
 
 def test_the_last_fetch_of_a_cursor_has_one_row() -> None:

@@ -362,7 +362,7 @@ def test_replication_is_read_soundly() -> None:
     [
         (rb"a LIKE 'x' ESCAPE '\' AND b = 'y'", {"a": b"x", "literal2": b"\\", "b": b"y"}),
         (rb"a = 'C:\' AND b = 7", {"a": b"C:\\", "b": b"7"}),
-        (rb"a = E'it\'s' AND b = 'it''s'", {"literal1": rb"it\'s", "b": b"it''s"}),
+        (rb"a = E'it\'s' AND b = 'it''s'", {"a": rb"it\'s", "b": b"it''s"}),
         (rb"a LIKE'x\' AND b = 7", {"a": b"x\\", "b": b"7"}),
     ],
 )
