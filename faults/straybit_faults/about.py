@@ -62,6 +62,14 @@ def drop_namesakes(fields: Iterable[Field]) -> Iterable[Field]:
     return first.values()
 
 
+def clip_fields(fields: Iterable[Field], size: int) -> Iterator[Field]:
+    """Yield the fields that start in the first `size` bytes, cut off at that size."""
+    for field in fields:
+        if field.at < size:
+            length = None if field.length is None else min(field.length, size - field.at)
+            yield msgspec.structs.replace(field, length=length)
+
+
 def payload(message: WholeMessage) -> Iterator[Value]:
     """Yield every field of the class `payload` as a value.
 

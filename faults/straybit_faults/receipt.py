@@ -41,6 +41,8 @@ class Receipt(msgspec.Struct, kw_only=True):
     and `felt` is None until an observer of the receiver sets it.
     `process` is the process group that opened the connection,
     if the toxic has a `group` or a `process`.
+    If the toxic was aimed at a decoded value, `path` is its place, and `was` and `became` its text.
+    `refused_by` then names the format's own check, such as gzip's checksum, if the flip fails it.
     `dropped` means that nothing of the message was passed on;
     `sent` and `delivered` are then the time of the drop.
     """
@@ -77,6 +79,10 @@ class Receipt(msgspec.Struct, kw_only=True):
     felt: float | None = None
     process: int | None = None
     dropped: bool = False
+    path: str = ""
+    was: str = ""
+    became: str = ""
+    refused_by: str = ""
 
     @property
     def is_about_content(self) -> bool:

@@ -9,6 +9,7 @@ from dataclasses import dataclass
 from straybit_faults.toxics import Content, Matcher, Whole
 from straybit_faults.toxics.content import Change, Decision
 from straybit_faults.toxics.copies import Changed, FieldPiece
+from straybit_faults.values import ValueFlip
 from straybit_faults.wire import Field, Message
 
 DRAWN_FROM = 64
@@ -36,6 +37,8 @@ class Alteration:
     """Stream offsets of the message, if its end was known at its beginning."""
     found_in: tuple[Message, Field | None] | None = None
     """Where a toxic that is aimed at content has found it, if a wire can tell."""
+    value: tuple[str, ValueFlip] | None = None
+    """The path of the value that a toxic was aimed at, and what becomes of it."""
     is_repaired: bool = False
     is_over: bool = False
     """Whether the result was already reported."""

@@ -12,7 +12,7 @@ If one toxic needs the complete message, the message is held until it is complet
 then all toxics act on it in order.
 
 Bytes are held back for two reasons only: a reader does not know yet which message they belong to,
-or their message is held.
+or their message is held, by an edit or by the `Examiner`, which looks for a value in it.
 Without toxics, nothing is held back, and readers only keep track of their position.
 A toxic counts the messages that begin after it was added,
 and changes a message only if none of it has been sent.
@@ -31,6 +31,7 @@ from straybit_faults.draw import draw
 from straybit_faults.proxy.alteration import Alteration
 from straybit_faults.proxy.bulk import KEPT, Bulk
 from straybit_faults.proxy.edit import Edit
+from straybit_faults.proxy.examiner import Examiner
 from straybit_faults.proxy.reader import ENDLESS, MAX_HELD, Reader, UnreadableError
 from straybit_faults.proxy.recorder import Recorder
 from straybit_faults.toxics import Content, Matcher, Next, Timer, Whole
@@ -76,6 +77,7 @@ class Editor:
         """Edits of messages that are passed on in parts."""
         self.held: list[Edit] = []
         """Edits of held messages, in the order of the stream; they do not overlap."""
+        self.examiner = Examiner(record, self._place, self.drain)
         self.finished = False
         self.seek: Callable[[memoryview], None] | None = None
         """Called with the next bytes before they are read,
@@ -135,6 +137,7 @@ class Editor:
 
     def _disarm(self) -> None:
         """Drop the pending changes of removed toxics."""
+        self.examiner.stop(list(self.matchers))
         gone = [step for step in self._steps() if step.matcher not in self.matchers]
         self._finish(gone, "the toxic was removed first")
         for edit in dict.fromkeys((*self.open.values(), *self.held)):
@@ -161,7 +164,7 @@ class Editor:
             return
         self._read(data)
         end = self.base + len(data)
-        if not self.kept and not self.held and self._known(end) == end:
+        if not self.kept and not self.held and self._ready(end) == end:
             self._release(data)
             return
         self.kept += data
@@ -173,7 +176,7 @@ class Editor:
 
     def count_bypassable(self) -> int:
         """Return how many of the next bytes may bypass the editor."""
-        if self.kept or self.finished or self.searching:
+        if self.kept or self.finished or self.searching or self.examiner.pending:
             return 0
         ahead = [reader.at for reader in self.readers] + [patch[0] for patch in self.patches[:1]]
         return max(0, min(ahead, default=ENDLESS) - self.base)
@@ -201,8 +204,10 @@ class Editor:
 
     def drain(self) -> None:
         """Pass on all bytes that no longer need to be held back."""
+        if self.examiner.pending:
+            self.examiner.collect(self.kept, self.base)
         while not self.finished:
-            known = self._known(self.fed)
+            known = self._ready(self.fed)
             edit = self.held[0] if self.held else None
             stop = known if edit is None else min(known, edit.start)
             if stop > self.base:
@@ -225,6 +230,8 @@ class Editor:
     def conclude(self) -> None:
         """Stop waiting for more bytes; an incomplete message is passed on unchanged."""
         self.readers.clear()
+        self.examiner.examine_all()
+        self.examiner.stop()
         for edit in tuple(self.held):
             if edit.end is None or edit.end > self.fed:
                 self._let_go(edit, "the stream ended before its message was complete")
@@ -250,6 +257,7 @@ class Editor:
 
     def _forget(self, reason: str) -> None:
         """Report all pending changes as missed."""
+        self.examiner.stop()
         if self._timer is not None:
             self._timer.cancel()
         steps = self._steps()
@@ -277,6 +285,11 @@ class Editor:
             if self.base <= reader.at < end and not reader.is_late:
                 end = reader.at
         return end
+
+    def _ready(self, end: int) -> int:
+        """Return the stream offset, at most `end`, up to which bytes are known and examined."""
+        known = self._known(end)
+        return min(known, self.examiner.barrier) if self.examiner.pending else known
 
     def _take(self, count: int) -> memoryview:
         block = memoryview(self.kept[:count])
@@ -348,6 +361,9 @@ class Editor:
             self._note_bulk(reader, start, reader.at)
         if not self.matchers:
             return
+        if start >= self.base:
+            toxics = [matcher for matcher, since in self.matchers.items() if since <= start]
+            self.examiner.begin(reader, start, message, toxics)
         name = reader.wire.name
         steps = [
             step
@@ -371,7 +387,7 @@ class Editor:
 
     def _decide(self, matcher: Matcher, message: Message) -> Alteration | None:
         toxic: Content = matcher.attributes
-        if message.kind != toxic.message:
+        if message.kind != toxic.message or toxic.value_aim is not None:
             return None
         if message.unnamed and toxic.identity is not None:
             self.record.unnamed[toxic.wire or ""] = message.unnamed
@@ -400,6 +416,8 @@ class Editor:
         return None
 
     def _continue(self, reader: Reader, start: int, part: Part) -> None:
+        if self.examiner.pending:
+            self.examiner.extend(reader, start, part)
         edit = self.open.get(reader)
         if edit is None:
             return

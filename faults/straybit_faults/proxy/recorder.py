@@ -138,6 +138,11 @@ class Recorder:
             receipt.field_class, receipt.field_size = field.cls, field.length
             receipt.number_size = field.length if field.is_number else None
             receipt.form, receipt.little = field.form, field.is_number and not field.number
+        if step.value is not None:
+            receipt.path, flip = step.value
+            receipt.was = flip.was
+            receipt.became = flip.was if receipt.control else flip.became
+            receipt.refused_by = "" if receipt.control else flip.refused_by
         if step.done:
             first = step.done[0]
             receipt.bytes = tuple((one.offset, one.before, one.after) for one in step.done)

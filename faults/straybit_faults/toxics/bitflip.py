@@ -10,7 +10,8 @@ import msgspec
 from straybit_faults.about import drop_namesakes
 from straybit_faults.draw import Draw
 from straybit_faults.flip import MAX_BITS
-from straybit_faults.toxics.content import Change, Content
+from straybit_faults.toxics.content import Change, Content, Natural, forbid
+from straybit_faults.values.places import ValueAim
 from straybit_faults.wire import Direction, Field, FieldClass, Message
 
 MAX_DRAWN = 3
@@ -24,16 +25,29 @@ class BitFlip(Content, kw_only=True, omit_defaults=True):
 
     Without either, the toxic flips `flips` (1 to 3) random bits of one field:
     of `field`, or of any field whose class is in `classes`. Guard bits are only flipped on request.
+
+    With `path`, the toxic chooses the bit when the message passes: it takes number `choice` of
+    the value's plausible flips, which begin with the largest change; -1 is the smallest.
+    `ordinal` then counts values. For `equals`, `word`, `where` and `skip`, see `ValueAim`.
+    `decoded` extends an aim at a `text` to equal values in other encodings.
     """
 
     bit: int | None = None
     bits: list[int] | None = None
     flips: Annotated[int, msgspec.Meta(ge=1, le=MAX_DRAWN)] = 1
     classes: list[FieldClass] | None = None
+    path: str | None = None
+    choice: int = 0
+    equals: str | None = None
+    word: Natural | None = None
+    where: dict[str, str] | None = None
+    skip: list[int] | None = None
+    decoded: bool = False
 
     def check(self, direction: Direction) -> None:
         """Raise ValueError for bits that do not exist in any byte or field."""
         super().check(direction)
+        self._check_value_aim()
         bits = self.aimed
         if self.offset is not None and not (bits and all(0 <= bit < 8 for bit in bits)):
             raise ValueError("a flip by offset needs a bit in 0..7")
@@ -47,6 +61,28 @@ class BitFlip(Content, kw_only=True, omit_defaults=True):
             raise ValueError("classes needs at least one class to draw from")
         if self.field is not None and self.classes is not None:
             raise ValueError("give a field or classes, not both")
+
+    def _check_value_aim(self) -> None:
+        if self.decoded and self.text is None:
+            raise ValueError("decoded needs a text")
+        if self.path is None:
+            if any(part is not None for part in (self.equals, self.word, self.where, self.skip)):
+                raise ValueError("equals, word, where and skip need a path")
+            return
+        if self.message is None or self.repair:
+            raise ValueError("a path needs a wire and a message, and no repair")
+        others = ("field", "bit", "bits", "classes", "rate", "every", "count", "until")
+        forbid(self, "path", *others, "group", "process")
+
+    @property
+    def value_aim(self) -> ValueAim | None:
+        """See Content."""
+        if self.decoded:
+            return ValueAim(equals=self.text)
+        if self.path is None:
+            return None
+        where, skip = self.where or {}, self.skip or ()
+        return ValueAim(path=self.path, equals=self.equals, word=self.word, where=where, skip=skip)
 
     @property
     def drawn(self) -> int:

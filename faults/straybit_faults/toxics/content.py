@@ -1,9 +1,10 @@
 """The base of toxics that change messages: how they are aimed, and which messages they change.
 
-There are four ways to aim:
+There are five ways to aim:
 by stream offset (`connection`, `offset`),
 by content (`text`, or `find` for any bytes; `ordinal`), in any protocol,
 by message (`wire`, `message`, `identity`, `ordinal`, `field`; `every`, `count`, `once`, `until`),
+by the place of a value (`wire`, `message`, `identity`, `path`, `ordinal`), only for `bitflip`,
 or at random, at a rate (`rate`, `control_rate`, `seed`), by a hash of the message's identity.
 """
 
@@ -20,6 +21,7 @@ from straybit_faults.aim import check_aim, places_of
 from straybit_faults.draw import Draw, draw
 from straybit_faults.identity import matches
 from straybit_faults.toxics.base import Armed, Toxic
+from straybit_faults.values.places import ValueAim
 from straybit_faults.wire import Direction, Field, Message
 from straybit_faults.wires import find_wire
 
@@ -89,14 +91,12 @@ class Content(Toxic, kw_only=True, omit_defaults=True):
             raise ValueError("group and process need a wire and a message")
         if self.content:
             aim = "find" if self.find else "text"
-            _forbid(self, aim, "connection", "wire", "identity", "field", "every", "until", "rate")
+            forbid(self, aim, "connection", "wire", "identity", "field", "every", "until", "rate")
             return
         if self.offset is not None:
-            _forbid(
-                self, "offset", "wire", "identity", "ordinal", "field", "every", "until", "rate"
-            )
+            forbid(self, "offset", "wire", "identity", "ordinal", "field", "every", "until", "rate")
             return
-        _forbid(self, "message", "connection")
+        forbid(self, "message", "connection")
         if self.wire is None:
             raise ValueError("aiming by message needs the name of its wire")
         check_aim(
@@ -109,7 +109,7 @@ class Content(Toxic, kw_only=True, omit_defaults=True):
             repair=self.repair,
         )
         if self.rate is not None:
-            _forbid(self, "rate", "ordinal", "every")
+            forbid(self, "rate", "ordinal", "every")
         elif self.control_rate:
             raise ValueError("control_rate needs a rate as well")
         if self.until is not None and self.until <= (self.ordinal or 0):
@@ -119,6 +119,11 @@ class Content(Toxic, kw_only=True, omit_defaults=True):
     def content(self) -> bytes:
         """Return the bytes that the toxic searches for; none if it is aimed in another way."""
         return self.find or (self.text or "").encode()
+
+    @property
+    def value_aim(self) -> ValueAim | None:
+        """Return the decoded values that the toxic is aimed at, if any."""
+        return None
 
     @property
     def is_about_bytes(self) -> bool:
@@ -294,7 +299,7 @@ def _limit(toxic: Content) -> float:
     return 1 if toxic.rate is None and toxic.every is None else float("inf")
 
 
-def _forbid(toxic: Content, aim: str, *names: str) -> None:
+def forbid(toxic: Content, aim: str, *names: str) -> None:
     """Raise ValueError if any of the attributes `names` is set: `aim` would override it."""
     for name in names:
         if getattr(toxic, name) is not None:

@@ -8,28 +8,30 @@ with the proxy's own `Reader`.
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Iterable, Iterator, Mapping, Sequence
-from functools import cache
+from collections.abc import Iterable, Mapping, Sequence
+from functools import cache, cached_property
 from typing import Literal
 
 import msgspec
 
 from straybit.capture.credentials import learn_credentials
-from straybit_faults.about import WholeMessage
+from straybit_faults.about import WholeMessage, clip_fields
 from straybit_faults.proxy.reader import Reader as WireReader
 from straybit_faults.proxy.reader import UnreadableError
 from straybit_faults.traffic import TrafficEvent
-from straybit_faults.values import about_wire
+from straybit_faults.values import Leaf, about_wire
+from straybit_faults.values.places import all_leaves
 from straybit_faults.wire import Direction, Field, Message, Part
 from straybit_faults.wires import find_wire, recognise_wire
 
 
-class CapturedMessage(WholeMessage, frozen=True, kw_only=True):
+class CapturedMessage(WholeMessage, frozen=True, kw_only=True, dict=True):
     """One message as its sender sent it.
 
     `turn` is the number of earlier messages on the connection, in both directions.
     `error` is an error code, if the wire's parser found one.
     `offset` is the position of the first byte in the sender's stream.
+    `is_complete` is False if the message was too long to be recorded in full.
     """
 
     link: str
@@ -39,6 +41,12 @@ class CapturedMessage(WholeMessage, frozen=True, kw_only=True):
     turn: int = 0
     error: str = ""
     offset: int = 0
+    is_complete: bool = True
+
+    @cached_property
+    def leaves(self) -> list[Leaf]:
+        """The values in the message's data, in its URL and in its headers."""
+        return all_leaves(self.wire, self)
 
     def field(self, name: str) -> Field | None:
         """Return the first field with this name."""
@@ -64,10 +72,14 @@ class Closed(msgspec.Struct, frozen=True):
 
 
 class Capture(msgspec.Struct, frozen=True):
-    """The traffic on all links during one run of a test function or a command."""
+    """The traffic on all links during one run of a test function or a command.
+
+    `unreadable` has the link and the reason for each stream whose bytes no wire could read.
+    """
 
     messages: tuple[CapturedMessage, ...] = ()
     closed: tuple[Closed, ...] = ()
+    unreadable: tuple[tuple[str, str], ...] = ()
 
 
 class TrafficReader:
@@ -94,12 +106,16 @@ class TrafficReader:
         outdated = _outdated_connections(events, since)
         messages: list[CapturedMessage] = []
         closed: list[Closed] = []
+        unreadable: set[tuple[str, str]] = set()
         for event in events:
             key = (event.proxy, event.connection)
             connection = self._connection(*key)
             match event.event:
                 case "data" if key not in outdated:
                     connection.feed(event)
+                    reason = connection.streams[event.direction].unreadable
+                    if reason and event.t >= since:
+                        unreadable.add((event.proxy, reason))
                 case "end" | "gone" if not connection.has_ended:
                     connection.has_ended = True
                     if event.t >= since:
@@ -111,7 +127,7 @@ class TrafficReader:
             messages += connection.take(whole=False)
         recent = [message for message in messages if message.at >= since]
         recent.sort(key=lambda message: message.at)
-        return Capture(tuple(recent), tuple(closed))
+        return Capture(tuple(recent), tuple(closed), tuple(sorted(unreadable)))
 
     def _connection(self, link: str, number: int) -> _Connection:
         if (link, number) not in self._connections:
@@ -243,21 +259,22 @@ class _Stream:
         self._buffer = _Buffer()
         self._pending: deque[_PendingMessage] = deque()
         self._arrivals: deque[tuple[int, float]] = deque()  # the offset and time of each event
-        self._is_unreadable = False
+        self.unreadable = ""
+        """Why the wire has given up, if it has."""
         # The kind and identity of the last reply, if it only sets up the connection.
         self._setup_reply: tuple[str, str | None] | None = None
 
     def feed(self, data: bytes, time: float, omitted: int) -> None:
         """Add the next bytes. `omitted` more bytes of the same message were not recorded."""
-        if self._is_unreadable:
+        if self.unreadable:
             return
         self._arrivals.append((self._buffer.end, time))
         self._buffer.append(data)
         try:
             for start, parsed in self._reader.feed(memoryview(data)):
                 self._add(start, parsed)
-        except UnreadableError:
-            self._is_unreadable = True
+        except UnreadableError as error:
+            self.unreadable = str(error) or "the wire failed"
             self._end_last_message(self._reader.at)
             return
         if omitted:
@@ -293,7 +310,7 @@ class _Stream:
                 break
             messages.append(self._cut_out(self._pending.popleft(), end))
         if not self._pending:
-            parsed = received if self._is_unreadable else min(received, self._reader.at)
+            parsed = received if self.unreadable else min(received, self._reader.at)
             self._buffer.discard_before(parsed)
         return messages
 
@@ -307,7 +324,7 @@ class _Stream:
         skips_fields = name == self._setup_reply and not isinstance(message.layout, tuple)
         fields = () if skips_fields else message.fields
         if not is_complete:
-            fields = tuple(_clip_fields(fields, len(data)))
+            fields = tuple(clip_fields(fields, len(data)))
 
         captured = CapturedMessage(
             link=self._connection.link,
@@ -322,6 +339,7 @@ class _Stream:
             turn=pending.turn,
             error=message.error,
             offset=pending.start,
+            is_complete=is_complete,
         )
         learn_credentials(captured.wire, captured)
         if self._connection.brief and self._direction is Direction.DOWN and not skips_fields:
@@ -333,14 +351,6 @@ class _Stream:
         while len(self._arrivals) > 1 and self._arrivals[1][0] <= offset:
             self._arrivals.popleft()
         return self._arrivals[0][1]
-
-
-def _clip_fields(fields: Iterable[Field], size: int) -> Iterator[Field]:
-    """Yield the fields that start in the first `size` bytes, cut off at that size."""
-    for field in fields:
-        if field.at < size:
-            length = None if field.length is None else min(field.length, size - field.at)
-            yield msgspec.structs.replace(field, length=length)
 
 
 def _join_parts(data: bytes, message: Message, parts: Iterable[Part]) -> bytes:

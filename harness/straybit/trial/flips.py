@@ -70,7 +70,8 @@ def BitFlip(  # noqa: N802 - a fault reads as a noun
     With `identity`, such as `SET order:*`, only matching messages are counted.
     Alternatively, `value` aims at a text, such as `19.99`, in any protocol.
     `ordinal` then counts the occurrences of the text, and `bit` is counted from its start.
-    The default bit leaves a plausible value.
+    The default bit leaves a plausible value. Without `bit`, equal values in other encodings count,
+    too, such as a binary NUMERIC or a member of compressed JSON.
     `direction` is `up` for requests and `down` for replies.
     `repair` corrects the message's checksum after the flip.
     `control` does everything except change the bit.
@@ -94,9 +95,9 @@ def BitFlip(  # noqa: N802 - a fault reads as a noun
 
 
 def _aim_at_value(value: str, bit: int | None, ordinal: int) -> ToxicAim:
+    attributes = [("bit", str(_plausible_bit(value) if bit is None else bit))]
     if bit is None:
-        bit = _plausible_bit(value)
-    attributes = [("bit", str(bit))]
+        attributes.append(("decoded", "true"))
     if ordinal:
         attributes.append(("ordinal", str(ordinal)))
     attributes.append(("text", value))

@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from typing import Any
 
 import msgspec
 
 from straybit.target import Address
-from straybit_faults.client import ProxyInfo, ProxyServer
+from straybit_faults.client import ProxyInfo, ProxyServer, ToxicInfo
 from straybit_faults.receipt import Receipt
 from straybit_faults.traffic import ObservedTraffic, TrafficEvent
 
@@ -39,6 +39,17 @@ class ProxyServers(ProxyServer):
         """See ProxyServer."""
         for server in self._servers:
             server.reset()
+
+    def add_toxic(
+        self,
+        proxy: str,
+        kind: str,
+        attributes: Mapping[str, Any],
+        **options: Any,  # noqa: ANN401 - see ProxyServer
+    ) -> ToxicInfo:
+        """See ProxyServer. The image may be that of 0.3, which only finds a text as it is."""
+        known = {name: value for name, value in attributes.items() if name != "decoded"}
+        return super().add_toxic(proxy, kind, known, **options)
 
     def missed(self, toxic: str) -> str:
         """See ProxyServer."""

@@ -1,0 +1,60 @@
+"""The traffic that straybit could not read, and that may therefore carry any value.
+
+This module does no I/O.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable, Iterator
+
+import msgspec
+
+from straybit.capture.messages import Capture, CapturedMessage, is_setup
+from straybit_faults.values import LARGEST, about_wire, values_in
+
+UNKNOWN_WIRE = "turns"
+
+_QUOTED_BYTES = re.compile(r"""b(['"]).*\1""")
+"""Bytes in the reason of a wire. They may be part of a secret, and differ in each run."""
+
+
+class Unread(msgspec.Struct, frozen=True, order=True):
+    """Traffic on a link that was not read. `advice` names the setting that helps, if one does."""
+
+    link: str
+    reason: str
+    advice: str = ""
+
+    def __str__(self) -> str:
+        advice = f"; {self.advice}" if self.advice else ""
+        return f"{self.link}: {self.reason}{advice}"
+
+
+def unread_in(captures: Iterable[Capture]) -> list[Unread]:
+    """Return what could not be read in these runs, sorted by link."""
+    unread: set[Unread] = set()
+    for capture in captures:
+        for link, reason in capture.unreadable:
+            cause, _, advice = _QUOTED_BYTES.sub("other bytes", reason).partition("; ")
+            unread.add(Unread(link, f"a connection could not be read ({cause})", advice))
+        for message in capture.messages:
+            unread.update(_unread_parts(message))
+    return sorted(unread)
+
+
+def _unread_parts(message: CapturedMessage) -> Iterator[Unread]:
+    protocol = about_wire(message.wire)
+    if message.kind in protocol.opaque:
+        yield Unread(message.link, "it is encrypted with TLS", protocol.readable)
+    elif message.wire == UNKNOWN_WIRE:
+        reason = "its protocol is unknown, so only plain text and numbers are found"
+        yield Unread(message.link, reason, "describe it as a wire")
+    elif not is_setup(message):
+        if not message.is_complete:
+            reason = f"only the first {LARGEST // 1024} KiB of a long message were read"
+            yield Unread(message.link, reason)
+        for leaf in values_in(message.wire, message):
+            if leaf.unread:
+                cause, _, advice = leaf.unread.partition("; ")
+                yield Unread(message.link, f"a value could not be read ({cause})", advice)
