@@ -355,7 +355,7 @@ def test_with_tls_every_flip_is_noticed(check, server, tls):
     assert total.endswith("100%")
     assert total.split()[1] == total.split()[2], "by a check"
     result.stdout.fnmatch_lines(["No value could be read. * flips in encrypted data were noticed."])
-    result.stdout.fnmatch_lines(["- Flips in TLS connections only test TLS*"])
+    result.stdout.fnmatch_lines(["Not read on *: it is encrypted with TLS.*"])
 
 
 def test_what_a_test_leaves_behind_is_compared(check, server):
@@ -759,3 +759,62 @@ def test_without_the_option_the_check_is_not_imported(pytester, run_pytest):
             assert [name for name in sys.modules if name.startswith("straybit.check.")] == ["straybit.check.pytest", "straybit.check.pytest.options"]
     """)
     run_pytest(fresh=True).assert_outcomes(passed=1)
+
+
+RANDOM_PRICE = """
+    import json, os, secrets, uuid
+    import redis
+
+    def test_order():
+        client = redis.Redis.from_url(os.environ["REDIS_URL"], socket_timeout=1)
+        price = f"{10 + secrets.randbelow(9000)}.{secrets.randbelow(100):02}"
+        client.set("order:7", json.dumps({"id": str(uuid.uuid4()), "price": price}))
+        assert json.loads(client.get("order:7"))["price"] == price
+"""
+
+
+def test_a_random_price_is_flipped_and_the_finding_can_be_repeated(check, pytester):
+    """The generated id beside it is left alone."""
+    result = check(RANDOM_PRICE)
+    summary = " ".join(result.stdout.str().split())
+    assert "price in GET order:* (reply)" in summary
+    assert "id in GET order:*, id in SET order:*." in summary
+    trials = json.loads(next(pytester.path.rglob("result.json")).read_text())["trials"]
+    finding = next(trial for trial in trials if "path=" in trial["flips"][0])
+    assert finding["outcome"] == "SILENT"
+    assert re.search(r"\d\.\d\d instead of \d+\.\d\d", finding["why"])
+    repeated = check(RANDOM_PRICE, f"--straybit-repeat={finding['flips'][0]}")
+    repeated.stdout.fnmatch_lines(["0 of 1 value is protected. 1 lets damage through."])
+
+
+def test_a_checksum_protects_a_random_price(check, pytester):
+    """The checksum is traced although the bit is chosen while the test runs."""
+    pytester.makepyfile(
+        seals="""
+        import json, zlib
+
+        def seal(price):
+            return json.dumps({"price": price, "crc": zlib.crc32(price.encode())})
+
+        def unseal(text):
+            order = json.loads(text)
+            if order["crc"] != zlib.crc32(order["price"].encode()):
+                raise ValueError("try again")
+            return order["price"]
+        """
+    )
+    source = """
+        import os, secrets
+        import redis
+        from seals import seal, unseal
+
+        def test_order():
+            client = redis.Redis.from_url(os.environ["REDIS_URL"], socket_timeout=1)
+            price = f"{10 + secrets.randbelow(9000)}.{secrets.randbelow(100):02}"
+            client.set("order:7", seal(price))
+            assert unseal(client.get("order:7")) == price
+    """
+    check(source)
+    tables = json.loads(next(pytester.path.rglob("result.json")).read_text())["tables"]
+    rows = next(table["rows"] for table in tables if table["name"] == "values")
+    assert [row[2] for row in rows if row[1] == "price"] == ["protected", "protected"]

@@ -5,15 +5,14 @@ This module does no I/O.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 
 import msgspec
 
 from straybit.capture.messages import CapturedMessage
-from straybit_faults.about import Value
-from straybit_faults.flip import FieldAim, Flip, Link
-from straybit_faults.values import about_wire, values_in
-from straybit_faults.wire import Direction
+from straybit_faults.flip import FieldAim, Flip, Link, ToxicAim
+from straybit_faults.values import Leaf, about_wire, leaf_at, plausible_bits, values_in
+from straybit_faults.wire import Direction, Field
 
 ValueKey = tuple[str, str, Direction, str]
 """Identifies a value across tests: its link, kind of message, direction and name."""
@@ -22,12 +21,35 @@ ENCRYPTED = "encrypted data"
 """The name of the only value in an encrypted message."""
 
 
+class MovingValue(msgspec.Struct, frozen=True):
+    """A value that is not at the same bits in each run.
+
+    `occurrence` counts the values with its path in all messages of the kind.
+    `varies` means that the value itself differs between runs, not just its position.
+    """
+
+    leaf: Leaf
+    occurrence: int
+    varies: bool = False
+
+
+class PathAim(msgspec.Struct, frozen=True):
+    """A `MovingValue`, and which of its plausible flips the proxy chooses when it passes."""
+
+    path: str
+    occurrence: int
+    choice: int
+    varies: bool = False
+
+
 class PlannedFlip(msgspec.Struct, frozen=True, kw_only=True):
     """One bit of one message of one test.
 
     The message is number `ordinal` of its `kind` in that direction over `link` while `test` runs.
     `bit` counts from the start of `field`. `value` names the value that contains the bit,
     such as `price`.
+    With `by_path`, the receipt names the bit, and `bit` is merely one of that value's bits
+    in the last baseline run.
     """
 
     test: str
@@ -41,6 +63,7 @@ class PlannedFlip(msgspec.Struct, frozen=True, kw_only=True):
     bit: int
     control: bool = False
     value: str = ""
+    by_path: PathAim | None = None
 
     @property
     def value_key(self) -> ValueKey:
@@ -64,21 +87,42 @@ class PlannedFlip(msgspec.Struct, frozen=True, kw_only=True):
     def flip(self) -> Flip:
         """The flip without the test; its text form is a flip id."""
         identity = None if self.kind == self.message else self.kind
-        aim = FieldAim(self.message, self.ordinal, self.field, (self.bit,), identity=identity)
-        return Flip(Link.parse(self.link), self.direction, aim, self.control)
+        link = Link.parse(self.link)
+        if self.by_path is None:
+            aim = FieldAim(self.message, self.ordinal, self.field, (self.bit,), identity=identity)
+            return Flip(link, self.direction, aim, self.control)
+        attributes = {
+            "choice": str(self.by_path.choice),
+            "message": self.message,
+            "ordinal": str(self.by_path.occurrence),
+            "path": self.by_path.path,
+        }
+        if identity is not None:
+            attributes["identity"] = identity
+        toxic = ToxicAim("bitflip", tuple(sorted(attributes.items())))
+        return Flip(link, self.direction, toxic, self.control)
 
 
 class Candidate(msgspec.Struct, frozen=True, kw_only=True):
     """A message that every baseline run of `test` sends, as it was in the last of these runs.
 
-    `values` are the parts of it that are worth flipping.
+    `values` are the parts of it that are worth flipping at fixed bits, and `moving` by path.
+    `earlier` counts, for each path in the message, the values in earlier messages of the kind.
+    It lacks the paths whose count is not known to be the same in each run.
     """
 
     test: str
     kind: str
     ordinal: int
     sent: CapturedMessage
-    values: tuple[Value, ...] = ()
+    values: tuple[Leaf, ...] = ()
+    moving: tuple[MovingValue, ...] = ()
+    earlier: dict[str, int] = {}
+
+    @property
+    def all_values(self) -> tuple[Leaf, ...]:
+        """The values that are worth flipping, however they are aimed at."""
+        return (*self.values, *(value.leaf for value in self.moving))
 
     @property
     def row(self) -> tuple[str, str, Direction]:
@@ -113,9 +157,20 @@ class Candidate(msgspec.Struct, frozen=True, kw_only=True):
             value=value,
         )
 
+    def flip_by_path(
+        self, value: MovingValue, choice: int, bit: int, *, control: bool
+    ) -> PlannedFlip:
+        """Return a flip in a value of this message. `bit` is one of its bits in `sent`."""
+        leaf = value.leaf
+        planned = self.flip_at(leaf.field, bit, leaf.name, control=control)
+        aim = PathAim(leaf.path, value.occurrence, choice, value.varies)
+        return msgspec.structs.replace(planned, by_path=aim)
+
 
 def planned_flips_of(flip: Flip, targets: Sequence[Candidate]) -> Iterator[PlannedFlip]:
     """Yield `flip` once for every test that sends the message at which it is aimed."""
+    if isinstance(flip.aim, ToxicAim):
+        yield from _planned_by_path(flip, dict(flip.aim.attributes), targets)
     if not isinstance(flip.aim, FieldAim):
         return
     field_name = flip.aim.field
@@ -130,8 +185,35 @@ def planned_flips_of(flip: Flip, targets: Sequence[Candidate]) -> Iterator[Plann
             yield msgspec.structs.replace(planned, value=value)
 
 
+def _planned_by_path(
+    flip: Flip, attributes: Mapping[str, str], targets: Sequence[Candidate]
+) -> Iterator[PlannedFlip]:
+    try:
+        path = attributes["path"]
+        occurrence = int(attributes["ordinal"])
+        choice = int(attributes["choice"])
+    except (KeyError, ValueError):
+        return
+    for candidate in targets:
+        if path not in candidate.earlier:
+            continue
+        # A random value may happen to be the same in these baseline runs, or look like a counter.
+        # So search all values, and assume that it varies unless it is known to move only.
+        leaves = [leaf for leaf in data_in(candidate.sent) if leaf.path == path]
+        index = occurrence - candidate.earlier[path]
+        if not 0 <= index < len(leaves):
+            continue
+        leaf = leaves[index]
+        varies = MovingValue(leaf, occurrence, varies=False) not in candidate.moving
+        value = MovingValue(leaf, occurrence, varies)
+        bit = next(iter(plausible_bits(candidate.sent, leaf)), 0)
+        planned = candidate.flip_by_path(value, choice, bit, control=flip.control)
+        if planned.flip == flip:
+            yield planned
+
+
 def value_at(
-    message: CapturedMessage, field: str, bit: int, values: Iterable[Value] | None = None
+    message: CapturedMessage, field: str, bit: int, values: Iterable[Leaf] | None = None
 ) -> str:
     """Return the name of the value that contains a bit of `field`, or an empty string.
 
@@ -143,15 +225,24 @@ def value_at(
     if values is None:
         values = data_in(message)
     for value in values:
-        if value.field == field and value.at <= offset < value.at + value.length:
+        if value.field != field or not value.at <= offset < value.at + value.length:
+            continue
+        if not value.steps:
             return value.name
+        changed = leaf_at(message.wire, message, field, bit)  # several values may share the bytes
+        return "" if changed is None else changed.name
     return ""
 
 
-def data_in(message: CapturedMessage) -> Iterator[Value]:
+def data_in(message: CapturedMessage) -> Iterator[Leaf]:
     """Yield the values in a message. Encrypted content is one value."""
     if message.kind not in about_wire(message.wire).opaque:
         yield from values_in(message.wire, message)
     elif message.fields:
-        last = message.fields[-1]
-        yield Value(ENCRYPTED, last.name, last.at, len(message.data) - last.at)
+        yield encrypted_data(message, message.fields[-1])
+
+
+def encrypted_data(message: CapturedMessage, field: Field) -> Leaf:
+    """Return everything from the start of a field as one value."""
+    length = len(message.data) - field.at
+    return Leaf(ENCRYPTED, field.name, field.at, length, path=field.name, type="bytes", text="")

@@ -9,8 +9,8 @@ import msgspec
 
 from straybit.capture.candidates import data_in
 from straybit.capture.messages import CapturedMessage
-from straybit.report.values import ChangedValue, numbers_in, readable
-from straybit_faults.values import is_text
+from straybit.report.values import ChangedValue, decoded_change, numbers_in, readable
+from straybit_faults.values import Leaf, describe_flip, is_text, leaf_at
 from straybit_faults.wire import Field
 
 
@@ -30,6 +30,11 @@ def changed_value(
     if field_bit >= 8 * len(original):
         return None
 
+    leaf = leaf_at(message.wire, message, field_name, field_bit)
+    if leaf is not None and _is_encoded(message, leaf):
+        flip = describe_flip(message, leaf, field_bit)
+        return decoded_change(message.identity, flip.was, flip.became, flip.refused_by)
+
     sized_field = msgspec.structs.replace(field, length=len(original))
     byte, bit = sized_field.locate(field_bit)
     flipped_byte = original[byte] ^ (1 << bit)
@@ -44,6 +49,16 @@ def changed_value(
         texts = readable(original[start:stop], flipped[start:stop], byte - start)
     before, after = texts
     return ChangedValue(about=message.identity, before=before, after=after, cls=field.cls)
+
+
+def _is_encoded(message: CapturedMessage, leaf: Leaf) -> bool:
+    """Return whether a value cannot be read from its bytes, like a number in binary form."""
+    if leaf.unread:
+        return False
+    if leaf.steps:
+        return True
+    content = message.data[leaf.at : leaf.at + leaf.length]
+    return leaf.type not in ("text", "bytes") and leaf.text.encode() != content
 
 
 def _value_span(

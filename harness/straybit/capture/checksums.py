@@ -11,11 +11,13 @@ from collections.abc import Iterable, Iterator
 
 import msgspec
 
-from straybit_faults.about import Value
-from straybit_faults.values import is_text
+from straybit_faults.values import Leaf, is_text
 
 MIN_CHECKSUM_CHARS = 4
 """Minimum number of characters of a checksum; shorter ones would match by chance."""
+
+MAX_CHECKSUM_CHARS = 128
+"""The length of SHA-512 in hexadecimal."""
 
 _SHORTENED_HEX_LENGTHS = (8, 10, 12, 16, 20, 24, 32, 40, 64)
 """Usual lengths of hexadecimal checksums that were shortened."""
@@ -74,8 +76,22 @@ class Checksums:
                 if offset >= 0:
                     yield offset, offset + len(digest)
 
-    def without(self, data: bytes, value: Value) -> Iterator[Value]:
-        """Yield the parts of a value that are not checksums."""
+    def is_checksum(self, data: bytes, value: Leaf) -> bool:
+        """Return whether a value in the message `data` is nothing but a checksum."""
+        if value.text.encode(errors="replace").rstrip(b"=") in self._texts:
+            return True
+        # The bytes of compressed data are not searched again for each value in it.
+        is_searched = not value.steps or value.length <= MAX_CHECKSUM_CHARS
+        return is_searched and not any(self._other_parts(data, value))
+
+    def without(self, data: bytes, value: Leaf) -> Iterator[Leaf]:
+        """Yield the parts of a value that are not checksums. An encoded value is not split."""
+        if not value.steps:
+            yield from self._other_parts(data, value)
+        elif not self.is_checksum(data, value):
+            yield value
+
+    def _other_parts(self, data: bytes, value: Leaf) -> Iterator[Leaf]:
         start = value.at
         stop = value.at + value.length
         for checksum_start, checksum_stop in sorted(self.places(data, start, stop)):

@@ -72,6 +72,8 @@ def _learn_values(wire: str, message: WholeMessage) -> None:
         return
     for value in values_in(wire, message):
         content = message.data[value.at : value.at + min(value.length, LARGEST)]
+        if value.steps:
+            content = value.text[:LARGEST].encode(errors="replace")
         if is_secret_name(value.name) or (b"://" in content and b"@" in content):
             gate.learn(value.name, content)
 

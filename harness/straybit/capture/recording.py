@@ -8,27 +8,35 @@ This module does no I/O.
 from __future__ import annotations
 
 import re
-from collections import defaultdict
+from collections import Counter, defaultdict
 from collections.abc import Collection, Iterator, Sequence
 from functools import cache
 
 import msgspec
 
-from straybit.capture.candidates import ENCRYPTED, Candidate, data_in
+from straybit.capture.candidates import Candidate
 from straybit.capture.checksums import Checksums
+from straybit.capture.generated import UUID
 from straybit.capture.link_names import display_name
 from straybit.capture.logins import Conversations
 from straybit.capture.messages import Capture, CapturedMessage, is_setup
-from straybit_faults.about import Value
+from straybit.capture.unread import Unread, unread_in
+from straybit.capture.variation import MessageVersion, read_versions, sort_values
 from straybit_faults.identity import matches
+from straybit_faults.values import Leaf
 from straybit_faults.wire import Direction
+
+MAX_MESSAGES_BY_PATH = 200
+"""Number of messages of one kind in which values are flipped by path.
+
+The proxy must read all earlier messages of the kind, which would slow down a long dump.
+"""
 
 _StreamKey = tuple[str, Direction, str]
 """A link, a direction, and the wire's name for a kind of message."""
 
 _SEPARATORS = re.compile(r"([\s:/?&=,;|.#@_-]+)")
 _VERSION = re.compile(r"v\d{1,2}")
-_UUID = re.compile(r"[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}", re.IGNORECASE)
 _ADJACENT_WILDCARDS = re.compile(r"\*(?:[-_.]\*)+")
 
 
@@ -39,13 +47,14 @@ class Recording(msgspec.Struct, frozen=True, kw_only=True):
     `took_s` is the duration of the longest run.
     `targets` has the messages that all runs sent.
     `not_reached` names what is not flipped: messages that only some runs sent, messages that set
-    up connections, and values that differ between runs.
+    up connections, and generated values, such as ids. `unread` has the traffic that is not decoded.
     """
 
     captures: tuple[Capture, ...]
     took_s: float
     targets: tuple[Candidate, ...]
     not_reached: tuple[str, ...] = ()
+    unread: tuple[Unread, ...] = ()
 
 
 def record(
@@ -64,13 +73,26 @@ def record(
     not_reached: set[str] = set()
     for stream in sorted(set().union(*compared_runs)):
         messages_by_run = [streams.get(stream, []) for streams in compared_runs]
-        for kind, ordinal, versions in _common_messages(messages_by_run):
-            varying = _varying_values(versions)
-            not_reached.update(f"{name} in {kind}" for name in varying)
-            message = versions[-1]
-            values = tuple(_flippable_values(message, varying, known_checksums, conversations))
+        for kind, ordinal, versions, earlier in _common_messages(messages_by_run):
+            values = sort_values(versions, earlier)
+            not_reached.update(f"{name} in {kind}" for name in values.left_out)
+            message = versions[-1].message
+            fixed = _flippable_values(message, values.fixed, known_checksums, conversations)
+            moving = [
+                value
+                for value in values.moving
+                if not known_checksums.is_checksum(message.data, value.leaf)
+            ]
             candidates.append(
-                Candidate(test=test, kind=kind, ordinal=ordinal, sent=message, values=values)
+                Candidate(
+                    test=test,
+                    kind=kind,
+                    ordinal=ordinal,
+                    sent=message,
+                    values=tuple(fixed),
+                    moving=tuple(moving),
+                    earlier=earlier,
+                )
             )
     not_reached |= _missed_requests(captures, candidates)
 
@@ -79,6 +101,8 @@ def record(
         took_s=max(took_s for _, took_s in runs[1:]),
         targets=tuple(candidates),
         not_reached=tuple(sorted(not_reached)),
+        # A connection that is kept open may show why it cannot be read only in the first run.
+        unread=tuple(unread_in([captures[0], captures[-1]])),
     )
 
 
@@ -108,62 +132,66 @@ def _missed_requests(captures: Sequence[Capture], candidates: Sequence[Candidate
 
 def _common_messages(
     runs: Sequence[Sequence[CapturedMessage]],
-) -> Iterator[tuple[str, int, Sequence[CapturedMessage]]]:
+) -> Iterator[tuple[str, int, Sequence[MessageVersion], dict[str, int]]]:
     """Yield the messages of one stream that every run sent, except those that set it up.
 
-    Each item has the kind, the ordinal among the messages of that kind, and the version of the
-    message in each run.
+    Each item has the kind, the ordinal among the messages of that kind, the version of the
+    message in each run, and the number of earlier values on each path; see `Candidate`.
     """
     kinds = _kinds_by_identity(runs)
     for kind in sorted(set(kinds.values())):
         matching_by_run = [_matching(kind, run) for run in runs]
-        for ordinal, versions in enumerate(zip(*matching_by_run, strict=False)):
-            latest = versions[-1]
+        path_counts = [Counter[str]() for _ in runs]
+        for ordinal, messages in enumerate(zip(*matching_by_run, strict=False)):
+            latest = messages[-1]
             # `SET a:*` also matches `SET a:*:b`, which is a kind of its own.
-            if kinds[latest.identity] == kind and not is_setup(latest):
-                yield kind, ordinal, versions
+            is_target = kinds[latest.identity] == kind and not is_setup(latest)
+            has_paths = ordinal < MAX_MESSAGES_BY_PATH
+            if not (is_target or has_paths):
+                continue
+            versions = read_versions(messages)
+            earlier = _count_paths(versions, path_counts) if has_paths else {}
+            if is_target:
+                yield kind, ordinal, versions, earlier
 
 
 def _matching(kind: str, messages: Sequence[CapturedMessage]) -> list[CapturedMessage]:
     return [message for message in messages if matches(kind, message.identity)]
 
 
-def _varying_values(versions: Sequence[CapturedMessage]) -> set[str]:
-    """Return the names of the values that differ between the versions of a message."""
-    if all(version.data == versions[-1].data for version in versions):
-        return set()
-    *earlier, latest = map(_contents, versions)
-    varying = set()
-    for name, content in latest.items():
-        if any(contents.get(name) != content for contents in earlier):
-            varying.add(name)
-    # Encrypted data always differs, and is flipped nevertheless.
-    return varying - {ENCRYPTED}
+def _count_paths(
+    versions: Sequence[MessageVersion], counts_by_run: Sequence[Counter[str]]
+) -> dict[str, int]:
+    """Add the values of a message to the counts. Return the earlier counts on which runs agree."""
+    earlier = {}
+    for path in {leaf.path for leaf in versions[-1].leaves}:
+        counts = {counts_in_run[path] for counts_in_run in counts_by_run}
+        if len(counts) == 1:
+            earlier[path] = counts.pop()
+    for version, counts_in_run in zip(versions, counts_by_run, strict=True):
+        counts_in_run.update(leaf.path for leaf in version.leaves)
+    return earlier
 
 
 def _flippable_values(
     message: CapturedMessage,
-    varying: Collection[str],
+    leaves: Sequence[Leaf],
     checksums: Checksums,
     conversations: Conversations,
-) -> Iterator[Value]:
-    """Yield the values in a message, except logins, checksums and what differs between runs."""
+) -> Iterator[Leaf]:
+    """Yield these values of a message, except logins and checksums."""
     if conversations.is_login(message):
         return
     label = conversations.label(message)
-    for value in data_in(message):
-        if value.name in varying:
-            continue
-        name = f"{value.name} of {label}" if label else value.name
-        yield from checksums.without(message.data, msgspec.structs.replace(value, name=name))
+    for leaf in leaves:
+        yield from checksums.without(message.data, _with_label(leaf, label))
 
 
-def _contents(message: CapturedMessage) -> dict[str, list[bytes]]:
-    """Return the bytes of each value, which may occur several times."""
-    contents: dict[str, list[bytes]] = defaultdict(list)
-    for value in data_in(message):
-        contents[value.name].append(message.data[value.at : value.at + value.length])
-    return contents
+def _with_label(leaf: Leaf, label: str) -> Leaf:
+    if not label:
+        return leaf
+    former = leaf.former and f"{leaf.former} of {label}"
+    return msgspec.structs.replace(leaf, name=f"{leaf.name} of {label}", former=former)
 
 
 def _kinds_by_identity(runs: Sequence[Sequence[CapturedMessage]]) -> dict[str, str]:
@@ -197,7 +225,7 @@ def _kinds_by_identity(runs: Sequence[Sequence[CapturedMessage]]) -> dict[str, s
 def generalise(identity: str) -> str:
     """Write `*` for each UUID and each part with a digit: `GET order:7` becomes `GET order:*`."""
     verb, space, rest = identity.partition(" ")
-    rest = _UUID.sub("0", rest)  # one of its groups may have no digit
+    rest = UUID.sub("0", rest)  # one of its groups may have no digit
     parts = ["*" if _is_variable(part) else part for part in _SEPARATORS.split(rest)]
     return verb + space + _ADJACENT_WILDCARDS.sub("*", "".join(parts))
 

@@ -13,6 +13,7 @@ from straybit.compat.verdicts import Kept as StoredFlip
 from straybit.compat.verdicts import read_flips
 from straybit.inputs.files import read_json_bytes
 from straybit.quoting.gate import mask_data
+from straybit_faults.values import plausible_bits
 from straybit_faults.wire import Direction
 
 SCHEMA = 2
@@ -78,7 +79,35 @@ def read_baseline(path: Path) -> BaselineReader | None:
         raise ValueError(
             f"the baseline {path} has schema {baseline.schema}, not {SCHEMA}; {advice}"
         )
-    return lambda _: baseline.values
+    return lambda targets: _with_current_names(baseline.values, targets)
+
+
+def _with_current_names(
+    stored: Iterable[BaselineValue], targets: Sequence[Candidate]
+) -> tuple[BaselineValue, ...]:
+    """Replace the names of version 0.3. A value that is now decoded may have become several."""
+    current: dict[tuple[str, Direction, str], BaselineValue] = {}
+    for value in stored:
+        for name in _current_names(value, targets) or [value.value]:
+            renamed = msgspec.structs.replace(value, value=name)
+            current.setdefault((value.message, value.direction, name), renamed)
+    return tuple(current.values())
+
+
+def _current_names(stored: BaselineValue, targets: Sequence[Candidate]) -> list[str]:
+    similar = [target for target in targets if stored.matches((*target.row, stored.value))]
+    exact = [target for target in similar if target.kind == stored.message]
+    names: set[str] = set()
+    for target in exact or similar:
+        # Version 0.3 left out what varies, so its baselines promise nothing about that.
+        varying = {value.leaf.name for value in target.moving if value.varies}
+        for leaf in target.all_values:
+            was_named_so = leaf.former == stored.value and leaf.name not in varying
+            if leaf.name in names or not (was_named_so or leaf.name == stored.value):
+                continue
+            if any(True for _ in plausible_bits(target.sent, leaf)):
+                names.add(leaf.name)
+    return sorted(names)
 
 
 def _values_hit_by(
@@ -102,7 +131,9 @@ def _value_names(flip: StoredFlip, targets: Sequence[Candidate]) -> set[str]:
     ]
     if not same_kind:
         return {place.field}  # so that it is reported as missing
-    names = {value_at(target.sent, place.field, place.bit, target.values) for target in same_kind}
+    names = {
+        value_at(target.sent, place.field, place.bit, target.all_values) for target in same_kind
+    }
     return names - {""}
 
 

@@ -11,8 +11,10 @@ import msgspec
 from straybit.capture.candidates import PlannedFlip
 from straybit.capture.recording import Recording, record
 from straybit.check.judge import FlipEvidence
+from straybit.check.moving import find_stored
 from straybit.check.observation import CallTrace, ProcessTracer, SubjectRun
 from straybit.check.result import MORE_TIME, Skipped
+from straybit.check.tracing.digests import NextFlip
 from straybit.check.tracing.explain import ChecksumOverride, TracedFlip, flipped_bytes
 from straybit.experiment.model import Probe
 from straybit.experiment.rerun import BASELINE_LIMIT_S, ProxiedNetwork, Rerun, RerunDriver
@@ -123,6 +125,8 @@ class CheckDriver:
         rerun = self._rerun.run(subject, self._limit_s(subject), flip, on_prepared=watch)
         flipped = locate(flip, rerun.capture)
         wrong = differences(self.states[subject], rerun.state)
+        if not wrong and flip.by_path is not None and flip.by_path.varies:
+            wrong = find_stored(rerun.receipt, self.states[subject], rerun.state)
         run = self._observe(rerun).with_evidence(
             wire=wire_evidence(flip, flipped, baselines), state_differs=bool(wrong)
         )
@@ -154,10 +158,15 @@ class CheckDriver:
     def _watch_flip(self, traced: TracedFlip, baseline: LocatedMessage) -> None:
         if self.inside is None:
             return
+        is_overridden = traced.override is not ChecksumOverride.NOBODY
+        if traced.flip.by_path is not None:
+            self.inside.watch(
+                NextFlip(), ignores_flip=is_overridden, traces_calls=traced.traces_calls
+            )
+            return
         damage = flipped_bytes(baseline.message, traced.flip.field, traced.flip.bit)
         if damage is not None and traced.override is ChecksumOverride.SENDER:
             damage = damage.reverse()
-        is_overridden = traced.override is not ChecksumOverride.NOBODY
         self.inside.watch(damage, ignores_flip=is_overridden, traces_calls=traced.traces_calls)
 
     def _observe(self, run: Rerun) -> SubjectRun:

@@ -9,6 +9,7 @@ from straybit.capture.change import changed_value
 from straybit.capture.messages import CapturedMessage
 from straybit.check.driver import CheckDriver
 from straybit.check.judge import FlipResult, result_of
+from straybit.check.moving import weigh
 from straybit.check.observation import SubjectRun
 from straybit.check.result import Repetition
 from straybit.check.tracing.explain import (
@@ -22,6 +23,7 @@ from straybit.check.tracing.explain import (
 )
 from straybit.experiment.confirm import happens_again, untainted
 from straybit.experiment.model import Attempts, Probe
+from straybit.report.values import ChangedValue, decoded_change
 
 FINDINGS = frozenset({FlipResult.HUNG, FlipResult.RETURNED, FlipResult.STORED})
 """Results that are reported only if the same flip produces them twice."""
@@ -47,15 +49,21 @@ class FlipJudge:
         if not flip.control and probe.subject in self._driver.recordings:
             run = yield from untainted(probe, run, lambda run: run.evidence.has_effect)
         is_certain = True
+        change = changed_value(run.sent, *run.flipped_bit(flip))
+        if flip.by_path is not None and run.receipt is not None and run.receipt.was:
+            receipt = run.receipt
+            about = flip.kind if run.sent is None else run.sent.identity
+            change = decoded_change(about, receipt.was, receipt.became, receipt.refused_by)
         if not flip.control and run.evidence.delivered:
             run, is_certain = yield from self._explain(probe, run)
+            run = weigh(flip, _with_refusal_by_format(run, change))
         result = result_of(run.evidence)
         return Repetition(
             planned=_with_value_hit(flip, run.sent, baseline),
             ending=result,
             evidence=run.evidence,
             receipt=run.receipt,
-            change=changed_value(run.sent, flip.field, flip.bit),
+            change=change,
             differences=run.differences,
             confirmed=is_certain or result not in FINDINGS,
         )
@@ -69,7 +77,7 @@ class FlipJudge:
             return run.with_evidence(check=TLS if is_read else "", is_unread=not is_read), True
         if not run.was_watched:
             return (yield from self._explain_unwatched(probe, run))
-        if is_unread(run, flipped_bytes(run.sent, flip.field, flip.bit)):
+        if is_unread(run, flipped_bytes(run.sent, *run.flipped_bit(flip))):
             return run.with_evidence(is_unread=True), True
         return (yield from self._explain_watched(probe, run))
 
@@ -90,7 +98,7 @@ class FlipJudge:
         state = self._driver.states.get(flip.test)
         evidence = explain_from_outside(
             run.evidence,
-            changed_value(run.sent, flip.field, flip.bit),
+            changed_value(run.sent, *run.flipped_bit(flip)),
             is_impartial=self._driver.runner.is_impartial,
             is_compared=state is not None and state.has_content and not state.has_gaps,
         )
@@ -119,10 +127,25 @@ class FlipJudge:
         return completed, explanation.is_certain
 
 
+def _with_refusal_by_format(run: SubjectRun, change: ChangedValue | None) -> SubjectRun:
+    """Credit the checksum of a format, such as gzip, if the receiver refused the flip.
+
+    If the flip had no effect at all, nobody has unpacked the value.
+    """
+    evidence = run.evidence
+    if change is None or not change.refused_by or evidence.check:
+        return run
+    if evidence.noticed_by:
+        return run.with_evidence(check=change.refused_by)
+    return run.with_evidence(is_unread=not evidence.has_effect)
+
+
 def _with_value_hit(
     flip: PlannedFlip, message: CapturedMessage | None, baseline: CapturedMessage | None
 ) -> PlannedFlip:
     """Return the flip with the name of the value that it really hit: values may have moved."""
+    if flip.by_path is not None:
+        return flip
     if message is None or baseline is None or message.data == baseline.data:
         return flip
     value = value_at(message, flip.field, flip.bit)

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import msgspec
 
-from straybit.capture.candidates import ValueKey
+from straybit.capture.candidates import ENCRYPTED, ValueKey
 from straybit.check.baseline import BaselineReader, BaselineValue, compare, write_baseline
 from straybit.check.report.coverage import MessageCoverage, coverage_of, row_name
 from straybit.check.result import MORE_TIME, CheckResult, Repetition
@@ -113,6 +113,8 @@ def _compare_with_limit(total: MessageCoverage, limit: float) -> Expectation:
         f"which is {total.percent}%; "
         f"the limit counts values, not flips, of which {noticed_share:.0%} were noticed"
     )
+    if any(value.name == ENCRYPTED for value in total.values):
+        detail += "; for the limit, the encrypted data in each direction counts as one value"
     return Expectation(text=text, met=total.share >= limit, detail=detail)
 
 
@@ -137,7 +139,8 @@ def _compare_with_baseline(
             "If they are no longer sent, delete the file to make a new one"
         )
 
-    text = f"all {len(expected)} values of the baseline are still protected"
+    article = "the" if result.unread else "all"
+    text = f"{article} {len(expected)} values of the baseline are still protected"
     if missing:
         text += f" ({missing} were not found)"
     losses = [
@@ -161,6 +164,12 @@ def _require_enough_values(result: CheckResult, values: Sequence[JudgedValue]) -
     A value was tried if a flip passed, or if enough flips were noticed.
     """
     needed_flips = result.values(FLIPS_TO_SETTLE)  # some values have fewer plausible bits than that
+    for key in result.unjudged():
+        del needed_flips[key]
+    if not needed_flips and result.unjudged():
+        raise _InconclusiveError(
+            "no value could be judged, because they differ between runs; use constant test data"
+        )
     tried = {flip.planned.value_key for flip in result.repetitions if flip.evidence.is_harmless}
     for value in values:
         key = value.planned.value_key

@@ -36,6 +36,8 @@ class FlipEvidence(msgspec.Struct, frozen=True, kw_only=True):
     `is_harmless` means that a command's output and state are right in spite of the flip.
     `is_unread` means that the value was sent with a checksum or over TLS, but was never read, so
     nothing could verify it.
+    `is_inconclusive` means that the run says nothing about a value that was flipped by its path;
+    see `moving`.
     """
 
     delivered: bool
@@ -49,6 +51,7 @@ class FlipEvidence(msgspec.Struct, frozen=True, kw_only=True):
     is_impartial: bool = False
     is_harmless: bool = False
     is_unread: bool = False
+    is_inconclusive: bool = False
 
     @property
     def has_effect(self) -> bool:

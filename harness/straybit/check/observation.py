@@ -6,9 +6,10 @@ from typing import Any, Protocol
 
 import msgspec
 
+from straybit.capture.candidates import PlannedFlip
 from straybit.capture.messages import Capture, CapturedMessage
 from straybit.check.judge import FlipEvidence
-from straybit.check.tracing.digests import Digests, FlippedBytes
+from straybit.check.tracing.digests import Digests, WatchedDamage
 from straybit.experiment.wire_evidence import ERROR_REPLY_WORDS
 from straybit.state.facts import StoredFacts
 from straybit_faults.receipt import Receipt
@@ -39,7 +40,7 @@ class CallTrace(msgspec.Struct, frozen=True, kw_only=True):
 class ProcessTracer(Protocol):
     """Traces the process of a subject; see `insight`."""
 
-    def watch(self, damage: FlippedBytes | None, *, ignores_flip: bool, traces_calls: bool) -> None:
+    def watch(self, damage: WatchedDamage, *, ignores_flip: bool, traces_calls: bool) -> None:
         """Watch for damaged bytes until the next `watch`.
 
         With `ignores_flip`, checksums are computed as if the bit were intact.
@@ -72,6 +73,13 @@ class SubjectRun(msgspec.Struct, frozen=True, kw_only=True):
     sent: CapturedMessage | None = None
     differences: tuple[str, ...] = ()
     began_clean: bool = True
+
+    def flipped_bit(self, flip: PlannedFlip) -> tuple[str, int]:
+        """Return the field and the bit that were flipped. For a path, the proxy chose them."""
+        receipt = self.receipt
+        if flip.by_path is None or receipt is None or receipt.field_bit is None:
+            return flip.field, flip.bit
+        return receipt.field or flip.field, receipt.field_bit
 
     def with_evidence(self, **changes: Any) -> SubjectRun:  # noqa: ANN401 - fields of FlipEvidence
         """Return a copy in which these fields of the evidence are changed."""

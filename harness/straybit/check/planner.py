@@ -7,16 +7,26 @@ from __future__ import annotations
 
 import random
 from collections.abc import Callable, Iterator, Sequence
+from itertools import islice
 
-from straybit.capture.candidates import Candidate, PlannedFlip, ValueKey
-from straybit_faults.about import Value
-from straybit_faults.values import plausible_bits
+import msgspec
+
+from straybit.capture.candidates import Candidate, MovingValue, PlannedFlip, ValueKey
+from straybit_faults.values import Leaf, plausible_bits
 
 MAX_PLACES = 100
 """Maximum number of places of one value that are flipped, such as the prices in a long list."""
 
 MAX_BITS = 10
 """Maximum number of bits that are flipped in each place."""
+
+MAX_CHOICES = 500
+"""Number of the proxy's plausible flips from which those by path are drawn."""
+
+LARGEST_CHANGE = 0
+"""The first choice of a flip by path. It is the least likely to be lost in rounding."""
+
+_Place = tuple[Candidate, Leaf | MovingValue]
 
 
 def draw(
@@ -32,39 +42,55 @@ def draw(
     or has no plausible bits left.
     """
     rng = random.Random(seed)
-    places_by_value: dict[ValueKey, list[tuple[Candidate, Value]]] = {}
+    places_by_value: dict[ValueKey, list[_Place]] = {}
     for candidate in sorted(targets, key=lambda candidate: candidate.key):
         for value in candidate.values:
             key = (*candidate.row, value.name)
             places_by_value.setdefault(key, []).append((candidate, value))
+        for moving in candidate.moving:
+            key = (*candidate.row, moving.leaf.name)
+            places_by_value.setdefault(key, []).append((candidate, moving))
 
     remaining = {}
     for key, places in sorted(places_by_value.items()):
         chosen_places = rng.sample(places, min(len(places), MAX_PLACES))
-        remaining[key] = _choose_bits(chosen_places, rng)
+        remaining[key] = _choose_flips(chosen_places, rng)
 
     while remaining:
         for key in rng.sample(list(remaining), len(remaining)):
-            choice = None if is_settled(key) else next(remaining[key], None)
-            if choice is None:
+            flip = None if is_settled(key) else next(remaining[key], None)
+            if flip is None:
                 del remaining[key]
                 continue
-            candidate, value, bit = choice
-            yield candidate.flip_at(value.field, bit, value.name, control=control)
+            yield msgspec.structs.replace(flip, control=control)
 
 
-def _choose_bits(
-    places: Sequence[tuple[Candidate, Value]], rng: random.Random
-) -> Iterator[tuple[Candidate, Value, int]]:
-    """Yield plausible bits of a value: one in each of its places, then a second one, and so on."""
-    remaining: list[tuple[Candidate, Value, list[int]]] = []
+def _choose_flips(places: Sequence[_Place], rng: random.Random) -> Iterator[PlannedFlip]:
+    """Yield plausible flips of a value: one in each of its places, then a second one, and so on."""
+    remaining: list[list[PlannedFlip]] = []
     for candidate, value in places:
-        plausible = list(plausible_bits(candidate.sent, value))
-        bits = rng.sample(plausible, min(len(plausible), MAX_BITS))
-        if bits:
-            yield candidate, value, bits.pop()
-            remaining.append((candidate, value, bits))
+        if flips := _flips_in(candidate, value, rng):
+            yield flips.pop()
+            remaining.append(flips)
     for index in range(MAX_BITS):
-        for candidate, value, bits in remaining:
-            if index < len(bits):
-                yield candidate, value, bits[index]
+        for flips in remaining:
+            if index < len(flips):
+                yield flips[index]
+
+
+def _flips_in(
+    candidate: Candidate, value: Leaf | MovingValue, rng: random.Random
+) -> list[PlannedFlip]:
+    """Return the flips in one place. The last of them is tried first."""
+    if isinstance(value, MovingValue):
+        bits = list(islice(plausible_bits(candidate.sent, value.leaf), MAX_CHOICES))
+        if not bits:
+            return []
+        others = rng.sample(range(1, len(bits)), min(len(bits), MAX_BITS) - 1)
+        return [
+            candidate.flip_by_path(value, choice, bits[choice], control=False)
+            for choice in (*others, LARGEST_CHANGE)
+        ]
+    plausible = list(plausible_bits(candidate.sent, value))
+    bits = rng.sample(plausible, min(len(plausible), MAX_BITS))
+    return [candidate.flip_at(value.field, bit, value.name, control=False) for bit in bits]

@@ -9,6 +9,7 @@ from itertools import chain, islice
 import msgspec
 
 from straybit.capture.candidates import Candidate, PlannedFlip, ValueKey
+from straybit.capture.unread import Unread
 from straybit.check.judge import FlipEvidence, FlipResult
 from straybit.quoting.gate import quote_command
 from straybit.report.values import ChangedValue
@@ -48,6 +49,7 @@ class CheckResult(msgspec.Struct, frozen=True, kw_only=True):
 
     `targets` are the messages that could be flipped, also of subjects that were skipped later.
     `began` is on the monotonic clock, like the times of receipts.
+    `unread` has the traffic whose values could not be read.
     `ignored` names what is not compared, because it differs between baseline runs.
     `left_nothing` has the subjects that leave nothing behind that can be compared.
     `command` has the arguments of `straybit check`; it is empty for tests.
@@ -60,6 +62,7 @@ class CheckResult(msgspec.Struct, frozen=True, kw_only=True):
     repetitions: tuple[Repetition, ...]
     skipped: tuple[Skipped, ...] = ()
     not_reached: tuple[str, ...] = ()
+    unread: tuple[Unread, ...] = ()
     has_state: bool = False
     ignored: tuple[str, ...] = ()
     left_nothing: tuple[str, ...] = ()
@@ -75,7 +78,7 @@ class CheckResult(msgspec.Struct, frozen=True, kw_only=True):
         """Return the values that can be flipped, and count up to `max_bits` plausible bits each."""
         bit_counts: Counter[ValueKey] = Counter()
         for target in self.targets:
-            for value in target.values:
+            for value in target.all_values:
                 key = (*target.row, value.name)
                 bits = islice(plausible_bits(target.sent, value), max_bits - bit_counts[key])
                 bit_counts[key] += len(list(bits))
@@ -85,6 +88,15 @@ class CheckResult(msgspec.Struct, frozen=True, kw_only=True):
         """Return the values in which no flip was delivered."""
         tried = {flip.planned.value_key for flip in self.repetitions if flip.evidence.delivered}
         return [key for key in self.values(1) if key not in tried]
+
+    def unjudged(self) -> list[ValueKey]:
+        """Return the values in which flips were delivered, but all were inconclusive."""
+        by_value: dict[ValueKey, bool] = {}
+        for flip in self.repetitions:
+            if flip.evidence.delivered:
+                key = flip.planned.value_key
+                by_value[key] = by_value.get(key, True) and flip.evidence.is_inconclusive
+        return [key for key, is_inconclusive in by_value.items() if is_inconclusive]
 
     def repeat_command(self, planned: PlannedFlip) -> str:
         """Return the command that repeats one flip."""
@@ -98,6 +110,7 @@ def merge(results: Sequence[CheckResult]) -> CheckResult:
     """Add up the results of several processes, at least one."""
     not_reached = chain.from_iterable(result.not_reached for result in results)
     ignored = chain.from_iterable(result.ignored for result in results)
+    unread = chain.from_iterable(result.unread for result in results)
     return CheckResult(
         seed=results[0].seed,
         began=min(result.began for result in results),
@@ -105,6 +118,7 @@ def merge(results: Sequence[CheckResult]) -> CheckResult:
         repetitions=tuple(chain.from_iterable(result.repetitions for result in results)),
         skipped=tuple(chain.from_iterable(result.skipped for result in results)),
         not_reached=tuple(sorted(set(not_reached))),
+        unread=tuple(dict.fromkeys(unread)),
         has_state=any(result.has_state for result in results),
         ignored=tuple(dict.fromkeys(ignored)),
         left_nothing=tuple(chain.from_iterable(result.left_nothing for result in results)),

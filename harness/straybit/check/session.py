@@ -26,6 +26,7 @@ from itertools import count
 from straybit.capture.candidates import Candidate, PlannedFlip, ValueKey
 from straybit.capture.proxy_links import ProxyLinks
 from straybit.capture.recording import Recording
+from straybit.capture.unread import Unread
 from straybit.check.driver import CheckDriver
 from straybit.check.flip_judge import FlipJudge
 from straybit.check.observation import ProcessTracer
@@ -173,6 +174,9 @@ class CheckSession:
         for state in states.values():
             ignored += state.ignored
         recordings = self._flipped_recordings | self.recordings
+        unread: list[Unread] = []
+        for recording in recordings.values():
+            unread += [part for part in recording.unread if not self.only or part.link in self.only]
         return CheckResult(
             seed=self.seed,
             began=self._began,
@@ -180,6 +184,7 @@ class CheckSession:
             repetitions=tuple(self.repetitions),
             skipped=tuple(self.skipped),
             not_reached=tuple(sorted(not_reached)),
+            unread=tuple(dict.fromkeys(unread)),
             has_state=bool(states),
             ignored=tuple(dict.fromkeys(ignored)),
             left_nothing=tuple(name for name, state in states.items() if not state.has_content),

@@ -24,6 +24,9 @@ Fewer flips suffice if the value has fewer plausible bits.
 MAX_FLIPS_PER_VALUE = 20
 """Maximum number of flips in a value. It applies if flips are not delivered or never read."""
 
+MAX_INCONCLUSIVE_FLIPS = 3
+"""Number of inconclusive flips after which a value is given up."""
+
 MIN_LONG_FIELD_BYTES = 256
 """In a field of this many bytes or more, one harmless flip says nothing about the rest of it."""
 
@@ -66,7 +69,7 @@ def lets_through(repetition: Repetition) -> bool:
     evidence = repetition.evidence
     if not repetition.confirmed or repetition.planned.control:
         return False
-    if evidence.is_harmless or evidence.is_unread:
+    if evidence.is_harmless or evidence.is_unread or evidence.is_inconclusive:
         return False
     return repetition.ending in _UNNOTICED or evidence.is_wrong
 
@@ -90,6 +93,8 @@ def _counts(repetition: Repetition) -> bool:
     """Return whether a flip really changed a value that the subject uses."""
     if not repetition.planned.value or repetition.planned.control:
         return False
+    if repetition.evidence.is_inconclusive:
+        return False
     return repetition.ending is not FlipResult.INVALID and not repetition.evidence.is_harmless
 
 
@@ -100,12 +105,15 @@ def is_settled(flips: Sequence[Repetition]) -> bool:
             return True
         if flip.evidence.is_harmless and _is_in_short_field(flip):
             return True
+    if sum(flip.evidence.is_inconclusive for flip in flips) >= MAX_INCONCLUSIVE_FLIPS:
+        return True
     return sum(map(is_telling, flips)) >= FLIPS_TO_SETTLE or len(flips) >= MAX_FLIPS_PER_VALUE
 
 
 def is_telling(repetition: Repetition) -> bool:
     """Return whether the flip arrived, and a check had a chance to notice it."""
-    return repetition.evidence.delivered and not repetition.evidence.is_unread
+    evidence = repetition.evidence
+    return evidence.delivered and not (evidence.is_unread or evidence.is_inconclusive)
 
 
 def _is_in_short_field(repetition: Repetition) -> bool:

@@ -21,7 +21,7 @@ from straybit.check.command.settings import CommandSettings, find_servers
 from straybit.check.gates import Gates, judge_gates
 from straybit.check.report.files import remove_files, write_reports
 from straybit.check.report.reader import RecordedCheck
-from straybit.check.report.terminal import result_lines
+from straybit.check.report.terminal import result_lines, unread_lines
 from straybit.check.report.writer import CheckJournal
 from straybit.check.result import CheckResult, Repetition
 from straybit.cli._errors import one_line
@@ -282,3 +282,6 @@ def _print_result(recorded: RecordedCheck, folder: Path, *, as_json: bool) -> No
         for line in result_lines(recorded):
             click.echo(line)
         click.echo(f"Report: {folder / 'report.html'}")
+    else:
+        for line in unread_lines(recorded):
+            click.echo(line)

@@ -8,6 +8,7 @@ from ipaddress import IPv4Address
 import msgspec
 
 from straybit.quoting import gate
+from straybit.quoting.patterns import MASK, is_secret_name
 from straybit_faults.numbers import Form, format_number, read_number
 from straybit_faults.receipt import Receipt
 from straybit_faults.wire import FieldClass
@@ -16,6 +17,8 @@ BYTES_PER_ROW = 8
 """Number of bytes in a row of the dump: few enough for a phone."""
 EXCERPT_RADIUS = 16
 """Number of bytes of a long text that are shown on each side of the flip."""
+MAX_WHOLE_BYTES = 48
+"""A decoded value of up to this size, such as a UUID, is shown whole."""
 MASK_RADIUS = 500
 """Number of bytes on each side of the flip that are searched for secrets."""
 
@@ -31,6 +34,7 @@ class ChangedValue(msgspec.Struct, frozen=True, kw_only=True):
 
     `about` names the field or the message.
     `place` says which byte and bits changed, if known.
+    `refused_by` names the part of the value's format that refuses the flip, as gzip's checksum.
     """
 
     about: str
@@ -38,6 +42,7 @@ class ChangedValue(msgspec.Struct, frozen=True, kw_only=True):
     after: str
     cls: FieldClass = FieldClass.PAYLOAD
     place: str = ""
+    refused_by: str = ""
 
 
 class Cell(msgspec.Struct, frozen=True):
@@ -65,8 +70,39 @@ def change_of(receipt: Receipt) -> ChangedValue | None:
     bits = [str(bit) for bit in range(8) if flipped_bits >> bit & 1]
     noun = "bit" if len(bits) == 1 else "bits"
     place = f"byte {offset}, {noun} {', '.join(bits)}, mask 0x{flipped_bits:02x}"
+    if receipt.was:
+        return msgspec.structs.replace(_decoded_change_of(receipt), place=place)
     before, after = _values_in_context(receipt, offset) or (f"0x{old:02x}", f"0x{new:02x}")
     return ChangedValue(about=receipt.field or "", before=before, after=after, place=place)
+
+
+def _decoded_change_of(receipt: Receipt) -> ChangedValue:
+    was = MASK if is_secret_name(receipt.path) else receipt.was
+    change = decoded_change(receipt.path, was, receipt.became, receipt.refused_by)
+    if not change.refused_by:
+        return change
+    return msgspec.structs.replace(change, after=f"{change.after} (refused by {change.refused_by})")
+
+
+def decoded_change(about: str, was: str, became: str, refused_by: str = "") -> ChangedValue:
+    """Return the change of a decoded value. Of a long text, only the changed part is shown."""
+    if was == MASK or gate.mask(was) != was:
+        before = after = MASK  # the gate would not recognise a secret after its flip
+    else:
+        before, after = _differing_parts(was, became)
+    return ChangedValue(about=about, before=before, after=after, refused_by=refused_by)
+
+
+def _differing_parts(was: str, became: str) -> tuple[str, str]:
+    before = was.encode(errors="backslashreplace")
+    after = became.encode(errors="backslashreplace")
+    if max(len(before), len(after)) <= MAX_WHOLE_BYTES:
+        return _text(before), _text(after)
+    if len(before) != len(after):  # the value is not there any more
+        return _text(before[:MAX_WHOLE_BYTES]) + "...", _text(after[:MAX_WHOLE_BYTES])
+    pairs = enumerate(zip(before, after, strict=False))
+    first_difference = next((at for at, (old, new) in pairs if old != new), 0)
+    return readable(before, after, first_difference)
 
 
 def _values_in_context(receipt: Receipt, offset: int) -> tuple[str, str] | None:

@@ -59,14 +59,3 @@ def test_connection_setup_is_never_flipped():
     )
     found = record("test", [(run, 0.1)] * 3)
     assert [target.sent.identity for target in found.targets] == ["GET a", "GET a"]
-
-
-def test_a_value_that_differs_between_runs_is_named():
-    """A value that differs between runs, such as a random price, is named but not counted."""
-    runs = [
-        (exchange(reply("GET order:7", b'{"id": 7, "price": %d}' % price)), 0.1)
-        for price in (11, 12, 13)
-    ]
-    found = record("t", runs)
-    assert [value.name for value in found.targets[0].values] == ["id"]
-    assert found.not_reached == ("price in GET order:*",)

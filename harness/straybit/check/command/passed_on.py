@@ -12,12 +12,12 @@ from collections.abc import Iterable, Iterator, Sequence
 
 import msgspec
 
-from straybit.capture.candidates import ENCRYPTED, Candidate
+from straybit.capture.candidates import Candidate, encrypted_data
 from straybit.capture.logins import UNKNOWN, Conversations
 from straybit.capture.recording import Recording
 from straybit.check.planner import MAX_PLACES
 from straybit.state.facts import BaselineFacts
-from straybit_faults.about import Value, whole
+from straybit_faults.values import Leaf
 from straybit_faults.wire import Direction
 
 MIN_VALUE_BYTES = 2
@@ -90,7 +90,7 @@ def as_a_whole(recording: Recording) -> Recording:
     for target in recording.targets:
         message = target.sent
         if message.wire == UNKNOWN and not conversations.is_login(message):
-            values = tuple(whole(message, field, ENCRYPTED) for field in message.fields)
+            values = tuple(encrypted_data(message, field) for field in message.fields)
             targets.append(msgspec.structs.replace(target, values=values))
     return msgspec.structs.replace(recording, targets=tuple(targets))
 
@@ -99,7 +99,7 @@ def _has_values(recording: Recording) -> bool:
     """Return whether there is a value, other than a few random bytes that happen to repeat."""
     first_run = {message.data for message in recording.captures[0].messages}
     for target in recording.targets:
-        if not target.values:
+        if not target.all_values:
             continue
         if target.sent.wire != UNKNOWN or target.sent.data in first_run:
             return True
@@ -113,7 +113,7 @@ def _keep_values_in(targets: Sequence[Candidate], content: bytes) -> list[Candid
     rng = random.Random(0)
     searched: Counter[object] = Counter()
     kept: Counter[object] = Counter()
-    values_by_index: dict[int, tuple[Value, ...]] = {}
+    values_by_index: dict[int, tuple[Leaf, ...]] = {}
     for index in rng.sample(range(len(targets)), len(targets)):
         row = targets[index].row
         if searched[row] >= MAX_SEARCHED_MESSAGES or kept[row] >= MAX_KEPT:
@@ -123,20 +123,22 @@ def _keep_values_in(targets: Sequence[Candidate], content: bytes) -> list[Candid
         if values_by_index[index]:
             kept[row] += 1
     return [
-        msgspec.structs.replace(target, values=values_by_index.get(index, ()))
+        msgspec.structs.replace(target, values=values_by_index.get(index, ()), moving=())
         for index, target in enumerate(targets)
     ]
 
 
-def _find_values(target: Candidate, content: bytes, rng: random.Random) -> Iterator[Value]:
+def _find_values(target: Candidate, content: bytes, rng: random.Random) -> Iterator[Leaf]:
     """Yield values of a message that are in `content`.
 
     For rows sent by COPY, only the longest column must be in `content`.
     """
     for value in rng.sample(target.values, min(len(target.values), MAX_KEPT)):
-        columns = _BETWEEN_COLUMNS.split(target.sent.data[value.at : value.at + value.length])
-        longest_column = max(columns, key=len).strip()
-        if value.length >= MIN_VALUE_BYTES and _is_in(longest_column, content):
+        data = target.sent.data[value.at : value.at + value.length]
+        if value.steps:
+            data = value.text.encode(errors="replace")
+        longest_column = max(_BETWEEN_COLUMNS.split(data), key=len).strip()
+        if len(data) >= MIN_VALUE_BYTES and _is_in(longest_column, content):
             yield value
 
 

@@ -54,7 +54,7 @@ def explain_forbidden(network: RedirectedNetwork) -> str:
 
 def explain_only_logins(check: CheckSession) -> str:
     """Return why nothing is flipped, if every message may be the login of an unknown protocol."""
-    if any(target.values for target in check.targets()):
+    if any(target.all_values for target in check.targets()):
         return ""
     messages: list[CapturedMessage] = []
     for recording in check.recordings.values():

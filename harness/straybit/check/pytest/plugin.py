@@ -20,7 +20,7 @@ from straybit.check.pytest.settings import CheckSettings
 from straybit.check.pytest.worker import FORK_SERVER
 from straybit.check.report.files import write_files, write_reports
 from straybit.check.report.reader import RecordedCheck
-from straybit.check.report.terminal import result_lines
+from straybit.check.report.terminal import result_lines, unread_lines
 from straybit.check.report.writer import CheckJournal
 from straybit.check.result import CheckResult, merge
 from straybit.journal.head import describe_run
@@ -148,6 +148,9 @@ class CheckPlugin:
             for line in result_lines(self._recorded):
                 terminalreporter.write_line(line)
             terminalreporter.write_line(f"Report: {self._settings.folder / 'report.html'}")
+        else:
+            for line in unread_lines(self._recorded):
+                terminalreporter.write_line(line)
 
     def pytest_unconfigure(self) -> None:
         """Stop the proxy and the fork server."""

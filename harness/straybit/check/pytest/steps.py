@@ -11,7 +11,9 @@ import pytest
 
 from straybit.capture.redirect import acknowledge, direct
 from straybit.check.observation import CallTrace
-from straybit.check.tracing.digests import FlippedBytes
+from straybit.check.pytest.chosen_flip import ChosenFlip
+from straybit.check.pytest.network import NETWORK
+from straybit.check.tracing.digests import WATCH, NextFlip, WatchedDamage
 from straybit.check.tracing.insight import CallTracer, TestCode
 from straybit.experiment.runner import Failure
 from straybit.state.facts import StoredFacts
@@ -35,9 +37,10 @@ class TestSteps:
         self.item: Any = None  # a pytest.Item, of which private attributes are used as well
         self.source: Source | None = None
         self.insight = CallTracer()
+        self._chosen_flip = ChosenFlip(session.config.stash[NETWORK].links.server)
         session.config.pluginmanager.register(self.insight, "straybit-insight")
 
-    def watch(self, damage: FlippedBytes | None, ignores_flip: bool, traces_calls: bool) -> None:
+    def watch(self, damage: WatchedDamage, ignores_flip: bool, traces_calls: bool) -> None:
         """Watch a damaged value until the next `watch`; see `CallTracer.begin`."""
         configured: Any = ()
         with suppress(Exception):  # a test may fail in any way, also while its fixtures are set up
@@ -46,10 +49,13 @@ class TestSteps:
         self.insight.begin(
             TestCode.of(self.item),
             listed,
-            damage,
+            None if isinstance(damage, NextFlip) else damage,
             ignores_flip=ignores_flip,
             traces_calls=traces_calls,
         )
+        if isinstance(damage, NextFlip):
+            self._chosen_flip.begin()
+            WATCH.await_damage(self._chosen_flip.damage)
 
     def seen(self) -> CallTrace:
         """Return the call trace since `watch`."""

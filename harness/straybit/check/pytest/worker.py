@@ -20,7 +20,7 @@ from straybit.check.pytest.forkserver import PytestForkServer
 from straybit.check.pytest.network import NETWORK
 from straybit.check.pytest.options import SEED
 from straybit.check.pytest.steps import INTERRUPT
-from straybit.check.tracing.digests import FlippedBytes
+from straybit.check.tracing.digests import WatchedDamage
 from straybit.experiment.runner import Failure, OutOfTimeError
 from straybit.state.facts import StateError, StoredFacts
 
@@ -99,7 +99,7 @@ class TestRunner:
             raise StateError(answer.what)
         return cast("StoredFacts | None", answer)
 
-    def watch(self, damage: FlippedBytes | None, *, ignores_flip: bool, traces_calls: bool) -> None:
+    def watch(self, damage: WatchedDamage, *, ignores_flip: bool, traces_calls: bool) -> None:
         """Watch a damaged value from the next `call` on; see `ProcessTracer.watch`."""
         self._watch_call = ("watch", (damage, ignores_flip, traces_calls))
 

@@ -146,6 +146,8 @@ def headline(repetitions: Sequence[Repetition], coverage: Coverage) -> str:
         )
     if coverage.values:
         return " ".join(_describe_values(coverage))
+    if any(repetition.evidence.is_inconclusive for repetition in repetitions):
+        return "No value could be judged."
     harmless = sum(repetition.evidence.is_harmless for repetition in repetitions)
     if harmless:
         return f"None of {harmless} flips changed the result."

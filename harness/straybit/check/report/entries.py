@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import msgspec
 
+from straybit.capture.unread import Unread
 from straybit.check.result import Repetition
 from straybit.journal.records import Detail
 
@@ -15,9 +16,10 @@ class CheckEntry(msgspec.Struct, frozen=True, omit_defaults=True, tag_field="typ
 
 
 class NotesEntry(CheckEntry, frozen=True, tag="notes"):
-    """The notes below the result. They replace those of any earlier entry."""
+    """The notes on the result, and the unread traffic. They replace those of any earlier entry."""
 
     notes: tuple[str, ...] = ()
+    unread: tuple[Unread, ...] = ()
 
 
 class MessageEntry(CheckEntry, frozen=True, tag="message"):

@@ -54,6 +54,8 @@ def is_finding(repetition: Repetition) -> bool:
         return False
     if not repetition.confirmed or repetition.planned.control or repetition.evidence.is_harmless:
         return False
+    if repetition.evidence.is_inconclusive:
+        return False
     if repetition.ending is FlipResult.PASSED:
         return repetition.change.cls is FieldClass.PAYLOAD and not repetition.evidence.is_unread
     return True
@@ -106,7 +108,10 @@ def _describe_change(finding: Repetition) -> str:
     verb = "returned" if finding.planned.direction is Direction.DOWN else "was sent with"
     if change.cls is not FieldClass.PAYLOAD:
         verb += f" {finding.planned.field}"  # such as a length
-    return f"{change.about} {verb} {_readable(change.after)} instead of {_readable(change.before)}"
+    text = f"{change.about} {verb} {_readable(change.after)} instead of {_readable(change.before)}"
+    if change.refused_by:
+        text += f" (a flip that {change.refused_by} refuses)"
+    return text
 
 
 def _readable(value: str) -> str:

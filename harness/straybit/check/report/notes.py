@@ -8,7 +8,9 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 
 from straybit.capture.candidates import ValueKey
+from straybit.capture.link_names import display_name
 from straybit.capture.logins import UNKNOWN
+from straybit.capture.unread import Unread
 from straybit.check.judge import FlipResult
 from straybit.check.result import CheckResult
 from straybit_faults.values import about_wire
@@ -32,26 +34,23 @@ def notes_before_flips(result: CheckResult) -> Iterator[str]:
     yield from _about_left_out(result)
 
 
+def describe_unread(unread: Unread) -> str:
+    """Return a sentence that names a link, why it was not read, and what helps."""
+    advice = f" To read it, {unread.advice}." if unread.advice else ""
+    return f"Not read on {display_name(unread.link)}: {unread.reason}.{advice}"
+
+
 def _about_protocols(result: CheckResult) -> Iterator[str]:
     messages = [target.sent for target in result.targets]
     wires = {message.wire for message in messages}
-    tls_workarounds = set()
-    for message in messages:
-        protocol = about_wire(message.wire)
-        if message.kind in protocol.opaque:
-            tls_workarounds.add(protocol.readable)
-
-    if tls_workarounds:
-        yield (
-            "Flips in TLS connections only test TLS, which notices all of them. "
-            f"To test what lies behind it, {' or '.join(sorted(tls_workarounds))}."
-        )
+    if any(message.kind in about_wire(message.wire).opaque for message in messages):
+        yield "Flips in TLS connections test TLS itself, not the values that it carries."
     if UNKNOWN in wires:
         yield (
             "One protocol is unknown: bits are flipped at byte offsets, "
             "and error replies are not recognised."
         )
-    if wires == {"http1"} and not result.command:
+    if wires == {"http1"} and not (result.command or result.unread):
         yield (
             "Only HTTP was flipped. If your tests start a server that uses a database, "
             "add --straybit-through=VARIABLE to flip that traffic, too."
@@ -90,6 +89,12 @@ def _about_flips(result: CheckResult) -> Iterator[str]:
         yield (
             "Flips whose effect could not be reproduced, and which are not reported as findings: "
             f"{unconfirmed}."
+        )
+    unjudged = [_describe_value(value) for value in result.unjudged()]
+    if unjudged:
+        yield (
+            "Flipped, but not counted, because they differ between runs "
+            f"and no effect could be traced: {_abbreviate(unjudged)}."
         )
     untried = [_describe_value(value) for value in result.untried()]
     if untried:

@@ -15,6 +15,7 @@ from straybit.check.report.coverage import COLUMN_NAMES, headline, row_name
 from straybit.check.report.entries import FlipEntry, MessageEntry
 from straybit.check.report.excerpts import split_at_line_ends
 from straybit.check.report.findings import is_finding, remedies, sentence
+from straybit.check.report.notes import describe_unread
 from straybit.check.report.reader import RecordedCheck
 from straybit.check.result import Repetition
 from straybit.report.template import template
@@ -55,6 +56,7 @@ def check_html(check: RecordedCheck) -> str:
         findings=_confirmed_findings(check.repetitions, worst)[:MAX_FINDINGS],
         messages=list(_example_messages(check)),
         notes=check.notes,
+        unread=[describe_unread(unread) for unread in check.unread],
         legend=RESULT_LEGEND,
         sentence=sentence,
         repeat_command=check.repeat_command,
@@ -111,8 +113,10 @@ def _pieces(message: MessageEntry, flips: Sequence[FlipEntry]) -> Iterator[_Piec
 
 def _flipped_piece(character: str, repetitions: Sequence[Repetition]) -> _Piece:
     css = "bad" if any(map(is_finding, repetitions)) else "good"
-    results = [
-        f"bit {repetition.planned.bit % 8}: {repetition.ending.value}" for repetition in repetitions
-    ]
+    results = []
+    for repetition in repetitions:
+        flip = repetition.planned
+        place = f"bit {flip.bit % 8}" if flip.by_path is None else f"a bit of {flip.value}"
+        results.append(f"{place}: {repetition.ending.value}")
     field = repetitions[0].planned.field
     return _Piece(character, css, f"{field}: {'; '.join(results)}")

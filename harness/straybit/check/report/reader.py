@@ -8,6 +8,7 @@ from pathlib import Path
 
 import msgspec
 
+from straybit.capture.unread import Unread
 from straybit.check.report.coverage import Coverage, coverage_of, row_name
 from straybit.check.report.entries import (
     DETAIL_OF,
@@ -48,6 +49,7 @@ class RecordedCheck:
     messages: dict[int, MessageEntry]
     coverage: Coverage
     notes: tuple[str, ...]
+    unread: tuple[Unread, ...] = ()
 
     @property
     def repetitions(self) -> list[Repetition]:
@@ -75,10 +77,11 @@ def read_check(folder: Path) -> RecordedCheck:
     flips: dict[str, FlipEntry] = {}
     messages: dict[int, MessageEntry] = {}
     notes: tuple[str, ...] = ()
+    unread: tuple[Unread, ...] = ()
     for entry in entries:
         match entry:
             case NotesEntry():
-                notes = entry.notes
+                notes, unread = entry.notes, entry.unread
             case MessageEntry():
                 messages[entry.number] = entry
             case FlipEntry():
@@ -95,9 +98,14 @@ def read_check(folder: Path) -> RecordedCheck:
     other_records = [record for record in records if not isinstance(record, Trial)]
     if not coverage.total.flips and not _has_error(other_records):
         other_records.append(Error(what=NO_FLIP_DELIVERED))
-    run = fold([*other_records, *trials.values(), *_tables(coverage)], damage=damage)
+    run = fold([*other_records, *trials.values(), *_tables(coverage, unread)], damage=damage)
     return RecordedCheck(
-        run=run, flips=tuple(flips.values()), messages=messages, coverage=coverage, notes=notes
+        run=run,
+        flips=tuple(flips.values()),
+        messages=messages,
+        coverage=coverage,
+        notes=notes,
+        unread=unread,
     )
 
 
@@ -123,7 +131,7 @@ def _has_error(records: Sequence[JournalRecord]) -> bool:
     return any(isinstance(record, Error) for record in records)
 
 
-def _tables(coverage: Coverage) -> Iterator[Table]:
+def _tables(coverage: Coverage, unread: Sequence[Unread]) -> Iterator[Table]:
     """Yield the tables of result.json."""
     message_rows = [(row.name, *row.counts) for row in (*coverage.rows, coverage.total)]
     yield Table(name="integrity coverage", columns=_COVERAGE_COLUMNS, rows=tuple(message_rows))
@@ -132,3 +140,6 @@ def _tables(coverage: Coverage) -> Iterator[Table]:
         for value in coverage.values
     ]
     yield Table(name="values", columns=_VALUE_COLUMNS, rows=tuple(value_rows))
+    if unread:
+        unread_rows = tuple((part.link, part.reason, part.advice) for part in unread)
+        yield Table(name="unread traffic", columns=("link", "reason", "advice"), rows=unread_rows)

@@ -15,6 +15,7 @@ from straybit.check.report.coverage import (
     names_of,
 )
 from straybit.check.report.findings import remedies, sentence
+from straybit.check.report.notes import describe_unread
 from straybit.check.report.reader import RecordedCheck
 from straybit.report.markdown import code, plain, table
 
@@ -37,6 +38,8 @@ def check_markdown(check: RecordedCheck) -> str:
 def _verdict_lines(check: RecordedCheck) -> Iterator[str]:
     for reason in check.run.reasons:
         yield f"- No verdict: {plain(reason)}"
+    for unread in check.unread:
+        yield f"- {plain(describe_unread(unread))}"
     for verdict, words in VERDICT_WORDS.items():
         for name in names_of(check.coverage, verdict):
             yield f"- {words.capitalize()}: {plain(name)}"

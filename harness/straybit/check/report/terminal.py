@@ -13,6 +13,7 @@ from straybit.check.report.coverage import (
     names_of,
 )
 from straybit.check.report.findings import remedies, sentence
+from straybit.check.report.notes import describe_unread
 from straybit.check.report.reader import RecordedCheck
 from straybit.quoting.gate import quote
 
@@ -34,6 +35,7 @@ def result_lines(check: RecordedCheck) -> Iterator[str]:
     if not coverage.rows:
         return
     yield from _wrap(headline(check.repetitions, coverage))
+    yield from unread_lines(check)
     yield ""
     yield from _table(coverage)
     yield ""
@@ -49,6 +51,12 @@ def result_lines(check: RecordedCheck) -> Iterator[str]:
         status = "ok" if expectation.met else "FAILED"
         detail = f": {expectation.detail}" if expectation.detail else ""
         yield quote(f"{status}: {expectation.text}{detail}")
+
+
+def unread_lines(check: RecordedCheck) -> Iterator[str]:
+    """Yield the traffic that could not be read. It is also shown if there is no verdict."""
+    for unread in check.unread:
+        yield from _wrap(describe_unread(unread), indent="  ")
 
 
 def shorten(names: Sequence[str]) -> list[str]:

@@ -63,7 +63,7 @@ class CheckJournal:
     def start_flips(self, result: CheckResult) -> None:
         """Record what the baseline runs found."""
         self._use(result)
-        self._write_entry(NotesEntry(tuple(notes_before_flips(result))))
+        self._write_entry(NotesEntry(tuple(notes_before_flips(result)), result.unread))
 
     def add(self, repetition: Repetition) -> None:
         """Record a finished flip."""
@@ -78,7 +78,8 @@ class CheckJournal:
             message_number, positions = self._write_excerpt(flip.message_key, message)
             position = positions.get(offset)
             secret_distance = distance_to_secret(message, offset)
-        if is_secret_name(flip.value):
+        is_masked = repetition.change is not None and repetition.change.before == MASK
+        if is_masked or is_secret_name(flip.value):
             secret_distance = 0
 
         shown = _without_secrets(repetition, secret_distance)
@@ -108,7 +109,9 @@ class CheckJournal:
             for skipped in result.skipped:
                 self._log(skipped.subject, "skipped", why=skipped.why)
             if result.repetitions:
-                self._write_entry(NotesEntry(tuple(notes(result))))
+                self._write_entry(NotesEntry(tuple(notes(result)), result.unread))
+            elif result.unread:
+                self._write_entry(NotesEntry(tuple(notes_before_flips(result)), result.unread))
             for expectation in expectations:
                 self._journal.write(expectation)
             if trouble:
@@ -176,7 +179,9 @@ def _without_secrets(repetition: Repetition, secret_distance: int) -> Repetition
     if receipt is not None and secret_distance <= RECEIPT_CONTEXT_BYTES:
         receipt = msgspec.structs.replace(receipt, context="")
     if receipt is not None and secret_distance == 0:
-        receipt = msgspec.structs.replace(receipt, before=None, after=None, bytes=())
+        receipt = msgspec.structs.replace(
+            receipt, before=None, after=None, bytes=(), was="", became=""
+        )
     return msgspec.structs.replace(repetition, change=change, receipt=receipt)
 
 

@@ -95,6 +95,16 @@ class FlippedBytes(msgspec.Struct, frozen=True):
         return FlippedBytes(self.after, self.before, self.at)
 
 
+class NextFlip(msgspec.Struct, frozen=True):
+    """The damage of a flip whose bit the proxy has yet to choose."""
+
+
+WatchedDamage = FlippedBytes | NextFlip | None
+
+DamageLookup = Callable[[], FlippedBytes | None]
+"""Returns the damage of a `NextFlip`, or None as long as it has not happened."""
+
+
 def damage_in(data: bytes, byte: int, bit: int) -> FlippedBytes:
     """Return the bytes around that bit, before and after it is flipped."""
     start = max(0, byte - CONTEXT_BYTES)
@@ -267,11 +277,16 @@ class ChecksumWatch:
         """
         self.is_on = True
         self._damage = damage
+        self._look_up: DamageLookup | None = None
         self._undoes_damage = ignores_flip
         self._is_test = is_test
         self._by_product = False
         # The inner dictionaries serve as ordered sets.
         self._made: dict[DigestOf, dict[bytes, None]] = {origin: {} for origin in DigestOf}
+
+    def await_damage(self, look_up: DamageLookup) -> None:
+        """Until the next `begin`, call `look_up` before each checksum, until it has the damage."""
+        self._look_up = look_up
 
     def digests(self) -> Digests:
         """Return the checksums recorded since `begin`."""
@@ -284,6 +299,8 @@ class ChecksumWatch:
 
     def read(self, data: Any) -> tuple[Iterable[Any], DigestOf]:  # noqa: ANN401 - any buffer
         """Return the chunks to checksum in place of `data`, and their origin."""
+        if self._damage is None and self._look_up is not None:
+            self._damage = self._look_up()
         damage = self._damage
         if damage is None:
             return (data,), DigestOf.OTHER
