@@ -144,7 +144,7 @@ WIRE = Framed(
         schemes={"mysql": 3306, "mariadb": 3306},
         usual=("query", "row"),
         readable=(
-            "connect with ssl_disabled=True (PyMySQL, Connector/Python), "
+            "connect with ssl_disabled=True (PyMySQL), "
             "sslMode=DISABLED&allowPublicKeyRetrieval=true (JDBC) "
             "or --ssl-mode=DISABLED --get-server-public-key (mysql)"
         ),

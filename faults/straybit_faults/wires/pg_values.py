@@ -7,6 +7,7 @@ Lists of types and formats are kept as they were sent, and only read when fields
 
 from __future__ import annotations
 
+import re
 import struct
 from collections.abc import Iterator, Mapping, Sequence
 
@@ -31,10 +32,47 @@ _FIXED = {
 _NUMERIC = 1700
 _JSONB = 3802
 
+_TYPE_NAMES = {
+    b"bigint": 20,
+    b"int8": 20,
+    b"smallint": 21,
+    b"int2": 21,
+    b"integer": 23,
+    b"int": 23,
+    b"int4": 23,
+    b"real": 700,
+    b"float4": 700,
+    b"double precision": 701,
+    b"float": 701,
+    b"float8": 701,
+    b"date": 1082,
+    b"timestamp": 1114,
+    b"timestamptz": 1184,
+    b"numeric": _NUMERIC,
+    b"decimal": _NUMERIC,
+    b"uuid": 2950,
+    b"jsonb": _JSONB,
+}
+_CAST = re.compile(
+    rb"\$([1-9]\d{,2})::(%s)\b(?!(?:\([\d, ]{,16}\))?\[)" % b"|".join(_TYPE_NAMES), re.IGNORECASE
+)
+"""Matches a parameter with a cast to one of these types, but not to an array of it."""
+
 _VERSIONED = b"jsonb"
 """The context of a field whose text follows a version byte."""
 _BINARY = b"\0\1"
 _MAX_GUESSED_DIGITS = 16
+
+
+def add_cast_types(types: bytes, sql: bytes) -> bytes:
+    """Return the types of parameters, with the unknown ones taken from casts such as `$1::int`."""
+    known = bytearray(types)
+    for cast in _CAST.finditer(sql):
+        stop = 4 * int(cast[1])
+        known += bytes(max(0, stop - len(known)))
+        if not any(known[stop - 4 : stop]):
+            known[stop - 4 : stop] = _TYPE_NAMES[cast[2].lower()].to_bytes(4)
+    return bytes(known)
 
 
 def label_values(

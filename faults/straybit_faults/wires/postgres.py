@@ -32,7 +32,7 @@ from straybit_faults.wire import FieldClass as C
 from straybit_faults.wires.bounded import Pending, Recent
 from straybit_faults.wires.framed import Expected, Framed, Frames, Kind, Kinds, Part, Repeat, number
 from straybit_faults.wires.pg_replication import COPIED, Replication
-from straybit_faults.wires.pg_values import data_in_postgres, label_values
+from straybit_faults.wires.pg_values import add_cast_types, data_in_postgres, label_values
 from straybit_faults.wires.sql import MAX_PREPARED, abridge, name_columns, rename_fields
 from straybit_faults.wires.sql_names import name_parameters
 from straybit_faults.wires.tls import OPAQUE, RECORDS
@@ -43,6 +43,9 @@ MAX_STATEMENTS = 1_024
 
 The same limit applies to portals.
 """
+
+MAX_TEXTS = 128
+"""Maximum number of statements whose types are remembered by their text for each connection."""
 
 
 def _list(name: str, *parts: Part) -> tuple[Part | Repeat, ...]:
@@ -215,6 +218,8 @@ class _Statement(msgspec.Struct):
     parameter_types: bytes = b""
     columns: _Columns = _Columns()
     replication: Replication | None = None
+    earlier_columns: _Columns = _Columns()
+    """The columns of an earlier statement with the same text, in case this one is not described."""
 
 
 _READY = frozenset({"ready_for_query"})
@@ -255,6 +260,7 @@ class _Session:
         """Statements (`S`) and portals (`P`) by name."""
         self.formats: Recent[bytes, bytes | None] = Recent(MAX_STATEMENTS)
         """The formats of each portal's result. They may differ for one statement, as in JDBC."""
+        self.by_text: Recent[bytes, _Statement] = Recent(MAX_TEXTS)
         self.last = _Statement()
         self.waiting: Pending[_Request] = Pending()
         self.copies = ""  # who sends copied data: the `client`, the `server`, or nobody
@@ -286,7 +292,11 @@ class _Session:
             return statement.replication.name(message, text)
         fields = message.layout
         if kind == "data_row":
-            fields = _row(message, statement.columns, self.waiting[0].formats)
+            formats = self.waiting[0].formats
+            if statement.earlier_columns.names and not statement.columns.names:
+                fields = _undescribed_row(message, statement.earlier_columns, formats or b"")
+            else:
+                fields = _row(message, statement.columns, formats)
         elif kind == "row_description":
             statement.columns = _read_columns(message, text)
         elif kind == "parameter_description":
@@ -303,8 +313,7 @@ class _Session:
             sql = message.field("sql")
             prepared = b"" if sql is None else text(sql, MAX_PREPARED)
             self.last = self._ask(kind, words)
-            self.last.sql = prepared
-            self.last.parameter_types = types or b""
+            self._prepare(self.last, prepared, types or b"")
         elif kind == "bind":
             formats = _read_list(message, "formats", 2, text)
             self.formats[words.get("portal", b"")] = _read_list(message, "results", 2, text)
@@ -313,6 +322,22 @@ class _Session:
         else:
             self.last = self._ask(kind, words)
         return msgspec.structs.replace(message, identity=self.last.identity, layout=fields)
+
+    def _prepare(self, statement: _Statement, sql: bytes, types: bytes) -> None:
+        """Give a statement its text and types, or the types that the same text had before.
+
+        Without its cache, as behind PgBouncer, asyncpg prepares each statement twice,
+        and only has the first one described.
+        """
+        statement.sql = sql
+        statement.parameter_types = types
+        earlier = self.by_text.get(sql)
+        if earlier is not None and types in (b"", earlier.parameter_types):
+            statement.parameter_types = earlier.parameter_types
+            is_described = bool(earlier.columns.names)
+            statement.earlier_columns = earlier.columns if is_described else earlier.earlier_columns
+        if len(sql) < MAX_PREPARED:
+            self.by_text[sql] = statement
 
     def _ask(self, kind: str, words: dict[str, bytes]) -> _Statement:
         """Return the statement that a request refers to."""
@@ -418,7 +443,8 @@ def _read_columns(message: Message, text: Callable[..., bytes]) -> _Columns:
 
 def _bound(message: Message, sql: bytes, types: bytes, formats: bytes) -> Iterator[Field]:
     """Yield the fields of a `bind` with the columns and encodings of its parameters, on demand."""
-    yield from label_values(message.fields, types, formats, name_parameters(sql, standard=True))
+    names = name_parameters(sql, standard=True)
+    yield from label_values(message.fields, add_cast_types(types, sql), formats, names)
 
 
 def _row(message: Message, columns: _Columns, formats: bytes | None) -> Iterator[Field]:
@@ -426,6 +452,15 @@ def _row(message: Message, columns: _Columns, formats: bytes | None) -> Iterator
     fields = rename_fields(message.fields, len(_HEADER) + 1, columns.names)
     formats = columns.formats if formats is None else formats
     yield from label_values(fields, columns.types, formats) if any(formats) else fields
+
+
+def _undescribed_row(message: Message, columns: _Columns, formats: bytes) -> Iterator[Field]:
+    """Yield the fields of a row with labels, on demand. Flip ids know them by their numbers."""
+    names = {
+        f"column{number}": name.removeprefix("column.")
+        for number, name in enumerate(columns.names[1::2], 1)
+    }
+    yield from label_values(message.fields, columns.types, formats, names)
 
 
 _ASKING = frozenset({*_ENDS, "flush"})

@@ -124,6 +124,17 @@ def test_pipelined_runs_keep_their_formats() -> None:
     assert [encodings(message) for message in rows] == [[""], ["int-be"]]
 
 
+def test_a_statement_that_is_prepared_again_keeps_its_types() -> None:
+    """Without its cache, asyncpg has only the first of two equal statements described."""
+    prepare = parse(b"SELECT $1")
+    description = b"<" + packet(b"1") + packet(b"t", oids(23)) + described(23)
+    run = bind(bytes(4), result=BINARY), b"<" + packet(b"1") + packet(b"2") + row(bytes(4))
+    talk = prepare, b">" + packet(b"D", b"Ss\0"), description, prepare, *run
+    assert encodings(of_kind("bind", *talk)[0]) == ["int-be"]
+    (value,) = values(of_kind("data_row", *talk)[0])
+    assert (value.name, value.field, value.encoding) == ("c0", "column1", "int-be")
+
+
 def test_a_binary_cursor_has_the_format_of_its_description() -> None:
     """A simple query has no `bind`."""
     answer = b"<" + described(20, format_=BINARY) + row(bytes(8)) + READY
@@ -135,6 +146,13 @@ def test_jsonb_begins_after_its_version() -> None:
     """Only the binary format has a version byte."""
     talk = parse(b"SELECT $1", 3802), bind(b"\1[7]"), bind(b"[7]", formats=())
     assert [contents(bound) for bound in of_kind("bind", *talk)] == [[("param1", b"[7]")]] * 2
+
+
+def test_a_cast_tells_a_type_that_was_not_sent() -> None:
+    """A type that was sent takes precedence, and an array is not its element."""
+    prepare = parse(b"SELECT $1::float8, $2::FLOAT8, $3::float8[]", 20)
+    (bound,) = of_kind("bind", prepare, bind(bytes(8), bytes(8), bytes(8)))
+    assert encodings(bound) == ["int-be", "float-be", ""]
 
 
 def test_a_numeric_without_a_type_is_known_by_its_layout() -> None:
