@@ -45,8 +45,16 @@ S3_CLIENTS := $(CACHE)/s3-clients
 MONGOD := $(CACHE)/mongodb/bin/mongod
 MOTO := 5.2.5
 S3RVER := 3.7.1
+JDBC := 42.7.15
+DRIVERS := $(CACHE)/drivers
 
 S3_READY := $(S3_CLIENTS)/.ready-$(shell cat tests/unit/storage/clients/requirements.txt tests/unit/storage/clients/*/* | cksum | cut -d' ' -f1)
+checksum = $(shell cat $(addprefix tests/clients/,$(1)) | cksum | cut -d' ' -f1)
+DRIVERS_PYTHON := $(DRIVERS)/python/.ready-$(call checksum,python/requirements.txt)
+DRIVERS_NODE := $(DRIVERS)/node/.ready-$(call checksum,node/package.json)
+DRIVERS_GO := $(DRIVERS)/go/.ready-$(call checksum,go/go.mod go/*/*.go)
+DRIVERS_JAVA := $(DRIVERS)/java/.ready-$(JDBC)-$(call checksum,java/*.java)
+DRIVERS_SERVERS := $(DRIVERS)/servers/.ready
 VERSION := $(shell sed -n 's/^version = "\(.*\)"/\1/p' pyproject.toml)
 STRAYBIT_IMAGE ?= straybit:$(VERSION)
 STRAYBIT_BASE ?= python:3.11-slim-bookworm
@@ -115,7 +123,7 @@ clean: ## remove everything that these targets created
 	rm -rf $(VENV) $(LOWEST) $(OUT) build .mypy_cache .ruff_cache .pytest_cache .hypothesis
 
 ### More tests
-.PHONY: unit test-lowest test-proofs mutants mutants-sample controls conformance commands systems browser s3-clients proxy-long storage-long
+.PHONY: unit test-lowest test-proofs mutants mutants-sample controls conformance commands clients systems browser s3-clients proxy-long storage-long
 unit: $(VENV)/.ready ## run the quick tests in UNIT
 	$(PYTEST) $(SPREAD) $(UNIT) -m 'not slow and not proof and $(HERE)' $(PYTEST_ARGS)
 
@@ -144,6 +152,9 @@ conformance: $(VENV)/.dev $(TOXIPROXY) ## compare the proxy with the real Toxipr
 
 commands: $(VENV)/.dev $(S3_READY) $(MONGOD) ## run commands, and clients of databases and brokers, with flipped bits; needs the programs in .ci/run
 	STRAYBIT_AWS=$(S3_CLIENTS)/bin/aws STRAYBIT_MONGOD=$(MONGOD) $(PYTEST) $(SPREAD_CLUSTERS) tests/unit/check tests/unit/state tests/docs -m fetched $(PYTEST_ARGS)
+
+clients: $(VENV)/.dev client-programs ## flip a random amount between real servers and their usual clients in four languages; needs the programs in .ci/run
+	STRAYBIT_DRIVERS=$(DRIVERS) STRAYBIT_MONGOD=$(MONGOD) $(PYTEST) tests/clients $(PYTEST_ARGS)
 
 systems: $(VENV)/.dev ## repeat the main findings in etcd, NATS, PostgreSQL, Valkey and S3, with straybit and by hand; needs the programs in .ci/run
 	$(PYTEST) $(SPREAD) tests/systems $(PYTEST_ARGS)
@@ -201,8 +212,10 @@ bench-s3: $(VENV)/.ready $(CACHE)/bench-s3/.ready ## compare the speed of PUT an
 	$(BIN)/python benchmarks/s3.py --moto $(CACHE)/bench-s3/bin/moto_server --s3rver $(CACHE)/bench-s3/node_modules/.bin/s3rver --json $(OUT)/bench-s3.json
 
 ### Parts of the others
-.PHONY: s3-programs wheels image
+.PHONY: s3-programs client-programs wheels image
 s3-programs: $(S3_READY) ## install aws, s3cmd, rclone and the MinIO client in the cache
+
+client-programs: $(DRIVERS_PYTHON) $(DRIVERS_NODE) $(DRIVERS_GO) $(DRIVERS_JAVA) $(DRIVERS_SERVERS) $(MONGOD) ## install the servers and libraries for `make clients` in the cache
 
 wheels: build/wheels/needed build/wheels/own ## build wheels of straybit and its nodes' dependencies for the image's Python
 
@@ -254,6 +267,36 @@ $(S3_READY):
 	mkdir -p $(S3_CLIENTS)/functional && cp tests/unit/storage/clients/functional/* $(S3_CLIENTS)/functional/
 	cd $(S3_CLIENTS)/functional && cp -f "$$(go mod download -json github.com/minio/minio-go/v7 | sed -n 's/.*"Dir": "\(.*\)".*/\1/p')/functional_tests.go" . \
 		&& go mod tidy && CGO_ENABLED=0 go build -o ../bin/functional functional_tests.go select.go
+	@touch $@
+
+$(DRIVERS_PYTHON):
+	$(PYTHON) -m venv --clear $(@D)
+	$(@D)/bin/pip install --quiet --disable-pip-version-check -r tests/clients/python/requirements.txt
+	@touch $@
+
+$(DRIVERS_NODE):
+	@command -v npm >/dev/null || { echo "the clients for Node are fetched with npm, and there is none on the path: install Node.js" >&2; exit 2; }
+	rm -rf $(@D) && mkdir -p $(@D) && cp tests/clients/node/package.json $(@D)
+	cd $(@D) && npm install --loglevel error --no-audit --no-fund
+	@touch $@
+
+$(DRIVERS_GO):
+	@command -v go >/dev/null || { echo "two clients are built with Go, and there is none on the path: install Go 1.25 or newer" >&2; exit 2; }
+	rm -rf $(@D) && mkdir -p $(DRIVERS) && cp -R tests/clients/go $(@D)
+	cd $(@D) && go mod tidy && CGO_ENABLED=0 go build -buildvcs=false -o bin/ ./...
+	@touch $@
+
+$(DRIVERS_JAVA):
+	@command -v mvn >/dev/null && command -v javac >/dev/null || { echo "the JDBC client needs mvn and javac on the path: install Maven and a JDK, 17 or newer" >&2; exit 2; }
+	rm -rf $(@D) && mkdir -p $(@D)
+	cd $(@D) && mvn --batch-mode --quiet dependency:copy -Dartifact=org.postgresql:postgresql:$(JDBC) -DoutputDirectory=.
+	javac -d $(@D) tests/clients/java/*.java
+	@touch $@
+
+$(DRIVERS_SERVERS): # Debian's mysqld is MariaDB
+	@command -v micromamba >/dev/null || { echo "MySQL and Redis are fetched with micromamba, and there is none on the path: install micromamba" >&2; exit 2; }
+	rm -rf $(@D)
+	micromamba create --yes --quiet --prefix $(@D) --channel conda-forge 'mysql-server=9' redis-server
 	@touch $@
 
 $(CACHE)/bench-s3/.ready:
