@@ -28,7 +28,7 @@ class BitFlip(Content, kw_only=True, omit_defaults=True):
 
     With `path`, the toxic chooses the bit when the message passes: it takes number `choice` of
     the value's plausible flips, which begin with the largest change; -1 is the smallest.
-    `ordinal` then counts values. For `equals`, `word`, `where` and `skip`, see `ValueAim`.
+    `ordinal` then counts values. For the attributes from `equals` to `skip`, see `ValueAim`.
     `decoded` extends an aim at a `text` to equal values in other encodings.
     """
 
@@ -40,6 +40,7 @@ class BitFlip(Content, kw_only=True, omit_defaults=True):
     choice: int = 0
     equals: str | None = None
     word: Natural | None = None
+    start: Natural | None = None
     where: dict[str, str] | None = None
     skip: list[int] | None = None
     decoded: bool = False
@@ -66,8 +67,9 @@ class BitFlip(Content, kw_only=True, omit_defaults=True):
         if self.decoded and self.text is None:
             raise ValueError("decoded needs a text")
         if self.path is None:
-            if any(part is not None for part in (self.equals, self.word, self.where, self.skip)):
-                raise ValueError("equals, word, where and skip need a path")
+            parts = (self.equals, self.word, self.start, self.where, self.skip)
+            if any(part is not None for part in parts):
+                raise ValueError("equals, word, start, where and skip need a path")
             return
         if self.message is None or self.repair:
             raise ValueError("a path needs a wire and a message, and no repair")
@@ -82,7 +84,14 @@ class BitFlip(Content, kw_only=True, omit_defaults=True):
         if self.path is None:
             return None
         where, skip = self.where or {}, self.skip or ()
-        return ValueAim(path=self.path, equals=self.equals, word=self.word, where=where, skip=skip)
+        return ValueAim(
+            path=self.path,
+            equals=self.equals,
+            word=self.word,
+            start=self.start,
+            where=where,
+            skip=skip,
+        )
 
     @property
     def drawn(self) -> int:

@@ -103,7 +103,7 @@ def describe_flip(message: WholeMessage, leaf: Leaf, field_bit: int) -> ValueFli
     _, was = decode(leaf.encoding, raw)
     if leaf.type == "bytes":
         became = DAMAGED if outcome.raw is None else CHANGED_BYTE
-        return ValueFlip(field_bit, became, outcome.refused_by, f"{len(raw):,} bytes")
+        return ValueFlip(field_bit, became, outcome.refused_by, "binary data")
     became = DAMAGED
     with suppress(ValueError):
         if outcome.raw is not None:

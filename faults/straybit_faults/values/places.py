@@ -20,6 +20,8 @@ from straybit_faults.values.tree import decode, leaves_of, values_in
 from straybit_faults.wire import FieldClass
 
 CENTS = 100
+PART_BYTES = 16
+"""Size of the part of a long value at which a flip can be aimed."""
 
 _WORD = re.compile(r"\w+(?:[.,-]\w+)*")
 _DECIMAL_IN_TEXT = re.compile(r"(?<![\d.])(?:(?<!\w)-)?\d+[.,]\d+(?!\.?\d)", re.ASCII)
@@ -47,14 +49,15 @@ def all_leaves(wire: str, message: WholeMessage) -> list[Leaf]:
 class Match(NamedTuple):
     """A place of a value: all of `whole`, or the part `leaf` of its text.
 
-    `word` is the number of words before such a part. `scale` is 100 if the place has cents,
-    and 0.01 if the value has.
+    `word` is the number of words before such a part, and `start` the number of bytes before
+    a part of a long value. `scale` is 100 if the place has cents, and 0.01 if the value has.
     """
 
     leaf: Leaf
     whole: Leaf
     word: int | None = None
     scale: Decimal = Decimal(1)
+    start: int | None = None
 
 
 def find_equal(data: bytes, leaves: Iterable[Leaf], value: str) -> list[Match]:
@@ -117,6 +120,23 @@ def narrow(data: bytes, leaf: Leaf, start: int, stop: int) -> Leaf:
     first, last = (len(leaf.text[:end].encode()) for end in (start, stop))
     if leaf.encoding in ESCAPES:
         first, last = (escaped_offset(leaf.encoding, raw, end) for end in (first, last))
+    return _slice(leaf, raw, first, last)
+
+
+def part_of(data: bytes, leaf: Leaf, start: int) -> Leaf | None:
+    """Return `PART_BYTES` of a leaf's bytes from `start` on as a leaf, or None if it is shorter."""
+    raw = leaf.bytes_in(data)
+    stop = start + PART_BYTES
+    if stop > len(raw) or leaf.encoding in SCALARS:
+        return None
+    if leaf.type == "bytes":
+        return msgspec.structs.replace(_slice(leaf, raw, start, stop), type="bytes")
+    while start < stop and raw[start] >> 6 == 0b10:  # it continues a character
+        start += 1
+    return _slice(leaf, raw, start, stop)
+
+
+def _slice(leaf: Leaf, raw: bytes, first: int, last: int) -> Leaf:
     type, text = decode(leaf.encoding, raw[first:last])
     part = msgspec.structs.replace(leaf, type=type, text=text)
     if leaf.steps:
@@ -156,13 +176,15 @@ class Rows:
 class ValueAim(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     """The places in a message at which a flip may be aimed. Every part is optional.
 
-    They have this `path`, and a value that `equals` this text, or else the `word` with this number.
+    They have this `path`, and a value that `equals` this text. Or they are the `word` with this
+    number in a leaf, or its bytes from `start` on.
     Their rows have the values in `where`, by path, and none of the fingerprints in `skip`.
     """
 
     path: str | None = None
     equals: str | None = None
     word: int | None = None
+    start: int | None = None
     where: Mapping[str, str] = {}
     skip: Sequence[int] = ()
 
@@ -174,6 +196,9 @@ class ValueAim(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
         elif self.word is not None:
             words = ((word_of(data, leaf, self.word), leaf) for leaf in at_path)
             matches = [Match(word, leaf, self.word) for word, leaf in words if word is not None]
+        elif self.start is not None:
+            parts = ((part_of(data, leaf, self.start), leaf) for leaf in at_path)
+            matches = [Match(part, leaf, start=self.start) for part, leaf in parts if part]
         else:
             matches = [Match(leaf, leaf) for leaf in at_path]
         if not matches or not (self.where or self.skip):

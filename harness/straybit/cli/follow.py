@@ -15,6 +15,7 @@ from rich.text import Text
 
 from straybit.backends.signals import interruption
 from straybit.capture.allowlist import HostAllowlist
+from straybit.capture.unread import unread_in
 from straybit.cli._applications import application_options, may_restart_option, say
 from straybit.cli._errors import one_line
 from straybit.cli._options import F, convert, is_given, seed_option, time_option
@@ -25,7 +26,7 @@ from straybit.follow.hops import Hop, Route
 from straybit.follow.options import FollowOptions
 from straybit.follow.recorder import BaselineRecorder
 from straybit.follow.subjects import through_containers, through_servers
-from straybit.follow.text import describe_verdict, format_route
+from straybit.follow.text import describe_unread, describe_verdict, format_route
 from straybit.follow.tracer import ValueTracer
 from straybit.journal.file import JOURNAL, Journal
 from straybit.journal.records import Error, Interrupted, Verdict
@@ -66,7 +67,7 @@ def _option_by_service(name: str, metavar: str, help_text: str) -> Callable[[F],
     "--follow",
     "value",
     metavar="VALUE",
-    help="The value to follow. The default is one that the test sends.",
+    help="The value to follow, or the name of its member. The default is one that the test sends.",
 )
 @click.option(
     "--through",
@@ -218,10 +219,9 @@ def _follow(options: FollowOptions, recorder: BaselineRecorder, time_s: float | 
             recorder.on_flip = show_progress
             values = tracer.values(options.value)
             if not values:
-                raise TraceError(
-                    "No value of the test appears in more than one message. "
-                    "Choose one with --follow VALUE."
-                )
+                unread = describe_unread(unread_in(tracer.baseline.runs[1:]))
+                advice = " ".join(unread) or "Choose one with --follow VALUE."
+                raise TraceError(f"No data of the test was found in its messages. {advice}")
             best, *others = values
             tracer.follow(best, recorder, seed=options.seed, time_s=time_s, only=options.repeat)
             return others

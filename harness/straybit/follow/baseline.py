@@ -8,10 +8,12 @@ from dataclasses import dataclass
 
 from straybit.capture.messages import Capture, CapturedMessage
 from straybit.experiment.runner import BASELINE_RUNS
+from straybit.follow.choice import values_of
 from straybit.follow.driver import FollowDriver
 from straybit.follow.errors import TraceError
-from straybit.follow.route import Contents, common_contents, contents_of, find_places, values_of
+from straybit.follow.route import Contents, common_contents, contents_of
 from straybit.follow.spelling import find_value
+from straybit.follow.value import kinds_with
 from straybit.quoting import gate
 from straybit.targets.compose.errors import FailingTestError
 from straybit.targets.compose.traffic import TEST, ends_of
@@ -100,5 +102,6 @@ def _has_late_work(
     """Return whether a value of the test was still being sent after the test had ended."""
     if not after:
         return False
-    values = values_of([Capture(during + after)])
-    return any(find_places(value, after, idle) for value in values)
+    run = Capture(during + after)
+    values = values_of([run, run])
+    return any(kinds_with(value, after).keys() - kinds_with(value, idle).keys() for value in values)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import base64
 import math
 import time
 from collections.abc import Callable, Iterator
@@ -15,7 +16,8 @@ from straybit.experiment.runner import OutOfTimeError, Runner
 from straybit.experiment.wire_evidence import error_in
 from straybit.follow.errors import TraceError
 from straybit.follow.model import Action, Signature, Step, StepObservation
-from straybit.follow.route import Place
+from straybit.follow.places import ContentAim, Place
+from straybit.follow.route import Kind, kind_of
 from straybit.quoting import gate
 from straybit.quoting.complaints import Complaint
 from straybit.targets.compose.services import ComposeServices
@@ -32,17 +34,24 @@ class FollowNetwork:
     def __init__(self, traffic: ComposeTraffic, *, control: bool = False) -> None:
         self._traffic = traffic
         self._control = control
+        self._latest: dict[Kind, tuple[CapturedMessage, ...]] = {}
+        """For each kind of message, the messages of the latest run that had it."""
 
     def arm(self, step: Step) -> None:
         """See ProxiedNetwork."""
         place = step.place
-        self._traffic.arm(
-            place.sent, place.spelling.data, place.ordinal, step.bit, control=self._control
-        )
+        if isinstance(place.aim, ContentAim):
+            content = base64.b64encode(place.aim.data).decode()
+            aim = {"find": content, "ordinal": place.aim.ordinal, "bit": step.bit}
+        else:
+            aim = {**place.aim.attributes(self._latest[place.kind]), "choice": step.bit}
+        self._traffic.arm(place.sent, {**aim, "control": self._control})
 
     def exchange(self, since: float = 0.0) -> Capture:
         """Return all traffic since the last call. The driver drains the links before each run."""
-        return self._traffic.exchange()
+        capture = self._traffic.exchange()
+        self._latest |= dict.fromkeys(map(kind_of, capture.messages), capture.messages)
+        return capture
 
     def receipt(self) -> Receipt | None:
         """See ProxiedNetwork."""
@@ -172,5 +181,5 @@ def _complaints_of(run: Rerun) -> Iterator[Complaint]:
             continue
         if code := error_in(message):
             sender, _ = ends_of(message)
-            shown = f"HTTP {code}" if message.wire == "http1" else code
+            shown = f"HTTP {code}" if message.wire == "http1" and code.isdigit() else code
             yield Complaint(sender, f"rejected with {shown}", code=code)

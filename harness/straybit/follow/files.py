@@ -10,7 +10,7 @@ import msgspec
 
 from straybit.follow.hops import HopVerdict, Route
 from straybit.follow.page import route_html, route_markdown, route_svg
-from straybit.follow.text import describe_hop
+from straybit.follow.text import describe_hop, describe_unread
 from straybit.inputs.files import read_json_bytes
 from straybit.journal.file import JOURNAL, JournalRefused, intact_records
 from straybit.journal.records import Detail
@@ -92,3 +92,4 @@ def _not_tested(route: Route) -> Iterator[str]:
     for hop in route.hops:
         if hop.verdict is HopVerdict.UNSEEN:
             yield f"the hop {describe_hop(hop)}: {hop.noticed_by}"
+    yield from describe_unread(route.unread)

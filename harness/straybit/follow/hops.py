@@ -11,6 +11,7 @@ from enum import StrEnum
 
 import msgspec
 
+from straybit.capture.unread import Unread
 from straybit.follow.route import Kind
 from straybit.targets.compose.traffic import link_ends
 from straybit_faults.receipt import Receipt
@@ -55,7 +56,7 @@ class Hop(msgspec.Struct, frozen=True, kw_only=True):
     `value` is the correct value, and `became` is the value after a flip.
     `flips` is the number of delivered flips, of which `noticed` were noticed.
     `noticed_by` has the service and its complaint, or the reason for having no verdict.
-    `spelling` names the encoding of the value in the message.
+    `field` is the path of the value in the message, if it is known, and `spelling` its encoding.
     `finished` is False if the run ended before the hop had all its flips.
     `replay` is the command that repeats the hop, by passing its `id` to `--repeat`.
     """
@@ -75,6 +76,7 @@ class Hop(msgspec.Struct, frozen=True, kw_only=True):
     finished: bool = True
     id: str = ""
     replay: str = ""
+    field: str = ""
 
     @property
     def ends(self) -> tuple[str, str]:
@@ -86,11 +88,13 @@ class Route(msgspec.Struct, frozen=True):
     """The hops of a value, in chronological order.
 
     If `finished` is false, hops may be missing: some are found only by flips on earlier hops.
+    `unread` lists the traffic that could not be read, and may have further hops.
     """
 
     value: str
     hops: tuple[Hop, ...]
     finished: bool = True
+    unread: tuple[Unread, ...] = ()
 
     @property
     def has_verdict(self) -> bool:
@@ -103,6 +107,8 @@ def lost_protection(before: Route, now: Route) -> list[Hop]:
     lost = []
     for hop in before.hops:
         verdicts = {successor.verdict for successor in _successors(hop, before, now)}
+        if not hop.field and HopVerdict.NOTICED in verdicts:
+            verdicts.discard(HopVerdict.HARMLESS)  # version 0.3 had one hop for all fields
         if hop.verdict is HopVerdict.NOTICED and verdicts != {HopVerdict.NOTICED}:
             lost.append(hop)
     return lost
@@ -125,7 +131,8 @@ def _successors(hop: Hop, before: Route, now: Route) -> list[Hop]:
     same = [other for other in parallel if other.message == hop.message]
     old_messages = {other.message for other in before.hops if other.ends == hop.ends}
     renamed = [other for other in parallel if other.message not in old_messages]
-    return same or renamed
+    same_field = [other for other in same if hop.field and other.field == hop.field]
+    return same_field or same or renamed
 
 
 def hop_of(

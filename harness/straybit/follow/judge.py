@@ -6,6 +6,7 @@ From the outside in, it judges a hop, a place of the value in a message, and a s
 
 from __future__ import annotations
 
+import re
 from collections import Counter
 from collections.abc import Callable, Sequence
 from dataclasses import replace
@@ -18,17 +19,24 @@ from straybit.capture.recording import generalise
 from straybit.experiment.confirm import happens_again, untainted, until_valid
 from straybit.experiment.model import Attempts, Probe
 from straybit.experiment.rerun import ServiceStates
+from straybit.follow.aims import LeafAim
 from straybit.follow.baseline import Baseline
 from straybit.follow.bits import choose_flips
 from straybit.follow.hops import MIN_FLIPS_FOR_VERDICT, OPEN, FlipVerdict, Hop, HopVerdict, hop_of
 from straybit.follow.model import Action, HopResult, Signature, Step, StepObservation
-from straybit.follow.route import UNKNOWN, Kind, Place, find_changes, kind_of, kinds_with
-from straybit.follow.spelling import find_value
+from straybit.follow.places import UNKNOWN, Place
+from straybit.follow.route import Kind, find_changes, kind_of
+from straybit.follow.spelling import Excerpt, find_value
+from straybit.follow.value import VaryingValue, kinds_with, value_in_run
 from straybit.targets.compose.traffic import TEST, ends_of
 from straybit_faults.receipt import Receipt
+from straybit_faults.values.flips import CHANGED_BYTE, DAMAGED, to_decimal
 
 MAX_UNPROTECTED_FLIPS = 4
 """A place is settled after this many flips that only the test noticed, or that were harmless."""
+
+_CANNOT_UNPACK = re.compile(r"\bcrc|gzip|zlib|zstd|brotli|inflat|decompress|data check", re.I)
+"""Words with which libraries refuse damaged compressed data."""
 
 _WORST_FIRST = (*OPEN, HopVerdict.NOTICED, HopVerdict.UNSEEN, HopVerdict.HARMLESS)
 
@@ -64,9 +72,9 @@ class HopJudge:
         self._changes: dict[Kind, tuple[bytes, bytes]] = {}
 
     def __call__(self, probe: Probe[Step]) -> Steps[HopResult]:
-        """Return the worst verdict on the places of the value in the probe's kind of message."""
-        kind = probe.fault.place.kind
-        places = [place for place in probe.fault.route if place.kind == kind]
+        """Return the worst verdict on the places of the value on the probe's hop."""
+        key = probe.fault.place.key
+        places = [place for place in probe.fault.route if place.key == key]
         hops = []
         receipts = []
         for place in places:
@@ -80,7 +88,7 @@ class HopJudge:
             if hops[-1].verdict in OPEN:
                 break
         worst = min(hops, key=lambda hop: _WORST_FIRST.index(hop.verdict))
-        return HopResult(kind, worst, tuple(receipts), dict(self._changes))
+        return HopResult(key, worst, tuple(receipts), dict(self._changes))
 
     # -- one place ---------------------------------------------------------------------------------
 
@@ -171,11 +179,20 @@ class HopJudge:
             return FlipVerdict(
                 step.became, HopVerdict.UNSEEN, words="the message was not sent again"
             )
-        hit = self._judge_complaints(step, run)
+        if receipt.was and not _was_the_value(step.place, run.messages, receipt):
+            words = "another value stood in its place"
+            return FlipVerdict(step.became, HopVerdict.UNSEEN, words=words)
+        if receipt.became:  # the proxy has chosen the bit
+            probe = _with(probe, became=step.place.in_units_of_the_value(receipt.became))
+        hit = self._judge_complaints(probe.fault, run)
         if hit is None:
             is_changed = receipt.before != receipt.after
             hit = yield from self._judge_effects(probe, run, is_changed=is_changed)
-        return msgspec.structs.replace(hit, receipt=receipt)
+            if receipt.refused_by and hit.verdict is HopVerdict.TEST:
+                hit = _judge_refusal(step.place, hit, receipt.refused_by)
+        return msgspec.structs.replace(
+            hit, now=_shown(step.place, hit.now, receipt), receipt=receipt
+        )
 
     def _judge_complaints(self, step: Step, run: StepObservation) -> FlipVerdict | None:
         """Return what the complaints say about a flip, or None if they say nothing."""
@@ -204,7 +221,7 @@ class HopJudge:
             is_stored = states not in ({}, self._old_damage)
         messages = run.messages
         fewer = kinds_with(place.value, self._baseline.messages) - kinds_with(place.value, messages)
-        lost = {other.kind for other in route if other.spelling.name != UNKNOWN} & fewer.keys()
+        lost = {other.kind for other in route if other.spelling != UNKNOWN} & fewer.keys()
         replaced = lost.intersection(kinds_with(now, messages) - kinds_with(now, run.earlier))
         is_passed_on = (yield from self._trace(probe, run)) or bool(replaced)
 
@@ -217,6 +234,9 @@ class HopJudge:
             return FlipVerdict(now, HopVerdict.UNSEEN, words=words)
         if self._old_damage:
             words = f"{min(self._old_damage)} still holds earlier damage; add a `reset`"
+            return FlipVerdict(now, HopVerdict.UNSEEN, words=words)
+        if isinstance(place.aim, LeafAim) and place.aim.aim.start is not None:
+            words = "only a part of a long value is compared"
             return FlipVerdict(now, HopVerdict.UNSEEN, words=words)
         if run.gaps:
             words = f"{run.gaps[0]} had connections before it had a proxy"
@@ -259,7 +279,7 @@ class HopJudge:
         )
         return (
             not goes_on
-            and not self._baseline.state_shows(place.receiver, place.value)
+            and not self._baseline.state_shows(place.receiver, place.text)
             and (place.sent.direction == "up" or is_only)
         )
 
@@ -283,7 +303,40 @@ def _with(probe: Probe[Step], **changes: object) -> Probe[Step]:
 
 
 def _hop_at(place: Place, hits: Sequence[FlipVerdict]) -> Hop:
-    return hop_of(place.kind, place.value, place.spelling.name, hits=hits)
+    return hop_of(
+        place.kind,
+        place.value,
+        place.spelling,
+        hits=hits,
+        unseen=place.obstacle if not hits else "",
+    )
+
+
+def _was_the_value(place: Place, messages: Sequence[CapturedMessage], receipt: Receipt) -> bool:
+    """Return whether the flip changed the value that this run has, or a word of it."""
+    text = value_in_run(place.value, messages)
+    if text is None or isinstance(text, Excerpt):
+        return text is not None
+    was = place.in_units_of_the_value(receipt.was)
+    number = to_decimal(text)
+    return was in text if number is None else to_decimal(was) == number
+
+
+def _judge_refusal(place: Place, hit: FlipVerdict, check: str) -> FlipVerdict:
+    """Judge a flip that made the test fail, and that a format's own check can notice.
+
+    The receiver may have ignored that check, so the test's failure has to name it.
+    """
+    if place.receiver == TEST and _CANNOT_UNPACK.search(hit.words):
+        return FlipVerdict(hit.now, HopVerdict.NOTICED, TEST, f"{check} refused the flip")
+    return hit
+
+
+def _shown(place: Place, became: str, receipt: Receipt) -> str:
+    """Return what a value became. If it differs in each run, also say what it was."""
+    if isinstance(place.value, VaryingValue) and became not in (CHANGED_BYTE, DAMAGED):
+        return f"{became} instead of {place.in_units_of_the_value(receipt.was) or place.text}"
+    return became
 
 
 def _has_effect(hit: FlipVerdict) -> bool:

@@ -9,7 +9,8 @@ from enum import Enum, auto
 from straybit.capture.messages import Capture, CapturedMessage
 from straybit.experiment.rerun import ServiceStates
 from straybit.follow.hops import Hop
-from straybit.follow.route import Kind, Place
+from straybit.follow.places import HopKey, Place
+from straybit.follow.route import Kind
 from straybit.quoting.complaints import Complaint
 from straybit_faults.receipt import Receipt
 
@@ -40,7 +41,7 @@ class Step:
     """One action on the hop that `place` belongs to.
 
     `route` has all places of the value that are known so far.
-    A flip changes `bit` of the place, so that the value becomes `became`.
+    `bit` is one of the place's flips. In the last baseline run, it would have left `became`.
     """
 
     place: Place
@@ -82,12 +83,12 @@ class StepObservation:
 
 @dataclass(frozen=True)
 class HopResult:
-    """The verdict on one kind of message, and the receipts of the flips that support it.
+    """The verdict on one hop, and the receipts of the flips that support it.
 
     `changes` has the changes that the flips so far have caused in other messages.
     """
 
-    kind: Kind
+    key: HopKey
     hop: Hop
     receipts: tuple[Receipt, ...]
     changes: Changes

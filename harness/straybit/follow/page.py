@@ -9,7 +9,7 @@ from markupsafe import Markup
 
 from straybit.follow.bits import MAX_FLIPS_PER_PLACE
 from straybit.follow.hops import OPEN, Hop, HopVerdict, Route
-from straybit.follow.text import describe_verdict, headline, label_of
+from straybit.follow.text import describe_unread, describe_verdict, headline, label_of
 from straybit.journal.records import Verdict
 from straybit.journal.result import RunResult
 from straybit.report.template import template
@@ -52,6 +52,7 @@ def route_html(route: Route | None, result: RunResult) -> str:
         colour=_header_verdict(route, result),
         picture="" if route is None else Markup(route_svg(route)),
         describe_verdict=describe_verdict,
+        unread=describe_unread(() if route is None else route.unread),
     )
 
 
@@ -62,6 +63,7 @@ def route_markdown(route: Route | None, result: RunResult) -> str:
         result=result,
         headline=_headline(route),
         describe_verdict=describe_verdict,
+        unread=describe_unread(() if route is None else route.unread),
     )
 
 
@@ -79,7 +81,7 @@ def _header_verdict(route: Route | None, result: RunResult) -> Verdict:
     verdicts = {hop.verdict for hop in route.hops}
     if verdicts.intersection(OPEN):
         return Verdict.NOT_MET
-    if HopVerdict.UNSEEN in verdicts and result.verdict is Verdict.MET:
+    if (HopVerdict.UNSEEN in verdicts or route.unread) and result.verdict is Verdict.MET:
         return Verdict.NO_VERDICT
     return result.verdict
 
@@ -92,7 +94,9 @@ def _stations(route: Route) -> Iterator[_Station]:
         if last_receiver not in ("", hop.sender):
             yield _Station(last_receiver, y)
             y += STATION_DISTANCE_PX // 2
-        yield _Station(hop.sender, y, hop, _shorten(label_of(hop)), _shorten(describe_verdict(hop)))
+        yield _Station(
+            hop.sender, y, hop, _shorten(label_of(hop, route)), _shorten(describe_verdict(hop))
+        )
         y += STATION_DISTANCE_PX
         last_receiver = hop.receiver
     yield _Station(last_receiver, y)

@@ -10,12 +10,15 @@ from zlib import crc32
 
 import msgspec
 
+from straybit.capture.unread import unread_in
 from straybit.experiment.model import Probe
 from straybit.follow.baseline import Baseline
 from straybit.follow.errors import TraceError
 from straybit.follow.hops import Hop, hop_of
 from straybit.follow.model import HopResult, Step
-from straybit.follow.route import Kind, Place, find_encrypted, find_places, kind_of, place_of_change
+from straybit.follow.places import HopKey, Place, find_encrypted, find_places, place_of_change
+from straybit.follow.route import kind_of
+from straybit.follow.text import describe_unread
 from straybit.quoting import gate
 from straybit.targets.compose.links import ComposeLink
 from straybit.targets.compose.traffic import TEST, link_name
@@ -26,10 +29,10 @@ MAX_HOPS = 40
 
 
 class HopPlanner:
-    """Yields a probe for each kind of message that carries a value.
+    """Yields a probe for each path in each kind of message that carries a value.
 
     `bypasses` are links without a proxy. `only` is the id of the single hop to try, if any.
-    Raises TraceError if no message has the value.
+    For `by_path`, see `find_places`. Raises TraceError if no message has the value.
     """
 
     def __init__(
@@ -39,66 +42,72 @@ class HopPlanner:
         *,
         bypasses: Sequence[ComposeLink] = (),
         only: str | None = None,
+        by_path: bool = True,
     ) -> None:
         self._value = value
         self._baseline = baseline
         self._bypasses = bypasses
         self._only = only
         self._places: list[Place] = []
-        self._first_places: dict[Kind, Place] = {}
-        self._ids: dict[Kind, str] = {}
-        for place in find_places(value, baseline.messages, baseline.idle):
+        self._first_places: dict[HopKey, Place] = {}
+        self._ids: dict[HopKey, str] = {}
+        self.unread = tuple(unread_in(baseline.runs[1:]))
+        """The traffic that may carry the value unseen."""
+        for place in find_places(value, baseline.runs, baseline.idle, by_path=by_path):
             self._add(place)
         if not self._places:
+            advice = "If it differs in each run, name its member instead, as in --follow price."
+            reasons = describe_unread(self.unread) or [advice]
             raise TraceError(
-                f"{gate.quote(value)} was not found in any message. "
-                "It may be encrypted, or differ in each run."
+                f"{gate.quote(value)} was not found in any message. {' '.join(reasons)}"
             )
 
     def __call__(self, so_far: Sequence[HopResult]) -> Iterator[Probe[Step]]:
         """Yield probes for the hops where the value is readable, then for newly revealed hops."""
         readable = list(self._first_places)
-        for kind in readable:
-            if self._ids[kind] == self._only:
-                yield self._probe(kind)
+        for key in readable:
+            if self._ids[key] == self._only:
+                yield self._probe(key)
                 return
         # A hop that is not readable can only be found again by flips on the hops before it.
-        for kind in readable:
-            yield self._probe(kind)
+        for key in readable:
+            yield self._probe(key)
 
+        known_kinds = {kind for kind, _ in readable}
         changes = list(so_far[-1].changes.items())
-        for kind, (now, was) in changes[: MAX_HOPS - len(readable)]:
-            if kind in self._first_places:
+        for kind, (now, was) in changes[: max(0, MAX_HOPS - len(readable))]:
+            if kind in known_kinds:
                 continue
             place = place_of_change(self._value, kind, now, was, self._baseline.messages)
             if place is None:
                 continue
             self._add(place)
-            yield self._probe(kind)
-            if self._ids[kind] == self._only:
+            yield self._probe(place.key)
+            if self._ids[place.key] == self._only:
                 return
         if self._only is not None:
             raise TraceError(
                 f"The hop {self._only} was not seen. Hops seen: {', '.join(self._ids.values())}"
             )
 
-    def id_of(self, kind: Kind) -> str:
-        """Return the id of the hop for a kind of message."""
-        return self._ids[kind]
+    def id_of(self, key: HopKey) -> str:
+        """Return the id of a hop."""
+        return self._ids[key]
 
     def hops(self, results: Sequence[HopResult], why_untried: str) -> list[Hop]:
         """Return all known hops in chronological order.
 
         A hop without a result has no verdict, for the reason `why_untried`.
         """
-        judged = {result.kind: result.hop for result in results}
+        judged = {result.key: result.hop for result in results}
         timed: list[tuple[float, Hop]] = []
-        for kind, place in self._first_places.items():
-            hop = judged.get(kind)
+        for key, place in self._first_places.items():
+            hop = judged.get(key)
             if hop is None:
-                hop = hop_of(kind, self._value, place.spelling.name, unseen=why_untried)
+                hop = hop_of(place.kind, self._value, place.spelling, unseen=why_untried)
                 hop = msgspec.structs.replace(hop, finished=False)
-            timed.append((place.sent.at, msgspec.structs.replace(hop, id=self._ids[kind])))
+            hop = msgspec.structs.replace(hop, id=self._ids[key], field=gate.quote(place.path))
+            timed.append((place.sent.at, hop))
         for message in find_encrypted(self._baseline.messages, self._places):
             hop = hop_of(kind_of(message), self._value, unseen="encrypted with TLS")
             timed.append((message.at, hop))
@@ -111,21 +120,21 @@ class HopPlanner:
 
     def _add(self, place: Place) -> None:
         self._places.append(place)
-        if place.kind not in self._first_places:
-            self._first_places[place.kind] = place
-            self._ids[place.kind] = self._new_id(place)
+        if place.key not in self._first_places:
+            self._first_places[place.key] = place
+            self._ids[place.key] = self._new_id(place)
 
     def _new_id(self, place: Place) -> str:
         """Return an id that is the same in the next run, even with other ports and tokens."""
         _, direction, kind, identity = place.kind
         digest = crc32(f"{direction} {kind} {gate.quote(identity)}".encode())
         plain_id = f"{place.sender}-{place.receiver}-{digest:08x}"
-        # The same message may go to two ports of one service.
+        # A message may have the value twice, or go to two ports of one service.
         twins = sum(other.startswith(plain_id) for other in self._ids.values())
         return f"{plain_id}-{twins + 1}" if twins else plain_id
 
-    def _probe(self, kind: Kind) -> Probe[Step]:
-        return Probe(TEST, Step(place=self._first_places[kind], route=tuple(self._places)))
+    def _probe(self, key: HopKey) -> Probe[Step]:
+        return Probe(TEST, Step(place=self._first_places[key], route=tuple(self._places)))
 
     def _bypass(self, link: ComposeLink) -> Hop:
         """Return a hop without a verdict for a link that has no proxy."""

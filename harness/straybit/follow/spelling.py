@@ -1,6 +1,6 @@
-"""How a value may be written in a message, and which flipped bits leave another plausible value.
+"""How a value may be written in bytes whose structure is unknown, and its plausible flips there.
 
-Pure.
+This module does no I/O.
 """
 
 from __future__ import annotations
@@ -17,13 +17,14 @@ from urllib.parse import quote, quote_plus, unquote_plus
 import msgspec
 
 from straybit_faults.aim import places_of
+from straybit_faults.values.places import PART_BYTES
 
 _NUMBER = re.compile(r"-?\d{1,18}(\.\d{1,9})?")
 
 _BINARY = {"d": "64-bit float", "f": "32-bit float", "q": "64-bit integer", "i": "32-bit integer"}
 """Codes of `struct` for numbers in messages."""
 
-EXCERPT_BYTES = 16
+EXCERPT_BYTES = PART_BYTES
 """Number of bytes by which a long value is recognised."""
 RECORDED_BYTES = 32_768
 """Number of bytes of a long value that are certainly recorded."""
@@ -49,9 +50,10 @@ class Excerpt(str):
     data: bytes
 
     @classmethod
-    def of(cls, whole: bytes) -> Excerpt:
+    def of(cls, whole: bytes, *, is_complete: bool = True) -> Excerpt:
         """Return the name of a value, with some bytes from the middle of its recorded part."""
-        found = cls(f"the upload of {len(whole):,} bytes")
+        size = f"{len(whole):,} bytes" if is_complete else f"over {len(whole) // 1000} kB"
+        found = cls(f"the upload of {size}")
         middle = min(len(whole), RECORDED_BYTES) // 2
         found.data = whole[middle : middle + EXCERPT_BYTES]
         return found

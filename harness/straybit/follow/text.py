@@ -6,9 +6,11 @@ This module does no I/O.
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 
+from straybit.capture.unread import Unread
 from straybit.follow.hops import OPEN, Hop, HopVerdict, Route
+from straybit.targets.compose.traffic import link_ends
 
 MAX_LABEL_LENGTH = 40
 
@@ -39,8 +41,8 @@ def _describe_holes(route: Route) -> str:
         where = "at least 1 hop" if len(holes) == 1 else f"at least {len(holes)} hops"
     else:
         where = _every_hop(judged) if len(holes) == judged else f"{len(holes)} of its {judged} hops"
-        if judged < len(route.hops):
-            where += " that can be seen"
+        if judged < len(route.hops) or route.unread:
+            where = _visible_hops(judged) if len(holes) == judged else f"{where} that can be seen"
             comma = ","
     if all(hop.verdict is HopVerdict.TEST for hop in holes):
         return (
@@ -53,6 +55,11 @@ def _describe_holes(route: Route) -> str:
 def _describe_protection(route: Route) -> str:
     counts = Counter(hop.verdict for hop in route.hops)
     if route.finished and counts.keys() == {HopVerdict.NOTICED}:
+        if route.unread:
+            return (
+                f"{route.value} is protected on {_visible_hops(len(route.hops))}, "
+                "but it may also travel in traffic that was not read."
+            )
         return f"{route.value} is protected on {_every_hop(len(route.hops))}."
     tally = ", ".join(
         f"{counts[verdict]} {name}"
@@ -66,17 +73,35 @@ def _every_hop(count: int) -> str:
     return "its only hop" if count == 1 else f"all {count} hops"
 
 
+def _visible_hops(count: int) -> str:
+    return "the hop that can be seen" if count == 1 else f"the {count} hops that can be seen"
+
+
+def describe_unread(unread: Iterable[Unread]) -> list[str]:
+    """Return a sentence for each kind of traffic that was not read."""
+    sentences = []
+    for traffic in unread:
+        caller, callee = link_ends(traffic.link)
+        advice = f"; {traffic.advice}" if traffic.advice else ""
+        sentences.append(f"Not read between {caller} and {callee}: {traffic.reason}{advice}.")
+    return list(dict.fromkeys(sentences))
+
+
 def format_route(route: Route) -> Iterator[str]:
     """Yield the lines of the report for a terminal."""
     yield headline(route)
     yield ""
     sender_width = max((len(hop.sender) for hop in route.hops), default=0)
     receiver_width = max((len(hop.receiver) for hop in route.hops), default=0)
-    label_width = max((len(label_of(hop)) for hop in route.hops), default=0)
+    label_width = max((len(label_of(hop, route)) for hop in route.hops), default=0)
     numbered = list(enumerate(route.hops, 1))
     for number, hop in numbered:
         ends = f"{hop.sender:<{sender_width}} -> {hop.receiver:<{receiver_width}}"
-        yield f"{number:>3}  {ends}  {label_of(hop):<{label_width}}  {describe_verdict(hop)}"
+        yield f"{number:>3}  {ends}  {label_of(hop, route):<{label_width}}  {describe_verdict(hop)}"
+
+    if route.unread:
+        yield ""
+        yield from describe_unread(route.unread)
 
     commands = [f"{number:>3}  {hop.replay}" for number, hop in numbered if hop.replay]
     if commands:
@@ -85,14 +110,21 @@ def format_route(route: Route) -> Iterator[str]:
         yield from commands
 
 
-def label_of(hop: Hop) -> str:
-    """Return the hop's message name, followed by the value's encoding unless it is plain text."""
+def label_of(hop: Hop, route: Route) -> str:
+    """Return the hop's message name.
+
+    Add the field if the message has the value twice, and the encoding unless it is plain text.
+    """
     label = hop.message
     if len(label) > MAX_LABEL_LENGTH:
         label = label[: MAX_LABEL_LENGTH - len("...")] + "..."
-    if hop.spelling in ("text", ""):
-        return label
-    return f"{label} ({hop.spelling})"
+    twins = [
+        other for other in route.hops if (other.ends, other.message) == (hop.ends, hop.message)
+    ]
+    details = [hop.field] if any(other.field != hop.field for other in twins) else []
+    if hop.spelling not in ("text", ""):
+        details.append(hop.spelling)
+    return f"{label} ({', '.join(details)})" if details else label
 
 
 def describe_hop(hop: Hop) -> str:

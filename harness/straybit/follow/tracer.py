@@ -16,13 +16,13 @@ from straybit.experiment.loop import ExperimentLimits, run_experiment
 from straybit.experiment.model import Probe
 from straybit.experiment.runner import OutOfTimeError, Runner
 from straybit.follow.baseline import IDLE_S, Baseline, record_baseline
+from straybit.follow.choice import value_called, values_of
 from straybit.follow.driver import FollowDriver, FollowNetwork
 from straybit.follow.hops import Hop, Route
 from straybit.follow.judge import MAX_UNPROTECTED_FLIPS, HopJudge
 from straybit.follow.model import HopResult, Step
 from straybit.follow.planner import HopPlanner
-from straybit.follow.route import values_of
-from straybit.quoting import gate
+from straybit.follow.value import VaryingValue
 from straybit.targets.compose.links import ComposeLink
 from straybit.targets.compose.services import ComposeServices
 from straybit.targets.compose.traffic import ComposeTraffic
@@ -66,6 +66,7 @@ class ValueTracer:
         max_unprotected: int = MAX_UNPROTECTED_FLIPS,
     ) -> None:
         self._driver = FollowDriver(runner, FollowNetwork(traffic, control=control), services)
+        self._by_path = services is None or services.proxies.aims_at_paths
         self._idle_s = idle_s
         self._max_unprotected = max_unprotected
         self.bypasses: Sequence[ComposeLink] = ()
@@ -80,12 +81,11 @@ class ValueTracer:
 
         Secrets are left out, because reports show the value.
         """
-        candidates = values_of(self.baseline.runs[1:])
-        values = [value for value in candidates if gate.mask(value) == value]
-        if not chosen:
+        runs = self.baseline.runs
+        values = [value_called(chosen, runs)] if chosen else values_of(runs)
+        if self._by_path or chosen:
             return values
-        # Prefer the recorded value: for an upload, it is an `Excerpt` with the bytes to search for.
-        return [next((value for value in values if value == chosen), chosen)]
+        return [value for value in values if not isinstance(value, VaryingValue)]
 
     def follow(
         self,
@@ -101,7 +101,9 @@ class ValueTracer:
         No flip begins after `time_s`. `only` is the id of the single hop to report a verdict on.
         """
         listener = listener or HopListener()
-        planner = HopPlanner(value, self.baseline, bypasses=self.bypasses, only=only)
+        planner = HopPlanner(
+            value, self.baseline, bypasses=self.bypasses, only=only, by_path=self._by_path
+        )
         judge = HopJudge(
             self.baseline,
             seed=seed,
@@ -113,7 +115,7 @@ class ValueTracer:
         def publish(why_untried: str = ENDED_EARLY, *, is_final: bool = False) -> list[Hop]:
             hops = planner.hops(results, why_untried)
             is_finished = is_final and all(hop.finished for hop in hops)
-            listener.route_changed(Route(str(value), tuple(hops), is_finished))
+            listener.route_changed(Route(str(value), tuple(hops), is_finished, planner.unread))
             return hops
 
         def plan(so_far: Sequence[HopResult]) -> Iterator[Probe[Step]]:
@@ -122,7 +124,7 @@ class ValueTracer:
                 yield probe
 
         def accept(result: HopResult) -> None:
-            hop_id = planner.id_of(result.kind)
+            hop_id = planner.id_of(result.key)
             if only in (None, hop_id):
                 results.append(result)
                 listener.judged(hop_id, result)

@@ -65,7 +65,7 @@ def test_two_flips_prove_a_hole(hits, verdict):
         ([UNNOTICED, TEST], "19.99 could change on all 2 hops without anybody noticing."),
         (
             [UNNOTICED, UNSEEN],
-            "19.99 could change on its only hop that can be seen, without anybody noticing.",
+            "19.99 could change on the hop that can be seen, without anybody noticing.",
         ),
         (
             [TEST, NOTICED],

@@ -18,8 +18,11 @@ from straybit.targets.compose.hints import Hints
 from straybit.targets.compose.links import ComposeLink
 from straybit.targets.compose.services import ComposeServices
 from straybit_faults.aim import places_of
+from straybit_faults.identity import matches
 from straybit_faults.receipt import Receipt
+from straybit_faults.toxics.attributes import read_attributes
 from straybit_faults.traffic import TrafficEvent
+from straybit_faults.values.flips import message_bit, ranked_flips
 from straybit_faults.wire import Direction
 
 ENCRYPTED = b"\x16\x03\x01\x00\x01\x01" + b"\x17\x03\x03\x00\x04abcd"
@@ -54,24 +57,34 @@ class Network:
             )
         )
         got = bytearray(data)
-        content, ordinals, bit = (
-            self._aim[2:] if self._aim and self._aim[:2] == (link, direction) else (None,) * 3
-        )
-        for at in (
-            at + bit // 8
-            for at in (places_of(content, data) if content else ())
-            if next(ordinals) == 0
-        ):
-            got[at] ^= 1 << bit % 8
-            offset = self._offsets[link, direction] + at
-            self._hit = (
-                time,
-                Receipt(
-                    link=link, direction=direction, offset=offset, before=data[at], after=got[at]
-                ),
-            )
+        for byte, bit, details in self._flips_in(link, direction, data):
+            got[byte] ^= 1 << bit
+            offset = self._offsets[link, direction] + byte
+            changed = {"offset": offset, "before": data[byte], "after": got[byte]}
+            self._hit = (time, Receipt(link=link, direction=direction, **changed, **details))
         self._offsets[link, direction] += len(data)
         return bytes(got)
+
+    def _flips_in(self, link, direction, data):
+        """Yield the byte and bit that the armed toxic flips in the latest message, if any."""
+        if self._aim is None or self._aim[:2] != (link, direction):
+            return
+        toxic, ordinals = self._aim[2:]
+        if toxic.content:
+            for at in places_of(toxic.content, data):
+                if next(ordinals) == 0:
+                    yield at + toxic.bit // 8, toxic.bit % 8, {}
+            return
+        message = TrafficReader().read(self._passages).messages[-1]
+        if not matches(toxic.identity or "*", message.identity):
+            return
+        for match in toxic.value_aim.select(message.data, message.leaves):
+            if next(ordinals) == 0:
+                flips = ranked_flips(message, match.leaf)
+                flip = flips[toxic.choice % len(flips)]
+                byte, bit = divmod(message_bit(message.field(match.leaf.field), flip.bit), 8)
+                texts = {"was": flip.was, "became": flip.became, "refused_by": flip.refused_by}
+                yield byte, bit, texts
 
     def post(self, link, body, target=b"/orders"):
         """Return the body that the callee gets."""
@@ -84,8 +97,9 @@ class Network:
         head = b"HTTP/1.1 200 OK\r\nContent-Length: %d\r\n\r\n" % len(body)
         return self.send(link, head + body, Direction.DOWN)[len(head) :]
 
-    def arm(self, like, content, ordinal, bit, *, control):
-        self._aim = like.link, like.direction, content, itertools.count(-ordinal), bit
+    def arm(self, like, aim):
+        toxic = read_attributes("bitflip", aim, like.direction)
+        self._aim = like.link, like.direction, toxic, itertools.count(-toxic.ordinal)
 
     def exchange(self):
         found = TrafficReader().read(self._passages)
@@ -121,7 +135,7 @@ class Services(ComposeServices):
         self.rows = set()
         self.exited = []
         self.restarted = []
-        self.proxies = SimpleNamespace(gaps=set)
+        self.proxies = SimpleNamespace(gaps=set, aims_at_paths=True)
 
     def exits(self):
         return tuple(self.exited)

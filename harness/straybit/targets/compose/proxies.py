@@ -16,6 +16,10 @@ class ApplicationProxies(Protocol):
     def server(self) -> ProxyServer:
         """The API of all links."""
 
+    @property
+    def aims_at_paths(self) -> bool:
+        """Whether a flip can be aimed at the place of a value. Otherwise it needs its bytes."""
+
     def callers(self) -> Sequence[str]:
         """Return the services that call others, each after those that it calls."""
 

@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-import base64
 import time
+from collections.abc import Mapping
+from typing import Any
 
 from straybit.capture.messages import Capture, CapturedMessage
 from straybit.capture.proxy_links import OBSERVE, ProxyLinks
@@ -76,23 +77,6 @@ class ComposeTraffic:
             events += more
         return self._links.read(events)
 
-    def arm(
-        self,
-        like: CapturedMessage,
-        content: bytes,
-        ordinal: int,
-        bit: int,
-        *,
-        control: bool = False,
-    ) -> None:
-        """Flip a bit of `content` on the link and in the direction of the message `like`.
-
-        The first `ordinal` occurrences of `content` pass unchanged.
-        """
-        aim = {
-            "find": base64.b64encode(content).decode(),
-            "ordinal": ordinal,
-            "bit": bit,
-            "control": control,
-        }
+    def arm(self, like: CapturedMessage, aim: Mapping[str, Any]) -> None:
+        """Add a `bitflip` with these attributes, on the link and in the direction of a message."""
         self._links.arm_at(like.link, like.direction, aim)

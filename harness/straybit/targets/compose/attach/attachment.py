@@ -23,6 +23,8 @@ class Attachment:
     Call `start` first, and `close` in any case. `may_damage` is as in `Hints`.
     """
 
+    aims_at_paths = True
+
     def __init__(
         self, application: ContainerGroup, image: str, may_damage: Collection[str] = ()
     ) -> None:

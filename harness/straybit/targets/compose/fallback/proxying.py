@@ -37,6 +37,7 @@ class FallbackProxies:
     application: Application
     allowlist: HostAllowlist
     recreated: Sequence[str]
+    aims_at_paths = False  # the image may be that of 0.3
 
     def callers(self) -> Sequence[str]:
         """See ApplicationProxies."""

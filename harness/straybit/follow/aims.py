@@ -1,0 +1,169 @@
+"""Aim a flip at the same place of a value in later runs; pure.
+
+A path alone is not enough where a run gets the same kind of message several times.
+A list may hold the rows of earlier runs, and a test may poll until its answer is there.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from typing import Any, NamedTuple
+
+import msgspec
+
+from straybit.capture.messages import CapturedMessage
+from straybit.capture.recording import generalise
+from straybit_faults.identity import matches
+from straybit_faults.values.places import Match, Rows, ValueAim
+from straybit_faults.wire import Direction
+
+
+class Sighting(NamedTuple):
+    """The value in a leaf of one message."""
+
+    message: CapturedMessage
+    match: Match
+
+    @property
+    def neighbours(self) -> dict[str, str]:
+        """The other values in the leaf's row."""
+        return Rows(self.message.leaves).neighbours(self.match.whole)
+
+
+class LeafAim(msgspec.Struct, frozen=True, kw_only=True):
+    """Place number `ordinal` among those that `aim` selects, in messages such as `like`.
+
+    If `skips_old_rows` is true, the rows of the latest run are left out.
+    If `follows_old_rows` is true, they look like the new row, and are counted instead.
+    """
+
+    like: CapturedMessage
+    aim: ValueAim
+    ordinal: int = 0
+    skips_old_rows: bool = False
+    follows_old_rows: bool = False
+
+    def attributes(self, latest: Sequence[CapturedMessage]) -> dict[str, Any]:
+        """Return the toxic's aim, given the latest run that had this kind of message."""
+        aim, ordinal = self.aim, self.ordinal
+        if self.skips_old_rows:
+            aim = msgspec.structs.replace(aim, skip=sorted(self.rows_in(latest)))
+        if self.follows_old_rows:
+            ordinal = len(self.select(latest))
+        message = {"wire": self.like.wire, "message": self.like.kind, "ordinal": ordinal}
+        if self._identity is not None:
+            message["identity"] = self._identity
+        return {**message, **msgspec.to_builtins(aim)}
+
+    def select(self, run: Sequence[CapturedMessage]) -> list[Sighting]:
+        """Return the places that the toxic would count in a run."""
+        return [
+            Sighting(message, match)
+            for message in self._matching(run)
+            for match in self.aim.select(message.data, message.leaves)
+        ]
+
+    def rows_in(self, run: Sequence[CapturedMessage]) -> set[int]:
+        """Return the fingerprints of all rows that have the path, whatever their value."""
+        fingerprints = set()
+        for message in self._matching(run):
+            rows = Rows(message.leaves)
+            at_path = (leaf for leaf in message.leaves if leaf.path == self.aim.path)
+            fingerprints.update(map(rows.fingerprint, at_path))
+        return fingerprints
+
+    @property
+    def _identity(self) -> str | None:
+        has_identity = self.like.identity != self.like.kind
+        return generalise(self.like.identity) if has_identity else None
+
+    def _matching(self, run: Sequence[CapturedMessage]) -> Iterator[CapturedMessage]:
+        stream = (self.like.link, self.like.direction, self.like.kind)
+        for message in run:
+            is_same_stream = (message.link, message.direction, message.kind) == stream
+            if is_same_stream and matches(self._identity or "*", message.identity):
+                yield message
+
+
+class RunSightings(NamedTuple):
+    """All messages of a baseline run, and the places of the value at one path in one kind."""
+
+    messages: Sequence[CapturedMessage]
+    sightings: Sequence[Sighting]
+
+
+def choose_aims(
+    previous: RunSightings, last: RunSightings, *, equals: str | None
+) -> Iterator[tuple[Sighting, LeafAim]]:
+    """Yield places of the last baseline run with their aims, the most important one first.
+
+    `equals` is the value, if it is the same in every run.
+    """
+    first = last.sightings[0]
+    word = first.match.word if equals is None else None
+    plain = LeafAim(
+        like=first.message,
+        aim=ValueAim(
+            path=first.match.whole.path, equals=equals, word=word, start=first.match.start
+        ),
+    )
+    old_rows = plain.rows_in(previous.messages)
+    has_leftovers = bool(old_rows & plain.rows_in(last.messages))
+    if has_leftovers and (new := _in_new_rows(last.sightings, old_rows)):
+        without_old = _with(plain, skip=list(old_rows))
+        for sighting in new:
+            ordinal = _ordinal(without_old, sighting, last.messages)
+            yield sighting, msgspec.structs.replace(plain, ordinal=ordinal, skips_old_rows=True)
+        return
+
+    others = last.sightings
+    if len(others) > 1 and first.message.direction is Direction.DOWN:
+        *others, final = last.sightings
+        has_grown = has_leftovers and len(last.sightings) > len(previous.sightings)
+        if where := _signs_of_the_last_poll(previous.sightings, last.sightings):
+            yield final, _counted(_with(plain, where=where), final, last.messages)
+        elif has_grown and final.match.whole.row:
+            yield final, msgspec.structs.replace(plain, follows_old_rows=True)
+        else:
+            yield final, _counted(plain, final, last.messages)
+    for sighting in others:
+        yield sighting, _counted(plain, sighting, last.messages)
+
+
+def _in_new_rows(sightings: Sequence[Sighting], old_rows: set[int]) -> list[Sighting]:
+    rows = {id(sighting.message): sighting.message for sighting in sightings}
+    by_message = {key: Rows(message.leaves) for key, message in rows.items()}
+    return [
+        sighting
+        for sighting in sightings
+        if by_message[id(sighting.message)].fingerprint(sighting.match.whole) not in old_rows
+    ]
+
+
+def _signs_of_the_last_poll(
+    previous: Sequence[Sighting], last: Sequence[Sighting]
+) -> dict[str, str]:
+    """Return the values, such as a status, that only the last answer has in both runs."""
+    if not previous:
+        return {}
+    constant = last[-1].neighbours.items() & previous[-1].neighbours.items()
+    return dict(constant - last[-2].neighbours.items())
+
+
+def _with(leaf_aim: LeafAim, **changes: object) -> LeafAim:
+    return msgspec.structs.replace(leaf_aim, aim=msgspec.structs.replace(leaf_aim.aim, **changes))
+
+
+def _counted(aim: LeafAim, sighting: Sighting, run: Sequence[CapturedMessage]) -> LeafAim:
+    return msgspec.structs.replace(aim, ordinal=_ordinal(aim, sighting, run))
+
+
+def _ordinal(aim: LeafAim, sighting: Sighting, run: Sequence[CapturedMessage]) -> int:
+    """Return how many places the toxic counts before this one."""
+    in_same_leaf = [
+        (number, other.match.word)
+        for number, other in enumerate(aim.select(run))
+        if other.match.whole is sighting.match.whole
+    ]
+    exact = [number for number, word in in_same_leaf if word == sighting.match.word]
+    return next(iter(exact or [number for number, _ in in_same_leaf]), 0)

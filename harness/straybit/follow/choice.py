@@ -1,0 +1,155 @@
+"""Choose the value to follow: what the test sends, and what gets furthest; pure."""
+
+from __future__ import annotations
+
+import re
+from collections import Counter
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+from enum import IntEnum
+
+from straybit.capture.logins import Conversations
+from straybit.capture.messages import Capture, CapturedMessage, is_setup
+from straybit.follow.route import Kind, kind_of
+from straybit.follow.spelling import Excerpt
+from straybit.follow.value import VaryingValue, find_matches, kinds_with, text_of, value_in_run
+from straybit.quoting import gate
+from straybit.targets.compose.traffic import TEST, ends_of, link_ends
+from straybit_faults.values import Leaf
+
+MIN_VALUE_LENGTH = 2
+MAX_CANDIDATES = 100
+"""Number of values whose routes are compared. Those of the best sorts are taken."""
+
+_SECRET = re.compile(r"pass|secret|token|auth(?!or)|cookie|session|credential|api.?key|csrf", re.I)
+"""Names of values that are never followed by default, since reports show the value."""
+_LOGIN_NAME = re.compile(r"user|login|email|client|grant|scope", re.I)
+_NOT_DATA = re.compile(
+    r"(?:^|[._])(?:status|(?:status_?)?code|ok|success|result|version|jsonrpc|method|operation_?name"
+    r"|page|per_page|limit|offset|sort|format|lang|locale|timeout|count|entry_id|field_name|channel"
+    r"|set_config)$",
+    re.I,
+)
+_STATUS = re.compile(r"ok|success|true|false|done|error|null|none", re.I)
+_AMOUNT = re.compile(r"price|amount|total|cents|balance|cost|fee|salary", re.I)
+_ID_OR_TIME = re.compile(r"(?:^|[._])(?i:id|uuid|ref|nonce|time|timestamp|ts|at)$|[a-z](?:Id|At)$")
+_GENERATED = re.compile(r"(?=.*\d)[\da-f-]{16,}|\d{4}-\d\d-\d\d.*|1\d{9}(?:\d{3}|\.\d+)?", re.I)
+
+
+class _Sort(IntEnum):
+    """Sorts of values, the most interesting one first."""
+
+    AMOUNT = 0
+    TEXT = 1
+    INTEGER = 2
+    UPLOAD = 3
+    ID = 4
+
+
+@dataclass(frozen=True)
+class _Candidate:
+    """A value, and the leaf of the last baseline run in which it was found."""
+
+    value: str
+    message: CapturedMessage
+    leaf: Leaf
+
+    @property
+    def sort(self) -> _Sort:
+        leaf = self.leaf
+        if isinstance(text_of(self.message, leaf), Excerpt):
+            return _Sort.UPLOAD
+        if leaf.type in ("uuid", "time") or _ID_OR_TIME.search(leaf.name):
+            return _Sort.ID
+        if _GENERATED.fullmatch(leaf.text):
+            return _Sort.ID
+        if leaf.type != "number":
+            return _Sort.TEXT
+        is_amount = not leaf.text.lstrip("-").isdigit() or _AMOUNT.search(leaf.name)
+        return _Sort.AMOUNT if is_amount else _Sort.INTEGER
+
+
+def values_of(runs: Sequence[Capture]) -> list[str]:
+    """Return the values that can be followed in these baseline runs, the best one first.
+
+    They are those that the test sends, or else those that it gets, if it sends no data.
+    """
+    logins = Conversations(runs)
+    messages = runs[-1].messages
+    candidates = [
+        candidate
+        for candidate in _candidates(runs, [one for one in messages if TEST in ends_of(one)])
+        if _is_data(candidate, logins)
+    ]
+    sent = [candidate for candidate in candidates if ends_of(candidate.message)[0] == TEST]
+    sends_data = any(candidate.sort < _Sort.ID for candidate in sent)
+    chosen = sorted(sent if sends_data else candidates, key=lambda candidate: candidate.sort)
+
+    def rank(candidate: _Candidate) -> tuple[int, ...]:
+        kinds = kinds_with(candidate.value, messages)
+        services = {name for link, *_ in kinds for name in link_ends(link)}
+        stays = (len(kinds) < 2, candidate.sort is _Sort.ID, len(services) <= 2)
+        return *stays, candidate.sort, -len(services), -len(kinds)
+
+    ranked = sorted(chosen[:MAX_CANDIDATES], key=rank)
+    return list(dict.fromkeys(candidate.value for candidate in ranked))
+
+
+def value_called(name: str, runs: Sequence[Capture]) -> str:
+    """Return the value that `--follow NAME` means: that text if a value has it, else a member."""
+    messages = [message for message in runs[-1].messages if not is_setup(message)]
+    for message in messages:
+        # The names of the members of a Redis hash are values, too.
+        whole_values = (one.leaf for one in find_matches(name, message) if one.word is None)
+        if any((message.wire, leaf.name) != ("resp", "name") for leaf in whole_values):
+            return name
+    messages.sort(key=lambda message: (ends_of(message)[0] != TEST, TEST not in ends_of(message)))
+    for candidate in _candidates(runs, messages):
+        leaf = candidate.leaf
+        if name in (candidate.value, leaf.name, leaf.name.rpartition(".")[2], leaf.path):
+            return candidate.value
+    return name
+
+
+def _candidates(
+    runs: Sequence[Capture], messages: Sequence[CapturedMessage]
+) -> Iterator[_Candidate]:
+    """Yield the values in some messages of the last run that the run before it has as well."""
+    earlier: dict[tuple[Kind, str], list[str]] = {}
+    for message in runs[-2].messages:
+        for leaf in message.leaves:
+            earlier.setdefault((kind_of(message), leaf.path), []).append(leaf.text)
+    constants = {text for texts in earlier.values() for text in texts}
+
+    counts: Counter[tuple[Kind, str]] = Counter()
+    for message in messages:
+        for leaf in message.leaves:
+            spot = (kind_of(message), leaf.path)
+            index = counts[spot]
+            counts[spot] += 1
+            text = text_of(message, leaf)
+            if leaf.text in earlier.get(spot, constants):
+                yield _Candidate(text, message, leaf)
+            elif index < len(earlier.get(spot, ())):
+                varying = VaryingValue.at(leaf.name, *spot, index)
+                before = value_in_run(varying, runs[-2].messages)
+                if isinstance(text, Excerpt) and text == before:  # uploads of the same size
+                    varying = VaryingValue.at(text, *spot, index)
+                yield _Candidate(varying, message, leaf)
+
+
+def _is_data(candidate: _Candidate, logins: Conversations) -> bool:
+    """Return whether a value is the application's data, and may be shown."""
+    message, leaf = candidate.message, candidate.leaf
+    is_outside_data = leaf.field.startswith("header.") or leaf.path == "target"
+    if is_outside_data or is_setup(message) or len(leaf.text) < MIN_VALUE_LENGTH:
+        return False
+    if leaf.type == "bytes" and candidate.sort is not _Sort.UPLOAD:
+        return False
+    if logins.is_login(message) and candidate.sort is not _Sort.AMOUNT:
+        return False
+    if _SECRET.search(leaf.path) or gate.mask(leaf.text) != leaf.text:
+        return False
+    if _LOGIN_NAME.search(leaf.name) and any("pass" in one.name.lower() for one in message.leaves):
+        return False
+    return not _NOT_DATA.search(leaf.name) and not _STATUS.fullmatch(leaf.text)

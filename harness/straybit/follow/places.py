@@ -1,0 +1,302 @@
+"""The places of a value in the baseline runs, at which bits can be flipped; pure."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterable, Iterator, Sequence
+from decimal import Decimal
+from itertools import islice
+from math import inf
+
+import msgspec
+
+from straybit.capture.logins import Conversations
+from straybit.capture.messages import Capture, CapturedMessage, is_setup
+from straybit.follow.aims import LeafAim, RunSightings, Sighting, choose_aims
+from straybit.follow.route import Kind, holds_data, kind_of
+from straybit.follow.spelling import Excerpt, Spelling, find_value, plausible_flips
+from straybit.follow.value import (
+    VaryingValue,
+    find_matches,
+    find_outside_leaves,
+    kinds_with,
+    value_in_run,
+)
+from straybit.targets.compose.traffic import TEST, ends_of
+from straybit_faults.aim import places_of
+from straybit_faults.values import about_wire, ranked_flips
+from straybit_faults.values.flips import to_decimal
+from straybit_faults.values.places import Match
+from straybit_faults.values.scalars import SCALARS
+from straybit_faults.values.text import ESCAPES
+
+MAX_PLACES_PER_HOP = 3
+MAX_HOPS_PER_KIND = 3
+"""A hop is one path in one kind of message."""
+
+UNKNOWN = "in another form"
+"""The name of the spelling of a value that cannot be read, such as an encrypted one."""
+
+HopKey = tuple[Kind, str]
+"""A kind of message, and the value's path in it. The path is empty if it is unknown."""
+
+
+class ContentAim(msgspec.Struct, frozen=True):
+    """The bytes `data`, after `ordinal` earlier places with them in that direction of the link."""
+
+    data: bytes
+    ordinal: int
+
+
+class Place(msgspec.Struct, frozen=True, kw_only=True):
+    """The value in one message of the last baseline run, where it is `text`.
+
+    `flips` has the plausible flips, each with the value that it leaves. A flip is a `choice`
+    for a `LeafAim`, and a bit for a `ContentAim`. If there are none, `obstacle` says why.
+    `spelling` names the encoding. `scale` is as in `Match`.
+    """
+
+    value: str
+    text: str
+    sent: CapturedMessage
+    path: str = ""
+    spelling: str
+    aim: LeafAim | ContentAim
+    flips: tuple[tuple[int, str], ...]
+    scale: Decimal = Decimal(1)
+    obstacle: str = "no flip leaves a plausible value"
+
+    @property
+    def kind(self) -> Kind:
+        """Identifies the message in other runs."""
+        return kind_of(self.sent)
+
+    @property
+    def key(self) -> HopKey:
+        """Identifies the hop."""
+        return self.kind, self.path
+
+    @property
+    def sender(self) -> str:
+        """Return the service that sends the message."""
+        return ends_of(self.sent)[0]
+
+    @property
+    def receiver(self) -> str:
+        """Return the service that receives the message."""
+        return ends_of(self.sent)[1]
+
+    def in_units_of_the_value(self, text: str) -> str:
+        """Convert what stands in this place, which may be cents, to the units of the value."""
+        number = to_decimal(text)
+        if number is None or self.scale == 1:
+            return text
+        return str(number.scaleb(-self.scale.adjusted()))
+
+
+def find_places(
+    value: str,
+    runs: Sequence[Capture],
+    idle: Sequence[CapturedMessage] = (),
+    *,
+    by_path: bool = True,
+) -> list[Place]:
+    """Return the places of a value in the last of the baseline runs, the first few for each hop.
+
+    Kinds of messages that have the value although no test runs, as those of `idle`, are left out.
+    Without `by_path`, only places that can be found by their bytes are returned.
+    """
+    messages = runs[-1].messages
+    text = value_in_run(value, messages)
+    if not text:
+        return []
+    background = kinds_with(value, idle)
+    wanted = [sent for sent in messages if kind_of(sent) not in background and not is_setup(sent)]
+
+    places = list(_places_in_leaves(value, text, runs, wanted)) if by_path else []
+    with_leaves = {place.kind for place in places}
+    others = [sent for sent in wanted if kind_of(sent) not in with_leaves]
+    places += _places_by_spelling(value, text, messages, others, by_path=by_path)
+    places.sort(key=lambda place: place.sent.at)
+
+    logins = Conversations(runs)
+    is_amount = to_decimal(text) is not None and not text.isdigit()
+    return [
+        _without_flips(place, "it may be part of a login")
+        if logins.is_login(place.sent) and not is_amount
+        else place
+        for place in places
+    ]
+
+
+def _without_flips(place: Place, obstacle: str) -> Place:
+    return msgspec.structs.replace(place, flips=(), obstacle=obstacle)
+
+
+# -- in leaves -------------------------------------------------------------------------------------
+
+
+def _places_in_leaves(
+    value: str, text: str, runs: Sequence[Capture], wanted: Sequence[CapturedMessage]
+) -> Iterator[Place]:
+    earlier_messages = runs[-2].messages
+    earlier = _sightings(value_in_run(value, earlier_messages), earlier_messages)
+    earlier_keys = {(kind_of(one), leaf.path) for one in earlier_messages for leaf in one.leaves}
+    is_constant_text = not isinstance(value, VaryingValue | Excerpt)
+
+    hops_of_kind: dict[Kind, int] = defaultdict(int)
+    for key, sightings in _sightings(text, wanted).items():
+        is_coincidence = key in earlier_keys and key not in earlier
+        if is_coincidence or hops_of_kind[key[0]] == MAX_HOPS_PER_KIND:
+            continue
+        hops_of_kind[key[0]] += 1
+        aims = choose_aims(
+            RunSightings(earlier_messages, earlier.get(key, ())),
+            RunSightings(runs[-1].messages, sightings),
+            equals=text if is_constant_text else None,
+        )
+        for sighting, aim in islice(aims, MAX_PLACES_PER_HOP):
+            yield _place_in_leaf(value, text, sighting, aim)
+
+
+def _sightings(
+    text: str | None, messages: Iterable[CapturedMessage]
+) -> dict[HopKey, list[Sighting]]:
+    sightings: dict[HopKey, list[Sighting]] = defaultdict(list)
+    for message in messages:
+        for match in find_matches(text, message) if text else ():
+            sightings[kind_of(message), match.whole.path].append(Sighting(message, match))
+    return sightings
+
+
+def _place_in_leaf(value: str, text: str, sighting: Sighting, aim: LeafAim) -> Place:
+    message, match = sighting
+    flips = ranked_flips(message, match.leaf)
+    # Count the small changes from the end, because another run's value has more or fewer flips.
+    half = (len(flips) + 1) // 2
+    choices = [*range(half), *range(half - len(flips), 0)]
+    return Place(
+        value=value,
+        text=text,
+        sent=message,
+        path=match.whole.path,
+        spelling=_spelling_of(match),
+        aim=aim,
+        flips=tuple((choice, flips[choice].became) for choice in choices),
+        scale=match.scale,
+    )
+
+
+def _spelling_of(match: Match) -> str:
+    layers = [step.layer for step in match.leaf.steps if step.layer not in (*ESCAPES, "mask")]
+    if match.leaf.encoding in SCALARS:
+        layers.append("binary")
+    if match.scale > 1:
+        layers.append("cents")
+    return ", ".join(layers) or "text"
+
+
+# -- by their bytes --------------------------------------------------------------------------------
+
+
+def _places_by_spelling(
+    value: str,
+    text: str,
+    messages: Sequence[CapturedMessage],
+    wanted: Iterable[CapturedMessage],
+    *,
+    by_path: bool,
+) -> list[Place]:
+    """All places in one kind of message must have the same spelling: 1999 may be a year."""
+    places: dict[Kind, list[Place]] = defaultdict(list)
+    for sent in wanted:
+        found = find_outside_leaves(text, sent) if by_path else find_value(text, sent.data)
+        for at, spelling in found:
+            same = places[kind_of(sent)]
+            is_wanted = len(same) < MAX_PLACES_PER_HOP and holds_data(sent, at)
+            if is_wanted and all(other.spelling == spelling.name for other in same):
+                same.append(_place_at(value, text, sent, at, spelling, messages))
+    return [place for same in places.values() for place in same]
+
+
+def _place_at(
+    value: str,
+    text: str,
+    sent: CapturedMessage,
+    at: int,
+    spelling: Spelling,
+    messages: Sequence[CapturedMessage],
+) -> Place:
+    place = Place(
+        value=value,
+        text=text,
+        sent=sent,
+        spelling=spelling.name,
+        aim=_content_aim(spelling.data, sent, at, messages),
+        flips=tuple(plausible_flips(text, spelling)),
+    )
+    if isinstance(value, VaryingValue):
+        return _without_flips(place, "the value differs in each run, and its place is not known")
+    return place
+
+
+def place_of_change(
+    value: str, kind: Kind, now: bytes, was: bytes, messages: Sequence[CapturedMessage]
+) -> Place | None:
+    """Return the place of a value that is known only because these bytes changed after a flip."""
+    pairs = enumerate(zip(was, now, strict=False))
+    first = next((at for at, (one, other) in pairs if one != other), 0)
+    data = was[max(0, first - 2) : first + 8]
+    for sent in messages:
+        at = sent.data.find(data) if kind_of(sent) == kind else -1
+        if at >= 0 and len(data) > 2:
+            bits = [8 * byte + bit for bit in (0, 2, 1) for byte in range(2, len(data))]
+            return Place(
+                value=value,
+                text=value_in_run(value, messages) or value,
+                sent=sent,
+                spelling=UNKNOWN,
+                aim=_content_aim(data, sent, at, messages),
+                flips=tuple((bit, "another value") for bit in bits),
+            )
+    return None
+
+
+def _content_aim(
+    data: bytes, sent: CapturedMessage, at: int, messages: Iterable[CapturedMessage]
+) -> ContentAim:
+    ordinal = sum(place < at for place in places_of(data, sent.data))
+    for earlier in messages:
+        if earlier is sent:
+            break
+        if (earlier.link, earlier.direction) == (sent.link, sent.direction):
+            ordinal += len(list(places_of(data, earlier.data)))
+    return ContentAim(data, ordinal)
+
+
+def find_encrypted(
+    messages: Iterable[CapturedMessage], places: Sequence[Place]
+) -> Iterator[CapturedMessage]:
+    """Yield a message of each encrypted link that the value probably takes.
+
+    A service probably passes the value on
+    if it received the value more recently than the receiver did,
+    and from another service.
+    If the test never sends the value unencrypted, assume that it had it from the start.
+    """
+    is_clear = any(place.sender == TEST for place in places)
+    got = {} if is_clear else {TEST: (0.0, "")}  # when each service got it, and from whom
+    kinds = {place.kind for place in places}
+    for sent in messages:
+        sender, receiver = ends_of(sent)
+        is_dark = sent.kind in about_wire(sent.wire).opaque
+        if (
+            is_dark
+            and sender in got
+            and got[sender][1] != receiver
+            and got[sender] > got.get(receiver, (-inf, ""))
+        ):
+            yield sent
+        elif kind_of(sent) not in kinds:
+            continue
+        got[receiver] = (sent.at, sender)

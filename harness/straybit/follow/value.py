@@ -1,0 +1,116 @@
+"""The value that is followed, and where a message has it; pure.
+
+A value is a text such as `19.99`, an `Excerpt` of an upload, or a `VaryingValue`.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterable, Iterator, Sequence
+
+from straybit.capture.logins import UNKNOWN as UNKNOWN_WIRE
+from straybit.capture.messages import CapturedMessage
+from straybit.follow.route import Kind, holds_data, kind_of
+from straybit.follow.spelling import EXCERPT_BYTES, Excerpt, Spelling, find_value
+from straybit_faults.values import Leaf
+from straybit_faults.values.places import Match, find_equal, part_of
+
+MAX_TEXT_LENGTH = 200
+"""A longer value is recognised by an excerpt."""
+
+
+class VaryingValue(str):
+    """A value that differs in each run, by the name under which it is shown.
+
+    In each run, it is the leaf with `path` and number `index_at_path` in the messages of `kind`.
+    """
+
+    kind: Kind
+    path: str
+    index_at_path: int
+
+    @classmethod
+    def at(cls, name: str, kind: Kind, path: str, index: int) -> VaryingValue:
+        """Return the value at this place."""
+        value = cls(name)
+        value.kind, value.path, value.index_at_path = kind, path, index
+        return value
+
+
+def text_of(message: CapturedMessage, leaf: Leaf) -> str:
+    """Return a leaf as a value that can be searched for."""
+    raw = leaf.bytes_in(message.data)
+    is_long = (
+        len(raw) >= 2 * EXCERPT_BYTES if leaf.type == "bytes" else len(leaf.text) > MAX_TEXT_LENGTH
+    )
+    if not is_long:
+        return leaf.text
+    return Excerpt.of(raw, is_complete=message.is_complete)
+
+
+def value_in_run(value: str, messages: Iterable[CapturedMessage]) -> str | None:
+    """Return what a value is in the run with these messages; None if it was not sent."""
+    if not isinstance(value, VaryingValue):
+        return value
+    same_kind = (message for message in messages if kind_of(message) == value.kind)
+    at_path = [(one, leaf) for one in same_kind for leaf in one.leaves if leaf.path == value.path]
+    return text_of(*at_path[value.index_at_path]) if value.index_at_path < len(at_path) else None
+
+
+def find_matches(value: str, message: CapturedMessage) -> list[Match]:
+    """Return the leaves of a message that hold a value of its run."""
+    if not isinstance(value, Excerpt):
+        return find_equal(message.data, message.leaves, value)
+    matches = []
+    for leaf in message.leaves:
+        start = leaf.bytes_in(message.data).find(value.data)
+        if start >= 0 and (part := part_of(message.data, leaf, start)):
+            matches.append(Match(part, leaf, start=start))
+    return matches
+
+
+def find_outside_leaves(value: str, message: CapturedMessage) -> Iterator[tuple[int, Spelling]]:
+    """Yield the places of a value in bytes whose structure is unknown, by their spelling."""
+    for at, spelling in find_value(value, message.data):
+        stop = at + len(spelling.data)
+        around = [
+            leaf for leaf in message.leaves if leaf.at <= at and stop <= leaf.at + leaf.length
+        ]
+        if any(leaf.steps for leaf in around) or _is_inside_word(message.data, at, spelling):
+            continue
+        if isinstance(value, Excerpt):
+            is_hidden = not around
+        elif around:
+            is_hidden = around[0].type == "bytes" or spelling.name == "base64"
+        else:
+            is_hidden = message.wire == UNKNOWN_WIRE or _is_in_field_without_leaves(message, at)
+        if is_hidden and holds_data(message, at):
+            yield at, spelling
+
+
+def _is_inside_word(data: bytes, at: int, spelling: Spelling) -> bool:
+    """Return whether letters continue a text. In binary data, one letter may be a length."""
+    if spelling.name != "text" or not spelling.data[:1].isalpha():
+        return False
+    stop = at + len(spelling.data)
+    neighbours = (data[max(0, at - 2) : at], data[stop : stop + 2])
+    return any(len(letters) == 2 and letters.isalpha() for letters in neighbours)
+
+
+def _is_in_field_without_leaves(message: CapturedMessage, at: int) -> bool:
+    with_leaves = {leaf.field for leaf in message.leaves}
+    for field in message.fields:
+        if field.at <= at < field.at + message.size_of(field):
+            return field.name not in with_leaves and not field.name.startswith("header.")
+    return not message.fields
+
+
+def kinds_with(value: str, messages: Sequence[CapturedMessage]) -> Counter[Kind]:
+    """Count the places of a value in the messages of one run, by kind of message."""
+    text = value_in_run(value, messages)
+    counts: Counter[Kind] = Counter()
+    for message in messages if text else ():
+        assert text is not None
+        if places := [*find_matches(text, message), *find_outside_leaves(text, message)]:
+            counts[kind_of(message)] += len(places)
+    return counts
