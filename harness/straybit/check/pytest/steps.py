@@ -5,6 +5,7 @@ from __future__ import annotations
 import signal
 from collections.abc import Callable
 from contextlib import suppress
+from functools import cached_property
 from typing import Any, Literal
 
 import pytest
@@ -37,8 +38,11 @@ class TestSteps:
         self.item: Any = None  # a pytest.Item, of which private attributes are used as well
         self.source: Source | None = None
         self.insight = CallTracer()
-        self._chosen_flip = ChosenFlip(session.config.stash[NETWORK].links.server)
         session.config.pluginmanager.register(self.insight, "straybit-insight")
+
+    @cached_property
+    def _chosen_flip(self) -> ChosenFlip:
+        return ChosenFlip(self.session.config.stash[NETWORK].links.server)
 
     def watch(self, damage: WatchedDamage, ignores_flip: bool, traces_calls: bool) -> None:
         """Watch a damaged value until the next `watch`; see `CallTracer.begin`."""
