@@ -13,8 +13,8 @@ from servers import program
 
 HERE = Path(__file__).parent
 
-RUN_TIMEOUT_S = 90
-"""How long a client may take. The slowest needs 2 s on an idle machine."""
+RUN_TIMEOUT_S = 120
+"""How long a command may take. On an idle machine, a client needs up to 2 s, and `follow` 7 s."""
 
 
 @dataclass(frozen=True)

@@ -1,5 +1,6 @@
 """The table in docs/clients.md, against real servers and clients with their default settings."""
 
+import json
 import re
 import sys
 from contextlib import closing
@@ -81,6 +82,13 @@ def find_amount(capture, amount, direction, identity):
     pytest.fail(f"{amount} is not in the {COLUMNS[direction]} {identity}, which has {seen}")
 
 
+def follow(name, address, out):
+    """Run `straybit follow` on a client, without telling it which value to follow."""
+    client = CLIENTS[name]
+    options = ["--through", client.variable, "--out", str(out), "--json"]
+    return client.run(address, STRAYBIT, "follow", *options, "--")
+
+
 @pytest.fixture
 def links():
     with closing(ProxyProcess()) as proxy:
@@ -135,3 +143,25 @@ def test_the_advice_for_tls_names_the_setting_that_works(name, request, links):
     (unread,) = unread_in([links.exchange(since=0)])
     assert "TLS" in unread.reason
     assert TLS_SETTINGS[name] in unread.advice.split()
+
+
+def test_follow_prints_the_advice_for_tls(request, tmp_path):
+    """If the client chooses TLS, there is no verdict, and the error names the setting."""
+    run = follow("pgx", default_address(request, "pgx"), tmp_path)
+    assert run.returncode == 2
+    assert TLS_SETTINGS["pgx"] in run.stderr.split()
+
+
+@pytest.mark.parametrize("name", ["pgx", "go-sql-driver"])  # they start fastest
+def test_follow_chooses_the_random_amount(name, request, tmp_path):
+    """Both hops are open, and each shows two numbers."""
+    run = follow(name, without_tls(name, default_address(request, name)), tmp_path)
+    assert run.returncode == 0, run.stderr
+
+    hops = json.loads(run.stdout)["hops"]
+    messages = [promised(name, direction)[0] for direction in COLUMNS]
+    assert [hop["message"] for hop in hops] == messages
+    for hop in hops:
+        assert (hop["field"], hop["verdict"]) == ("price", "unnoticed")
+        became, was = map(Decimal, hop["became"].split(" instead of "))
+        assert became != was
