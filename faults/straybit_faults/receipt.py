@@ -31,7 +31,7 @@ class Receipt(msgspec.Struct, kw_only=True):
     `flip` is the flip id of exactly this change, also if the toxic chose it at random.
     Otherwise it is the id that the
     toxic was given, if any:
-    without a link, and for changes such as latency or several bits by offset.
+    without a link, and for changes such as latency, several bits by offset, or a flip by value.
     `crc` is the CRC32C of the whole message as sent, in hex;
     None if the proxy did not hold the complete message.
     `context` is hex of up to 32 bytes around the change as sent,

@@ -280,11 +280,7 @@ def test_tests_that_allow_no_answer_are_refused_and_the_application_stays(applic
     )
     tests = {
         "Make it pass every time": ["sh", "-c", f"! rmdir {tmp_path}/odd && mkdir {tmp_path}/odd"],
-        "Choose one with --follow": [
-            sys.executable,
-            "-c",
-            call % ("orders", "b'{\"price\": %d}' % os.getpid()"),
-        ],
+        "Choose one with --follow": [sys.executable, "-c", call % ("health", None)],
     }
     for message, test in tests.items():
         assert message in refusal(env, test=test)

@@ -9,7 +9,7 @@ import msgspec
 _LENGTH_BYTES = 4
 
 
-class Call(msgspec.Struct, frozen=True, tag=True):
+class HubCall(msgspec.Struct, frozen=True, tag=True):
     """A call of a sidecar's method, or of the hub's if `sidecar` is empty."""
 
     id: int
@@ -18,7 +18,7 @@ class Call(msgspec.Struct, frozen=True, tag=True):
     arguments: tuple[Any, ...] = ()
 
 
-class Reply(msgspec.Struct, frozen=True, tag=True):
+class HubReply(msgspec.Struct, frozen=True, tag=True):
     """The result of the call with this `id`, or the reason why it failed."""
 
     id: int
@@ -37,7 +37,7 @@ class Attached(msgspec.Struct, frozen=True, tag=True):
     error: str = ""
 
 
-class Route(msgspec.Struct, frozen=True, tag=True):
+class IncomingRoute(msgspec.Struct, frozen=True, tag=True):
     """Connections from the address `caller` to a port behind a sidecar.
 
     The hub sends a route whose link it does not know, and holds its connections until it is told.
@@ -54,7 +54,7 @@ class Lost(msgspec.Struct, frozen=True, tag=True):
     sidecar: str
 
 
-Frame = Call | Reply | Attached | Route | Lost
+Frame = HubCall | HubReply | Attached | IncomingRoute | Lost
 _DECODER: msgspec.msgpack.Decoder[Frame] = msgspec.msgpack.Decoder(Frame)
 
 

@@ -24,11 +24,11 @@ import msgspec
 
 from straybit_faults.attach.frames import (
     Attached,
-    Call,
     Frame,
+    HubCall,
+    HubReply,
+    IncomingRoute,
     Lost,
-    Reply,
-    Route,
     read_frame,
     write_frame,
 )
@@ -73,8 +73,8 @@ class Hub:
         self._loop = server.loop
         self._send = send
         self._sidecars: list[_Sidecar] = []
-        self._links: dict[Route, str] = {}
-        self._held: dict[Route, list[SocketPair]] = {}
+        self._links: dict[IncomingRoute, str] = {}
+        self._held: dict[IncomingRoute, list[SocketPair]] = {}
         self._is_stopping = False
         self._listener = socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET)
         self._listener.bind(HUB_SOCKET)
@@ -124,10 +124,10 @@ class Hub:
                 self._send(Attached(packet["name"], error=packet["error"]))
             case "reply":
                 sidecar.unanswered.discard(packet["id"])
-                self._send(Reply(packet["id"], packet.get("result"), packet.get("error", "")))
+                self._send(HubReply(packet["id"], packet.get("result"), packet.get("error", "")))
             case "connection":
                 client, service = (socket.socket(fileno=fd) for fd in fds)
-                route = Route(sidecar.name, packet["caller"], packet["port"])
+                route = IncomingRoute(sidecar.name, packet["caller"], packet["port"])
                 self._dispatch(route, (client, service))
 
     def _release(self, sidecar: _Sidecar) -> None:
@@ -150,7 +150,7 @@ class Hub:
             self._send(Lost(sidecar.name))
             self.stop()
         for id in sidecar.unanswered:
-            self._send(Reply(id, error="its sidecar has exited"))
+            self._send(HubReply(id, error="its sidecar has exited"))
 
         later = time.monotonic() + LINGER_S
         if sidecar.owner_fd is not None:
@@ -163,7 +163,7 @@ class Hub:
 
     # -- connections -------------------------------------------------------------------------------
 
-    def _dispatch(self, route: Route, pair: SocketPair) -> None:
+    def _dispatch(self, route: IncomingRoute, pair: SocketPair) -> None:
         if route not in self._links:
             if route not in self._held:
                 self._send(route)
@@ -186,14 +186,14 @@ class Hub:
 
     # -- calls -------------------------------------------------------------------------------------
 
-    def answer(self, call: Call) -> None:
+    def answer(self, call: HubCall) -> None:
         """Answer a call, or pass it on to its sidecar."""
         if not call.sidecar:
-            self._send(Reply(call.id, getattr(self, f"_do_{call.method}")(*call.arguments)))
+            self._send(HubReply(call.id, getattr(self, f"_do_{call.method}")(*call.arguments)))
             return
         sidecar = self._find(call.sidecar)
         if sidecar is None or sidecar.is_released:
-            self._send(Reply(call.id, error="its sidecar has exited"))
+            self._send(HubReply(call.id, error="its sidecar has exited"))
             return
         sidecar.unanswered.add(call.id)
         with suppress(ConnectionError):  # `_remove` will answer
@@ -201,7 +201,7 @@ class Hub:
 
     def _do_route(self, sidecar: str, caller: str, port: int, link: str) -> None:
         """Give the connections of a route to the proxy `link`."""
-        route = Route(sidecar, caller, port)
+        route = IncomingRoute(sidecar, caller, port)
         self._links[route] = link
         for pair in self._held.pop(route, ()):
             self._dispatch(route, pair)
@@ -227,16 +227,16 @@ def _close(pairs: list[SocketPair]) -> None:
         service.close()
 
 
-def _call_api(port: int, call: Call) -> Reply:
+def _call_api(port: int, call: HubCall) -> HubReply:
     """Pass an HTTP request on to the proxy's API. The result is its status and body."""
     method, target, body = call.arguments
     try:
         with closing(http.client.HTTPConnection("127.0.0.1", port)) as connection:
             connection.request(method, target, body)
             response = connection.getresponse()
-            return Reply(call.id, (response.status, response.read()))
+            return HubReply(call.id, (response.status, response.read()))
     except (OSError, http.client.HTTPException) as error:
-        return Reply(call.id, error=f"its API failed: {error}")
+        return HubReply(call.id, error=f"its API failed: {error}")
 
 
 def main() -> None:
@@ -253,11 +253,11 @@ def main() -> None:
 
     hub = Hub(server, send)
 
-    def serve_http(call: Call) -> None:
+    def serve_http(call: HubCall) -> None:
         send(_call_api(listener.getsockname()[1], call))
 
     def read_calls() -> None:
-        while isinstance(call := read_frame(sys.stdin.buffer), Call):
+        while isinstance(call := read_frame(sys.stdin.buffer), HubCall):
             if call.method == "http":
                 api_calls.submit(serve_http, call)
             else:

@@ -9,7 +9,7 @@ from collections.abc import Iterator
 from contextlib import suppress
 from pathlib import Path
 
-TABLE = "inet straybit"
+NFT_TABLE = "inet straybit"
 
 FIRST_MARK = 0x5B170000
 """The packet mark of the first caller. It is arbitrary, and unlike those of known programs."""
@@ -45,7 +45,7 @@ class RulesError(OSError):
     """Raised when the kernel refuses a rule, or nftables is not installed."""
 
 
-class Rules:
+class RedirectRules:
     """Redirects incoming TCP connections to `relay_port`, and records outgoing ones.
 
     Methods raise RulesError.
@@ -64,7 +64,7 @@ class Rules:
         self._library.nft_ctx_buffer_output(self._context)
         self._library.nft_ctx_buffer_error(self._context)
         self._marks: dict[str, int] = {}
-        self._run(_RULES.format(table=TABLE, syn=_SYN, relay_port=relay_port))
+        self._run(_RULES.format(table=NFT_TABLE, syn=_SYN, relay_port=relay_port))
         self._library.nft_ctx_output_set_flags(self._context, _JSON_OUTPUT)
         self.owner_fd = _find_netfilter_socket()
         """The socket that owns the rules."""
@@ -75,21 +75,21 @@ class Rules:
             mark = FIRST_MARK + len(self._marks)
             source = f"ip6 to [{caller}]" if ":" in caller else f"ip to {caller}"
             match = f"oif lo meta mark {mark} meta l4proto tcp"
-            self._run(f"add rule {TABLE} disguise {match} snat {source}:{DISGUISE_PORTS}")
+            self._run(f"add rule {NFT_TABLE} disguise {match} snat {source}:{DISGUISE_PORTS}")
             self._marks[caller] = mark
         return self._marks.get(caller, 0)
 
     def destinations(self) -> Iterator[tuple[str, int]]:
         """Yield the address and port of everything that the container has tried to reach."""
         for name in ("ipv4", "ipv6"):
-            listing = json.loads(self._run(f"list set {TABLE} {name}"))
+            listing = json.loads(self._run(f"list set {NFT_TABLE} {name}"))
             for element in listing["nftables"][-1]["set"].get("elem", ()):
                 address, port = element["concat"]
                 yield address, int(port)
 
     def stop_redirecting(self) -> None:
         """Let new connections reach the service directly. Redirected ones keep working."""
-        self._run(f"flush chain {TABLE} incoming")
+        self._run(f"flush chain {NFT_TABLE} incoming")
 
     def _run(self, commands: str) -> str:
         status = self._library.nft_run_cmd_from_buffer(self._context, commands.encode())

@@ -19,7 +19,7 @@ from typing import Any
 
 from straybit_faults.attach import sockets
 from straybit_faults.attach.packets import HUB_SOCKET, LINGER_S, Packet, receive_packet, send_packet
-from straybit_faults.attach.rules import Rules, RulesError
+from straybit_faults.attach.rules import RedirectRules, RulesError
 
 BACKLOG = 4_096
 MAX_DESTINATIONS = 2_000
@@ -29,7 +29,7 @@ _ORIGINAL_DESTINATION = 80
 """The socket options SO_ORIGINAL_DST and IP6T_SO_ORIGINAL_DST."""
 
 
-class Sidecar:
+class Redirector:
     """Hands the incoming connections of this network namespace to the hub. Raises RulesError."""
 
     def __init__(self, hub: socket.socket) -> None:
@@ -41,7 +41,7 @@ class Sidecar:
         )
         self._relay.setblocking(False)
         self._relay_port = self._relay.getsockname()[1]
-        self.rules = Rules(self._relay_port)
+        self.rules = RedirectRules(self._relay_port)
 
         # The relay has not called the service yet, so all that it has accepted came directly.
         before = [sock for sock in sockets.read_sockets() if sock.port != self._relay_port]
@@ -175,7 +175,7 @@ def main(name: str) -> None:
     with socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET) as hub:
         hub.connect(HUB_SOCKET)
         try:
-            sidecar = Sidecar(hub)
+            sidecar = Redirector(hub)
         except RulesError as error:
             send_packet(hub, {"kind": "failed", "name": name, "error": str(error)})
             return

@@ -169,7 +169,7 @@ class Recorder:
 def _aim(step: Alteration, receipt: Receipt) -> Aim | None:
     """Return how a flip id names the change, or None if it cannot."""
     toxic, kind, ordinal = step.toxic, receipt.message, receipt.ordinal or 0
-    if toxic.content:
+    if toxic.content or step.value is not None:
         return None
     if kind is None:
         mask = step.done[0].mask

@@ -306,7 +306,8 @@ def _search(message: WholeMessage, leaf: Leaf) -> list[int]:
     first, last = _searched_part(leaf, leaf.raw)
     start, stop = unpacker.locate(leaf.inner_at + first, leaf.inner_at + last)
     limit = min(MAX_TRIED_BITS, MAX_TRIED_BYTES // unpacker.cost)
-    own_bits = set(_own_bits(leaf, leaf.raw)) if leaf.encoding in SCALARS else None
+    has_structure = leaf.encoding in SCALARS and not leaf.encoding.endswith(("-be", "-le"))
+    own_bits = set(_own_bits(leaf, leaf.raw)) if has_structure else None
 
     clean, shared, refused = [], [], []
     for bit in islice(range(8 * start, 8 * stop), limit):

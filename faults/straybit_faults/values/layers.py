@@ -17,7 +17,7 @@ from importlib import import_module
 from types import ModuleType
 from typing import NamedTuple
 
-from straybit_faults.values.leaf import MAX_UNPACKED, LimitError, Step
+from straybit_faults.values.leaf import MAX_UNPACKED, LayerStep, LimitError
 from straybit_faults.values.text import ESCAPES, escaped_offset, unescape
 
 MASK_SIZE = 4
@@ -36,7 +36,7 @@ class Unpacked(NamedTuple):
     refused_by: str = ""
 
 
-def unpack(step: Step, data: bytes) -> Unpacked:
+def unpack(step: LayerStep, data: bytes) -> Unpacked:
     """Return the content of `data`, which may end early. Raises ValueError and LimitError."""
     if step.layer in ESCAPES:
         return Unpacked(unescape(step.layer, data))
@@ -46,7 +46,7 @@ def unpack(step: Step, data: bytes) -> Unpacked:
     return unpacked
 
 
-def locate(step: Step, data: bytes, start: int, stop: int) -> tuple[int, int]:
+def locate(step: LayerStep, data: bytes, start: int, stop: int) -> tuple[int, int]:
     """Return the part of `data` that may hold the bytes from `start` to `stop` of its content."""
     if step.layer in ESCAPES:
         return escaped_offset(step.layer, data, start), escaped_offset(step.layer, data, stop)

@@ -39,7 +39,7 @@ class Member(NamedTuple):
     row: int | None = None
 
 
-class Step(NamedTuple):
+class LayerStep(NamedTuple):
     """A layer in `length` bytes at `at` of the previous step's content, or of the message."""
 
     layer: str
@@ -64,7 +64,7 @@ class Leaf(Value, frozen=True, kw_only=True):
     type: LeafType
     text: str
     row: tuple[int, ...] = ()
-    steps: tuple[Step, ...] = ()
+    steps: tuple[LayerStep, ...] = ()
     inner_at: int = 0
     raw: bytes = b""
     unread: str = ""

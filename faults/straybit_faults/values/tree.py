@@ -17,11 +17,11 @@ from straybit_faults.values.leaf import (
     MAX_NESTING,
     MAX_UNPACKED,
     MAX_UNPACKED_PER_MESSAGE,
+    LayerStep,
     Leaf,
     LeafType,
     LimitError,
     Member,
-    Step,
 )
 from straybit_faults.values.pickles import pickle_members
 from straybit_faults.values.protocols import about_wire
@@ -96,7 +96,7 @@ class _Node:
     path: str
     former: str
     row: tuple[int, ...]
-    steps: tuple[Step, ...] = ()
+    steps: tuple[LayerStep, ...] = ()
     depth: int = 0
 
     def leaf(self, encoding: str = "", unread: str = "") -> Leaf:
@@ -242,7 +242,7 @@ class _TreeReader:
     def _unpack(self, node: _Node, layer: str, context: bytes = b"") -> _Node:
         if self._bytes_left <= 0:
             raise LimitError(f"it unpacks to more than {MAX_UNPACKED_PER_MESSAGE // 1024} KiB")
-        step = Step(layer, node.at, len(node.data), context)
+        step = LayerStep(layer, node.at, len(node.data), context)
         try:
             content = layers.unpack(step, node.data).content
         except LimitError:

@@ -529,7 +529,9 @@ WIRE = Framed(
         schemes={"postgres": 5432, "postgresql": 5432},
         usual=("query", "data_row"),
         state="straybit.state.sources:postgres_state",
-        readable="add sslmode=disable to the database's URL, or set PGSSLMODE=disable",
+        readable=(
+            "add sslmode=disable to the database's URL, or set PGSSLMODE=disable (not for JDBC)"
+        ),
         remedy="PostgreSQL has no checksum on the wire: connect with sslmode=require",
     ),
 )

@@ -21,7 +21,7 @@ from straybit.targets.compose.group import ContainerGroup
 from straybit.targets.compose.hints import Hints
 from straybit.targets.compose.links import ComposeLink
 from straybit.targets.compose.session import (
-    Session,
+    ProxiedApplication,
     behind_proxies,
     command_as_test,
     read_hints,
@@ -88,7 +88,9 @@ def _print_used(application: ContainerGroup, test: Sequence[str], overrides: Hin
         _print(reasons, "The command used no link.")
 
 
-def _describe_links(session: Session, messages: Mapping[str, int]) -> dict[ComposeLink, str]:
+def _describe_links(
+    session: ProxiedApplication, messages: Mapping[str, int]
+) -> dict[ComposeLink, str]:
     reasons = dict.fromkeys(session.proxies.unproxied_links(), "no proxy is on this link")
     for name, proxy in session.proxies.server.proxies().items():
         if name in messages:

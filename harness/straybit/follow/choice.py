@@ -21,6 +21,9 @@ MIN_VALUE_LENGTH = 2
 MAX_CANDIDATES = 100
 """Number of values whose routes are compared. Those of the best sorts are taken."""
 
+_KOMBU_WRAPPER = ".__value__"
+"""How Celery's JSON wraps a decimal number."""
+
 _SECRET = re.compile(r"pass|secret|token|auth(?!or)|cookie|session|credential|api.?key|csrf", re.I)
 """Names of values that are never followed by default, since reports show the value."""
 _LOGIN_NAME = re.compile(r"user|login|email|client|grant|scope", re.I)
@@ -106,7 +109,12 @@ def value_called(name: str, runs: Sequence[Capture]) -> str:
     messages.sort(key=lambda message: (ends_of(message)[0] != TEST, TEST not in ends_of(message)))
     for candidate in _candidates(runs, messages):
         leaf = candidate.leaf
-        if name in (candidate.value, leaf.name, leaf.name.rpartition(".")[2], leaf.path):
+        if name in (
+            candidate.value,
+            leaf.name.removesuffix(_KOMBU_WRAPPER),
+            leaf.name.rpartition(".")[2],
+            leaf.path,
+        ):
             return candidate.value
     return name
 
@@ -131,7 +139,7 @@ def _candidates(
             if leaf.text in earlier.get(spot, constants):
                 yield _Candidate(text, message, leaf)
             elif index < len(earlier.get(spot, ())):
-                varying = VaryingValue.at(leaf.name, *spot, index)
+                varying = VaryingValue.at(leaf.name.removesuffix(_KOMBU_WRAPPER), *spot, index)
                 before = value_in_run(varying, runs[-2].messages)
                 if isinstance(text, Excerpt) and text == before:  # uploads of the same size
                     varying = VaryingValue.at(text, *spot, index)
@@ -144,7 +152,8 @@ def _is_data(candidate: _Candidate, logins: Conversations) -> bool:
     is_outside_data = leaf.field.startswith("header.") or leaf.path == "target"
     if is_outside_data or is_setup(message) or len(leaf.text) < MIN_VALUE_LENGTH:
         return False
-    if leaf.type == "bytes" and candidate.sort is not _Sort.UPLOAD:
+    is_short_binary = leaf.type == "bytes" and candidate.sort is not _Sort.UPLOAD
+    if is_short_binary or not any(map(str.isalnum, leaf.text)):
         return False
     if logins.is_login(message) and candidate.sort is not _Sort.AMOUNT:
         return False

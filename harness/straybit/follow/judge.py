@@ -27,10 +27,11 @@ from straybit.follow.model import Action, HopResult, Signature, Step, StepObserv
 from straybit.follow.places import UNKNOWN, Place
 from straybit.follow.route import Kind, find_changes, kind_of
 from straybit.follow.spelling import Excerpt, find_value
-from straybit.follow.value import VaryingValue, kinds_with, value_in_run
+from straybit.follow.value import VaryingValue, find_matches, kinds_with, value_in_run
 from straybit.targets.compose.traffic import TEST, ends_of
 from straybit_faults.receipt import Receipt
 from straybit_faults.values.flips import CHANGED_BYTE, DAMAGED, to_decimal
+from straybit_faults.values.layers import is_compression
 
 MAX_UNPROTECTED_FLIPS = 4
 """A place is settled after this many flips that only the test noticed, or that were harmless."""
@@ -188,8 +189,8 @@ class HopJudge:
         if hit is None:
             is_changed = receipt.before != receipt.after
             hit = yield from self._judge_effects(probe, run, is_changed=is_changed)
-            if receipt.refused_by and hit.verdict is HopVerdict.TEST:
-                hit = _judge_refusal(step.place, hit, receipt.refused_by)
+            if receipt.refused_by and hit.verdict in OPEN:
+                hit = _judge_refusal(hit, run.messages, receipt.refused_by)
         return msgspec.structs.replace(
             hit, now=_shown(step.place, hit.now, receipt), receipt=receipt
         )
@@ -230,18 +231,22 @@ class HopJudge:
         if is_stored or is_passed_on or (is_changed and self._ends_at(place, route)):
             return FlipVerdict(now, HopVerdict.UNNOTICED)
         if lost or {other.kind for other in route} - set(map(kind_of, messages)):
-            words = "the value was missing from the messages that usually follow"
-            return FlipVerdict(now, HopVerdict.UNSEEN, words=words)
-        if self._old_damage:
-            words = f"{min(self._old_damage)} still holds earlier damage; add a `reset`"
-            return FlipVerdict(now, HopVerdict.UNSEEN, words=words)
-        if isinstance(place.aim, LeafAim) and place.aim.aim.start is not None:
-            words = "only a part of a long value is compared"
-            return FlipVerdict(now, HopVerdict.UNSEEN, words=words)
-        if run.gaps:
-            words = f"{run.gaps[0]} had connections before it had a proxy"
-            return FlipVerdict(now, HopVerdict.UNSEEN, words=words)
+            doubt = "the value was missing from the messages that usually follow"
+        else:
+            doubt = self._doubt_about_harmless(place, run)
+        if doubt:
+            return FlipVerdict(now, HopVerdict.UNSEEN, words=doubt)
         return FlipVerdict(now, HopVerdict.HARMLESS)
+
+    def _doubt_about_harmless(self, place: Place, run: StepObservation) -> str:
+        """Return why a flip may have had an effect that was not seen, or an empty string."""
+        if self._old_damage:
+            return f"{min(self._old_damage)} still holds earlier damage; add a `reset`"
+        if isinstance(place.aim, LeafAim) and place.aim.aim.start is not None:
+            return "only a part of a long value is compared"
+        if run.gaps:
+            return f"{run.gaps[0]} had connections before it had a proxy"
+        return ""
 
     def _trace(self, probe: Probe[Step], run: StepObservation) -> Steps[bool]:
         """Remember the other messages that a flip has changed, and return whether there are any."""
@@ -322,14 +327,21 @@ def _was_the_value(place: Place, messages: Sequence[CapturedMessage], receipt: R
     return was in text if number is None else to_decimal(was) == number
 
 
-def _judge_refusal(place: Place, hit: FlipVerdict, check: str) -> FlipVerdict:
-    """Judge a flip that made the test fail, and that a format's own check can notice.
+def _judge_refusal(
+    hit: FlipVerdict, messages: Sequence[CapturedMessage], check: str
+) -> FlipVerdict:
+    """Judge a flip that no service reported, although a format's own check can notice it.
 
-    The receiver may have ignored that check, so the test's failure has to name it.
+    The receiver may have ignored that check, so it only counts if the test's failure names it.
     """
-    if place.receiver == TEST and _CANNOT_UNPACK.search(hit.words):
+    leaves = (match.leaf for message in messages for match in find_matches(hit.now, message))
+    was_unpacked = any(not any(is_compression(step.layer) for step in one.steps) for one in leaves)
+    if was_unpacked or hit.now in hit.words:
+        return hit
+    if _CANNOT_UNPACK.search(hit.words):
         return FlipVerdict(hit.now, HopVerdict.NOTICED, TEST, f"{check} refused the flip")
-    return hit
+    words = f"{check} refuses the flip, but no service reported that"
+    return FlipVerdict(hit.now, HopVerdict.UNSEEN, words=words)
 
 
 def _shown(place: Place, became: str, receipt: Receipt) -> str:

@@ -17,7 +17,16 @@ from straybit.backends.containers.building import (
 from straybit.backends.containers.engine import Engine
 
 BASE_IMAGE = "python:3.12-slim"
-PROXY_DEPENDENCIES = ("aiohttp", "google-crc32c", "hpack", "msgspec", "prometheus-client")
+PROXY_DEPENDENCIES = (
+    "aiohttp",
+    "google-crc32c",
+    "hpack",
+    "msgpack",
+    "msgspec",
+    "prometheus-client",
+)
+CODECS = ("brotli>=1.2", "zstandard")
+"""The extra `codecs`. In its own container, the proxy can have them without side effects."""
 
 # Official images have no bytecode for the standard library. Importing the programs writes it.
 DOCKERFILE = """\
@@ -57,7 +66,8 @@ def build_context() -> bytes:
 
     The archive is reproducible for a given installation.
     """
-    dependencies = " ".join(f"'{requirement}'" for requirement in requirements(PROXY_DEPENDENCIES))
+    packages = [*requirements(PROXY_DEPENDENCIES), *CODECS]
+    dependencies = " ".join(f"'{package}'" for package in packages)
     dockerfile = DOCKERFILE.format(base=BASE_IMAGE, dependencies=dependencies)
     content = {"Dockerfile": dockerfile.encode()}
     for path, data in (metadata_files() | package_files("straybit_faults")).items():

@@ -29,7 +29,7 @@ T = TypeVar("T")
 
 
 @dataclass(frozen=True)
-class Session:
+class ProxiedApplication:
     """An application behind proxies.
 
     `excuses_failure` returns whether a failed baseline run should be repeated,
@@ -72,7 +72,7 @@ def command_as_test(command: Sequence[str]) -> RunTest:
 @contextmanager
 def behind_proxies(
     application: ContainerGroup, hints: Hints, run_test: RunTest, *, say: Say, show_progress: Say
-) -> Iterator[Session]:
+) -> Iterator[ProxiedApplication]:
     """Route all links through proxies; restore everything afterwards.
 
     A compose application is started if none of its services is running.
@@ -108,7 +108,7 @@ class _Setup:
     was_running: bool
     say: Say
 
-    def attach_or_fall_back(self, run_test: RunTest) -> AbstractContextManager[Session]:
+    def attach_or_fall_back(self, run_test: RunTest) -> AbstractContextManager[ProxiedApplication]:
         # Undone from last to first. A proxy that was being created may appear after a removal.
         removal = Removal(self.application.run_label)
         self.guardian.set_undo("late proxies", [removal])
@@ -127,7 +127,7 @@ class _Setup:
         return self._attached(attachment, run_test)
 
     @contextmanager
-    def _attached(self, attachment: Attachment, run_test: RunTest) -> Iterator[Session]:
+    def _attached(self, attachment: Attachment, run_test: RunTest) -> Iterator[ProxiedApplication]:
         with (
             closing(attachment),
             closing(
@@ -139,14 +139,14 @@ class _Setup:
             )
             reconnection.begin()
             attachment.add_guessed_links()
-            yield Session(services, attachment, reconnection.excuses_failure)
+            yield ProxiedApplication(services, attachment, reconnection.excuses_failure)
             try:
                 reconnection.end()
             except FailingTestError as error:
                 self.say(f"The test fails now that the proxies are gone: {error.failure}.")
 
     @contextmanager
-    def _fall_back(self, application: Application, reason: str) -> Iterator[Session]:
+    def _fall_back(self, application: Application, reason: str) -> Iterator[ProxiedApplication]:
         self.say(
             f"Cannot attach: {reason}. Falling back to creating the services again, "
             "with proxies only on the links that the compose file shows."
@@ -155,7 +155,7 @@ class _Setup:
             application, self.hints, self.image, self.guardian, was_running=self.was_running
         )
         with closing(ComposeServices(application, self.hints, proxies, self.say)) as services:
-            yield Session(services, proxies)
+            yield ProxiedApplication(services, proxies)
 
 
 def _refuse_host_network(application: ContainerGroup) -> None:

@@ -13,14 +13,14 @@ from straybit.targets.compose.attach.sidecars import Sidecar, Sidecars
 from straybit.targets.compose.group import ContainerGroup, addresses_of
 from straybit.targets.compose.links import ComposeLink, callees_first, owner_of, published_ports
 from straybit.targets.compose.traffic import TEST, link_name
-from straybit_faults.attach.frames import Route
+from straybit_faults.attach.frames import IncomingRoute
 from straybit_faults.client import ProxyServer
 
 
 class Attachment:
     """See `ApplicationProxies`. A link is created when its first connection arrives.
 
-    Call `start` first, and `close` in any case. `may_damage` is as in `Hints`.
+    HubCall `start` first, and `close` in any case. `may_damage` is as in `Hints`.
     """
 
     aims_at_paths = True
@@ -80,7 +80,7 @@ class Attachment:
                 if is_possible and link.caller in (TEST, *running):
                     self._find_or_create(link, sidecar)
 
-    def _route(self, sidecar: Sidecar, route: Route) -> None:
+    def _route(self, sidecar: Sidecar, route: IncomingRoute) -> None:
         link = ComposeLink(self._caller_at(route.caller), sidecar.service, route.port)
         name = self._find_or_create(link, sidecar)
         self.used = self.used | {link}  # a new set, because other threads may be reading

@@ -15,10 +15,10 @@ from urllib.parse import urlencode
 from straybit.backends.containers.engine import client_environment
 from straybit_faults.attach.frames import (
     Attached,
-    Call,
+    HubCall,
+    HubReply,
+    IncomingRoute,
     Lost,
-    Reply,
-    Route,
     read_frame,
     write_frame,
 )
@@ -30,7 +30,7 @@ START_TIMEOUT_S = 300.0
 """Time limit for the first call. The engine may have to download the image."""
 EXIT_TIMEOUT_S = 10.0
 
-Notice = Attached | Route | Lost
+Notice = Attached | IncomingRoute | Lost
 
 
 class HubConnection(ProxyServer):
@@ -48,7 +48,7 @@ class HubConnection(ProxyServer):
         """Why no more calls are possible; empty while they are."""
         self._on_notice = on_notice
         self._ids = itertools.count()
-        self._waiting: dict[int, SimpleQueue[Reply]] = {}
+        self._waiting: dict[int, SimpleQueue[HubReply]] = {}
         self._write_lock = threading.Lock()
         self._errors = TemporaryFile()  # noqa: SIM115 - closed by `close`
         self._client = subprocess.Popen(
@@ -70,7 +70,7 @@ class HubConnection(ProxyServer):
         self, sidecar: str, method: str, *arguments: object, timeout_s: float = CALL_TIMEOUT_S
     ) -> Any:  # noqa: ANN401 - each method has its own result
         """Call a method of a sidecar, or of the hub if `sidecar` is empty. Raises ProxyError."""
-        call = Call(next(self._ids), sidecar, method, arguments)
+        call = HubCall(next(self._ids), sidecar, method, arguments)
         replies = self._waiting[call.id] = SimpleQueue()
         try:
             if self.failure:
@@ -91,7 +91,7 @@ class HubConnection(ProxyServer):
         """Make all calls fail, including those that are waiting. The first reason is kept."""
         self.failure = self.failure or reason
         for id, replies in list(self._waiting.items()):
-            replies.put(Reply(id, error=self.failure))
+            replies.put(HubReply(id, error=self.failure))
 
     def close(self) -> None:
         """Let the hub detach its sidecars, and wait until it has exited."""
@@ -111,10 +111,10 @@ class HubConnection(ProxyServer):
         assert self._client.stdout is not None
         with self._client.stdout as output:
             while (frame := read_frame(output)) is not None:
-                if isinstance(frame, Reply):
+                if isinstance(frame, HubReply):
                     if replies := self._waiting.get(frame.id):
                         replies.put(frame)
-                elif not isinstance(frame, Call):
+                elif not isinstance(frame, HubCall):
                     self._on_notice(frame)
         self.fail(self._explain_exit())
 

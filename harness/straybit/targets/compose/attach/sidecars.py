@@ -23,7 +23,7 @@ from straybit.backends.containers.owner import OWNER, RUN, this_owner
 from straybit.targets.compose.attach.hub import HubConnection, Notice
 from straybit.targets.compose.errors import CannotAttachError
 from straybit.targets.compose.group import ContainerGroup, Details, addresses_of
-from straybit_faults.attach.frames import Attached, Lost, Route
+from straybit_faults.attach.frames import Attached, IncomingRoute, Lost
 from straybit_faults.client import ProxyError
 
 ATTACH_TIMEOUT_S = 30.0
@@ -60,7 +60,7 @@ class Sidecars:
         application: ContainerGroup,
         image: str,
         *,
-        on_route: Callable[[Sidecar, Route], None],
+        on_route: Callable[[Sidecar, IncomingRoute], None],
         on_release: Callable[[Sidecar], None],
     ) -> None:
         self._application = application
@@ -72,7 +72,7 @@ class Sidecars:
         self._hub_name = f"straybit-proxy-{secrets.token_hex(4)}"
         self._lock = threading.RLock()
         self._sidecars: dict[str, Sidecar] = {}
-        self._routes: SimpleQueue[Route | None] = SimpleQueue()
+        self._routes: SimpleQueue[IncomingRoute | None] = SimpleQueue()
         self._events: CancellableStream[dict[str, Any]] | None = None
         self._threads: list[threading.Thread] = []
         self.addresses: set[str] = set()
@@ -213,7 +213,7 @@ class Sidecars:
         match notice:
             case Attached():
                 sidecar.greetings.put(notice)
-            case Route():
+            case IncomingRoute():
                 self._routes.put(notice)
             case Lost():
                 self.hub.fail(f"another program stopped the proxy of {sidecar.service}")
