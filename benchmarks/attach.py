@@ -44,9 +44,8 @@ def main() -> None:
 
     for name, seconds in times.items():
         spread = f"{min(seconds):.2f} to {max(seconds):.2f}"
-        print(
-            f"{name}, {options.containers} containers: {statistics.median(seconds):.2f} s ({spread})"
-        )
+        median = statistics.median(seconds)
+        print(f"{name}, {options.containers} containers: {median:.2f} s ({spread})")
 
 
 if __name__ == "__main__":

@@ -105,10 +105,8 @@ _MSGPACK_SCALARS = {
 def _msgpack_members(data: bytes) -> list[Member]:
     if data[0] not in _MAPS and data[0] not in _ARRAYS:
         return []
-    try:
-        import msgpack  # noqa: PLC0415 - the nodes' image runs the proxy without it
-    except ImportError:
-        return []
+    import msgpack  # noqa: PLC0415 - few messages need it, and every proxy would wait for it
+
     unpacker = msgpack.Unpacker(max_buffer_size=len(data), strict_map_key=False)
     unpacker.feed(data)
     try:

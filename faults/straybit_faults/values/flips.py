@@ -90,7 +90,7 @@ def ranked_flips(message: WholeMessage, leaf: Leaf) -> list[ValueFlip]:
             bits = bits[::9]  # another bit in each byte
     flips = [describe_flip(message, leaf, _to_field_bit(field, bit)) for bit in bits]
     if leaf.type == "number":
-        was = to_decimal(leaf.text) or 0
+        was = to_decimal(leaf.text) or Decimal(0)
         flips.sort(key=lambda flip: -abs((to_decimal(flip.became) or was) - was))
     return flips
 
@@ -309,7 +309,9 @@ def _search(message: WholeMessage, leaf: Leaf) -> list[int]:
     has_structure = leaf.encoding in SCALARS and not leaf.encoding.endswith(("-be", "-le"))
     own_bits = set(_own_bits(leaf, leaf.raw)) if has_structure else None
 
-    clean, shared, refused = [], [], []
+    clean: list[int] = []
+    shared: list[int] = []
+    refused: list[int] = []
     for bit in islice(range(8 * start, 8 * stop), limit):
         outcome = unpacker.after(bit)
         if outcome.raw is not None and _is_plausible(leaf, outcome.raw):

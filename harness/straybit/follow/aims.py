@@ -65,7 +65,7 @@ class LeafAim(msgspec.Struct, frozen=True, kw_only=True):
 
     def rows_in(self, run: Sequence[CapturedMessage]) -> set[int]:
         """Return the fingerprints of all rows that have the path, whatever their value."""
-        fingerprints = set()
+        fingerprints: set[int] = set()
         for message in self._matching(run):
             rows = Rows(message.leaves)
             at_path = (leaf for leaf in message.leaves if leaf.path == self.aim.path)

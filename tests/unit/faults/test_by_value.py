@@ -89,7 +89,7 @@ def test_a_fault_of_whole_messages_cannot_be_aimed_at_a_text(upstream, proxy):
 def test_the_default_bit_leaves_a_plausible_value(value, bit):
     """The default bit leaves a plausible value, and the flip id contains the bit and the text."""
     flip = Flip.parse(str(BitFlip("web:db", value=value)))
-    assert dict(flip.aim.attributes) == {"bit": str(bit), "text": value}
+    assert dict(flip.aim.attributes) == {"bit": str(bit), "decoded": "true", "text": value}
 
 
 @pytest.mark.parametrize(

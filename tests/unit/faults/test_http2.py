@@ -163,13 +163,13 @@ def test_of_a_repeated_field_only_the_first_is_a_value() -> None:
     ].values == {"field.2": b"apple"}
 
 
-def test_a_compressed_message_is_one_value() -> None:
-    """A compressed message is one value,
-    so a check can show whether the recommended compression helped.
-    """
+def test_a_compressed_message_has_the_same_values() -> None:
+    """They all lie in the compressed bytes."""
     packed = zlib.compress(ORDER)
     data = b">" + frame(0, 1, b"\1" + grpc(packed)[1:])
-    assert heard("http2", *HELLO, call(Encoder(), 1), data)[-1].values == {"body": packed}
+    plain = heard("http2", *HELLO, call(Encoder(), 1), b">" + frame(0, 1, grpc(ORDER)))[-1]
+    values = heard("http2", *HELLO, call(Encoder(), 1), data)[-1].values
+    assert values == dict.fromkeys(plain.values, packed)
 
 
 def test_streams_that_are_given_up() -> None:

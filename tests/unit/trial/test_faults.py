@@ -202,7 +202,7 @@ def test_a_flip_by_value_leaves_a_plausible_value(value, flipped):
     In a text without any, the first bit is flipped.
     """
     attributes = toxic_of(BitFlip("lb-1:storage-2", value=value), TOPOLOGY).attributes
-    assert attributes.keys() == {"bit", "text"}
+    assert attributes.keys() == {"bit", "decoded", "text"}
     text, (at, bit) = bytearray(attributes["text"].encode()), divmod(attributes["bit"], 8)
     text[at] ^= 1 << bit
     assert text.decode() == flipped
