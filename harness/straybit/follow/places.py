@@ -117,7 +117,9 @@ def find_places(
     with_leaves = {place.kind for place in places}
     others = [sent for sent in wanted if kind_of(sent) not in with_leaves]
     places += _places_by_spelling(value, text, messages, others, by_path=by_path)
-    places.sort(key=lambda place: place.sent.at)
+    # Sort the hops by time, but keep the most important place of each hop first.
+    times = {place.key: place.sent.at for place in reversed(places)}
+    places.sort(key=lambda place: times[place.key])
 
     logins = Conversations(runs)
     is_amount = to_decimal(text) is not None and not text.isdigit()

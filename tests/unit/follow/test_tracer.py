@@ -1,5 +1,6 @@
 """Verdicts on the hops of applications that are only functions, without sockets or processes."""
 
+import base64
 import itertools
 import zlib
 from collections import Counter
@@ -478,3 +479,61 @@ def test_credentials_that_travelled_are_masked_in_a_quoted_log_line():
     (hop,) = recorded(play, services).follow("19.99")
     assert hop.noticed_by == "worker: wrong checksum *** *** ***"
     assert not any(secret in repr(hop) for secret in secrets)
+
+
+def test_a_price_that_differs_in_each_run_is_followed_by_its_place():
+    """It is preferred to the text beside it, and to the status that the test only receives."""
+
+    def play(network):
+        price = b"%d.25" % (next(network.ids) % 80 + 11)
+        order = network.post("test:web", b'{"title": "ferns", "price": %s}' % price)
+        network.post("web:db", order)
+        network.get("test:web", b'{"code": 200}')
+
+    tracer = recorded(play)
+    assert tracer.values() == ["price", "ferns"]
+    hops = tracer.follow(tracer.values("price")[0])
+    assert [(hop.field, hop.verdict) for hop in hops] == [("body/price", "unnoticed")] * 2
+    assert all(".25 instead of " in hop.became for hop in hops)
+
+
+def test_in_a_list_the_row_of_this_run_is_flipped():
+    """The test only looks at its own row, which follows those of earlier runs."""
+    rows = []
+
+    def play(network):
+        rows.append(b'{"id": %d, "price": 19.99}' % next(network.ids))
+        if rows[-1] not in network.get("test:web", b"[%s]" % b", ".join(rows)):
+            return Failure(what="a wrong price")
+        return None
+
+    assert verdicts(play) == ["web test test"]
+
+
+def test_of_repeated_polls_the_last_is_flipped():
+    """Their number differs in each run, and the test only uses the answer that says `done`."""
+    wrong_prices = []
+
+    def play(network):
+        for _ in range(3 + next(network.ids) % 3):
+            network.get("test:web", b'{"state": "pending", "price": 19.99}')
+        answer = network.get("test:web", b'{"state": "done", "price": 19.99}')
+        if b"19.99" not in answer:
+            wrong_prices.append(answer)
+
+    assert verdicts(play) == ["web test unnoticed"]
+    assert len(wrong_prices) >= 2
+
+
+def test_a_message_that_has_the_value_twice_has_two_hops():
+    """One of them is in base64."""
+
+    def play(network):
+        task = b'{"body": "%s", "label": "19.99"}' % base64.b64encode(b'{"price": 19.99}')
+        network.post("test:worker", task)
+
+    hops = recorded(play).follow("19.99")
+    assert [(hop.field, hop.spelling) for hop in hops] == [
+        ("body/body/price", "base64"),
+        ("body/label", "text"),
+    ]
