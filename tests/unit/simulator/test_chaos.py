@@ -12,6 +12,7 @@ from straybit.targets.reference.system import ClusterSystem
 from straybit.trial.errors import UnknownCheckError
 from straybit_faults.flip import FlipIdError
 from straybit_nodes.defences import parse_defences
+from straybit_nodes.gossip.failures import WINDOW
 from straybit_nodes.topology import Topology
 
 ALL = parse_defences("all")
@@ -218,6 +219,19 @@ def test_a_trial_sees_the_alarms_of_gossip_nodes(cluster):
     assert (alarm.name, alarm.culprit) == ("gossip-alarm", "gossip-2")
     with pytest.raises(TrialFailed, match="no alarm"), running.trial(VERSION) as later:
         later.expect_alarm(within_s=0.1)
+
+
+def test_a_gossip_alarm_is_no_alarm_about_a_balancer(cluster):
+    """Gossip that fails for another reason does not satisfy a trial on HTTP links."""
+    running = cluster(TWO_BALANCERS, defences=ALL)
+    assert running.control("gossip-1").exchange("gossip-2").ok
+    with running.trial(FaultyBalancer("lb-2"), checksum="md5") as trial:
+        with running.toxic("reset_peer", "gossip-1:gossip-2", timeout=0):
+            for _ in range(WINDOW):
+                running.control("gossip-1").exchange("gossip-2")
+        assert running.observers.seen("alarm")
+        trial.expect_alarm()
+    assert [(alarm.name, alarm.culprit) for alarm in trial.alarms] == [("bad-digest-alarm", "lb-2")]
 
 
 def test_an_alarm_proves_nothing_without_its_fault(cluster):

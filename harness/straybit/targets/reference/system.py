@@ -76,6 +76,7 @@ class ClusterSystem(OperatedSystem):
         # `prepare` replaces these for each trial.
         self._traffic = self._custom_traffic
         self._monitor: BadDigestMonitor | None = None
+        self._targets_gossip = False
         self._logs = TrialLogs(cluster)
         self._first_host_fault = 0
 
@@ -158,7 +159,9 @@ class ClusterSystem(OperatedSystem):
 
     def prepare(self, flips: Sequence[Flip]) -> Iterable[str]:
         """Set up a trial's traffic and observers. Return any reasons why it cannot begin."""
-        targets_http = any(self._wires[str(flip.link)] == "http1" for flip in flips)
+        wires = {self._wires[str(flip.link)] for flip in flips}
+        targets_http = "http1" in wires
+        self._targets_gossip = wires != {"http1"}
         obstacles = self._find_obstacles()
         if targets_http and not obstacles:
             obstacles = self._find_avoided_nodes()
@@ -198,13 +201,19 @@ class ClusterSystem(OperatedSystem):
         return traffic_for(cluster, link, name=prefix, checksum=self._checksum)
 
     def alarms(self) -> Iterator[tuple[str, str]]:
-        """Yield the name and culprit of each alarm, starting with those about balancers."""
+        """Yield the name and culprit of each alarm that the trial's faults can have caused.
+
+        Alarms about balancers come first.
+        A fault on an HTTP link does not make gossip fail. A gossip alarm during such a trial
+        has another cause, such as exchanges that time out after a partition has healed.
+        """
         if self._monitor is not None:
             self._monitor.look()
             for alarm in self._monitor.alarms:
                 yield alarm.name, alarm.culprit
-        for line in self._logs.alarms():
-            yield str(line.fields["defence"]), str(line.fields["culprit"])
+        if self._targets_gossip:
+            for line in self._logs.alarms():
+                yield str(line.fields["defence"]), str(line.fields["culprit"])
 
     def why_blind(self, check: str) -> str:
         """Return why `check` could not detect anything in this trial, or "" if it could."""
