@@ -104,10 +104,13 @@ class ProtocolInfo(msgspec.Struct, frozen=True, kw_only=True):
     `is_setup` says whether a message sets up a connection, or explores the server;
     such messages are never flipped.
     `opaque` lists the kinds of messages whose content is encrypted.
+    `unread` yields the reasons why `values` may miss data in a message, each as `CAUSE; ADVICE`
+    or without advice.
     `schemes` maps the schemes of URLs to their usual ports.
     `usual` names the usual kinds of requests and of replies, for wires with many kinds.
     `state` is `package.module:function`, which yields what a server stores, given its URL.
-    `remedy` says what would notice damage in transit.
+    `remedy` says what would notice damage in transit, in any message.
+    `remedies` has more specific advice for some kinds of messages.
     `readable` says how to connect without encryption, so that a flip can be aimed at a value.
     """
 
@@ -115,11 +118,17 @@ class ProtocolInfo(msgspec.Struct, frozen=True, kw_only=True):
     error: Callable[[WholeMessage], str] = by_kind
     is_setup: Callable[[WholeMessage], bool] = lambda _: False
     opaque: frozenset[str] = frozenset()
+    unread: Callable[[WholeMessage], Iterable[str]] = lambda _: ()
     schemes: Mapping[str, int] = {}
     usual: tuple[str, str] | None = None
     state: str = ""
     readable: str = "connect without TLS"
     remedy: str = "use TLS, or send a checksum with each message"
+    remedies: Mapping[str, str] = {}
+
+    def remedy_for(self, kind: str) -> str:
+        """Return what would notice damage in a message of this kind."""
+        return self.remedies.get(kind, self.remedy)
 
 
 About = ProtocolInfo

@@ -128,6 +128,8 @@ class Message(msgspec.Struct, frozen=True, dict=True):
     from the other side before it sends the next part.
     `unnamed` says why there is no identity, if messages of this kind usually have one.
     `error` is the code of an error that the message reports, if its bytes alone do not show it.
+    `main_identity` names the part that matters, if `identity` names what only prepares for it,
+    as in `SET ...; INSERT ...`. Flip ids do not use it.
     """
 
     kind: str
@@ -139,6 +141,7 @@ class Message(msgspec.Struct, frozen=True, dict=True):
     awaits: bytes = b""
     unnamed: str = ""
     error: str = ""
+    main_identity: str = ""
 
     @property
     def fields(self) -> tuple[Field, ...]:

@@ -394,6 +394,11 @@ def _data(message: WholeMessage) -> Iterator[Value]:
                     yield Value(name, field.name, match.start(2), len(match[2]))
 
 
+def _unread(message: WholeMessage) -> Iterator[str]:
+    if message.kind == "frame" and websocket.continues_message(message.data):
+        yield websocket.FRAGMENTED
+
+
 def _error(message: WholeMessage) -> str:
     """Return the status, or the code of a WebSocket's close frame, if it is an error.
 
@@ -413,6 +418,11 @@ def _is_setup(message: WholeMessage) -> bool:
     return message.kind in ("upgrade", "control") and not _error(message)
 
 
+_HTTP_REMEDY = (
+    "use https, or send a digest of the body: Content-MD5, or x-amz-checksum-crc32c with S3"
+)
+
+
 class Http1Wire(Wire):
     """HTTP/1.0 and 1.1, and WebSocket."""
 
@@ -429,10 +439,13 @@ class Http1Wire(Wire):
         values=_data,
         error=_error,
         is_setup=_is_setup,
+        unread=_unread,
         schemes={"http": 80, "https": 443, "ws": 80, "wss": 443},
-        remedy=(
-            "use https, or send a digest of the body: Content-MD5, or x-amz-checksum-crc32c with S3"
-        ),
+        remedy="use TLS (https or wss), or send a checksum with each message and verify it",
+        remedies={
+            **dict.fromkeys(("request", "reply"), _HTTP_REMEDY),
+            "frame": "WebSocket has no checksum: use wss, or send a checksum in each message",
+        },
     )
 
     def open(self) -> Conversation:

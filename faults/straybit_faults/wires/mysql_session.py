@@ -11,7 +11,13 @@ from straybit_faults.numbers import Form, read_number, size_of
 from straybit_faults.wire import Direction, Field, FieldClass, Message
 from straybit_faults.wires.bounded import Pending, Recent
 from straybit_faults.wires.framed import Expected
-from straybit_faults.wires.sql import MAX_PREPARED, abridge, name_columns, rename_fields
+from straybit_faults.wires.sql import (
+    MAX_PREPARED,
+    abridge,
+    abridge_main,
+    name_columns,
+    rename_fields,
+)
 from straybit_faults.wires.sql_names import name_parameters
 
 HEAD = 2
@@ -44,8 +50,9 @@ _LATEST = b"\xff" * 4
 class _Statement:
     """A statement's short form, and the names and types of its parameters and columns."""
 
-    def __init__(self, identity: str) -> None:
+    def __init__(self, identity: str, main_identity: str = "") -> None:
         self.identity = identity
+        self.main_identity = main_identity
         self.sql = b""
         self.params: Sequence[Column] = ()
         self.columns: list[tuple[bytes, int]] = []
@@ -138,7 +145,14 @@ class MysqlSession:
             )
             layout = _label_params(fields[:-1], found, statement.sql)
             return Message(kind, message.size, layout, statement.identity)
-        return Message(kind, message.size, fields, statement.identity, error=message.error)
+        return Message(
+            kind,
+            message.size,
+            fields,
+            statement.identity,
+            error=message.error,
+            main_identity=statement.main_identity,
+        )
 
     def _ask(self, kind: str, words: defaultdict[str, bytes]) -> _Statement:
         """Return the statement that a command refers to."""
@@ -149,8 +163,9 @@ class MysqlSession:
             if self.flags & _COMPRESS:
                 self.waiting.lose(_COMPRESSED)
                 raise ValueError(self.waiting.lost)
-        name = abridge(words["sql"].replace(rb"\'", b"")) if "sql" in words else kind.upper()
-        statement = self.known.get(words["statement"]) or _Statement(name)
+        sql = words.get("sql", b"").replace(rb"\'", b"")
+        name = abridge(sql) if "sql" in words else kind.upper()
+        statement = self.known.get(words["statement"]) or _Statement(name, abridge_main(sql))
         if kind == "prepare":
             statement.sql = words["prepared"]
             self.known[_LATEST] = statement

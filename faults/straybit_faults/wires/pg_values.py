@@ -15,6 +15,7 @@ import msgspec
 
 from straybit_faults.about import Value, WholeMessage, whole
 from straybit_faults.wire import Field, FieldClass
+from straybit_faults.wires.pg_arrays import MAX_READ_BYTES, BinaryArray, read_array
 from straybit_faults.wires.sql import data_in_sql
 
 _FIXED = {
@@ -31,6 +32,9 @@ _FIXED = {
 """The encoding and the size of types, by their numbers in the catalogue `pg_type`."""
 _NUMERIC = 1700
 _JSONB = 3802
+_BYTEA = 17
+_PLAIN_TYPES = frozenset({16, _BYTEA, 18, 19, 25, 114, 142, 1042, 1043, _JSONB})
+"""Types whose binary format needs no decoding: bool, bytea, the texts, json, xml and jsonb."""
 
 _TYPE_NAMES = {
     b"bigint": 20,
@@ -58,8 +62,9 @@ _CAST = re.compile(
 )
 """Matches a parameter with a cast to one of these types, but not to an array of it."""
 
-_VERSIONED = b"jsonb"
-"""The context of a field whose text follows a version byte."""
+_LONG_ARRAY = f"unread: it follows the first {MAX_READ_BYTES // 1024} KiB of an array"
+_WITH_TYPES = ("bind", "data_row")
+_NOT_TEXT = re.compile(r"[\x00-\x08\x0e-\x1f\ufffd]")
 _BINARY = b"\0\1"
 _MAX_GUESSED_DIGITS = 16
 
@@ -100,33 +105,95 @@ def label_values(
 
 
 def _with_encoding(field: Field, type_: int) -> Field:
-    encoding, size = _FIXED.get(type_, ("", None))
-    if encoding and field.length == size:
+    """Return a field in binary format with its encoding, or else with its type as context."""
+    if encoding := _encoding_of(type_, field.length or 0):
         return msgspec.structs.replace(field, encoding=encoding)
-    if type_ == _NUMERIC and field.length:
-        return msgspec.structs.replace(field, encoding="pg-numeric")
-    if type_ == _JSONB and field.length:
-        return msgspec.structs.replace(field, context=_VERSIONED)
-    return field
+    return msgspec.structs.replace(field, context=type_.to_bytes(4))
+
+
+def _encoding_of(type_: int, length: int) -> str:
+    if type_ == _NUMERIC and length:
+        return "pg-numeric"
+    encoding, size = _FIXED.get(type_, ("", None))
+    return encoding if length == size else ""
 
 
 def data_in_postgres(message: WholeMessage) -> Iterator[Value]:
-    """Yield the values of rows, parameters, literals, copied data and notifications."""
+    """Yield the values of rows, parameters, literals, copied data and notifications.
+
+    Each element of a binary array is a value with the array's name.
+    """
     if message.kind == "notification_response":
         for field in message.fields:
             if field.name in ("channel", "payload"):
                 yield whole(message, field, field.name)
-        return
-    may_be_binary = message.kind in ("bind", "data_row")
-    for value in data_in_sql(message, standard=True):
-        if value.context == _VERSIONED:
-            yield msgspec.structs.replace(
-                value, at=value.at + 1, length=value.length - 1, context=b""
-            )
-        elif may_be_binary and not value.encoding and _is_numeric(message.data, value):
-            yield msgspec.structs.replace(value, encoding="pg-numeric")
-        else:
+    elif message.kind in _WITH_TYPES:
+        for value, _ in _typed_values(message):
             yield value
+    else:
+        yield from data_in_sql(message, standard=True)
+
+
+def unread_in_postgres(message: WholeMessage) -> Iterator[str]:
+    """Yield a reason for each value in a binary form that is not decoded."""
+    if message.kind in _WITH_TYPES:
+        for value, type_ in _typed_values(message):
+            if _is_undecoded(message.data, value, type_):
+                name = f"PostgreSQL's type {type_}" if type_ else "an unknown type"
+                yield f"it has {name} in binary format; cast it to text"
+    elif message.kind == "copy_data":
+        values = data_in_sql(message, standard=True)
+        if any(_is_undecoded(message.data, value, None) for value in values):
+            yield "it is binary data of COPY or of replication"
+
+
+def _is_undecoded(data: bytes, value: Value, type_: int | None) -> bool:
+    if value.encoding or type_ in _PLAIN_TYPES:
+        return False
+    content = data[value.at : value.at + value.length]
+    if type_ is None:  # text may be in any character set, but has no zero bytes
+        return b"\0" in content
+    # Enums and most domains have numbers of their own, and are sent as text.
+    return _NOT_TEXT.search(content.decode(errors="replace")) is not None
+
+
+def _typed_values(message: WholeMessage) -> Iterator[tuple[Value, int | None]]:
+    """Yield the values of a `bind` or a `data_row`, each with its type.
+
+    The type is 0 if it is unknown, and None unless the format is known to be binary.
+    """
+    is_cut_off = len(message.data) <= int.from_bytes(message.data[1:5])
+    for labelled in data_in_sql(message, standard=True):
+        type_ = int.from_bytes(labelled.context) if labelled.context else None
+        value = msgspec.structs.replace(labelled, context=b"")
+        array = None
+        if not value.encoding and type_ not in _PLAIN_TYPES:
+            array = read_array(message.data, value.at, value.length, may_end_early=is_cut_off)
+        if array is None:
+            yield _with_type(message.data, value, type_), type_
+        elif not array.elements:
+            yield value, _BYTEA  # it hides nothing
+        else:
+            for element in _elements(message.data, value, array):
+                yield element, array.element_type
+
+
+def _elements(data: bytes, value: Value, array: BinaryArray) -> Iterator[Value]:
+    for at, length in array.elements:
+        encoding = _encoding_of(array.element_type, length)
+        element = msgspec.structs.replace(value, at=at, length=length, encoding=encoding)
+        yield _with_type(data, element, array.element_type)
+    if array.unread:
+        at = value.at + value.length - array.unread
+        yield msgspec.structs.replace(value, at=at, length=array.unread, encoding=_LONG_ARRAY)
+
+
+def _with_type(data: bytes, value: Value, type_: int | None) -> Value:
+    if type_ == _JSONB and value.length:  # its text follows a version byte
+        return msgspec.structs.replace(value, at=value.at + 1, length=value.length - 1)
+    if not value.encoding and _is_numeric(data, value):
+        return msgspec.structs.replace(value, encoding="pg-numeric")
+    return value
 
 
 def _is_numeric(data: bytes, value: Value) -> bool:

@@ -22,7 +22,7 @@ GSSAPI sends only `application_data`.
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 
 import msgspec
 
@@ -32,8 +32,19 @@ from straybit_faults.wire import FieldClass as C
 from straybit_faults.wires.bounded import Pending, Recent
 from straybit_faults.wires.framed import Expected, Framed, Frames, Kind, Kinds, Part, Repeat, number
 from straybit_faults.wires.pg_replication import COPIED, Replication
-from straybit_faults.wires.pg_values import add_cast_types, data_in_postgres, label_values
-from straybit_faults.wires.sql import MAX_PREPARED, abridge, name_columns, rename_fields
+from straybit_faults.wires.pg_values import (
+    add_cast_types,
+    data_in_postgres,
+    label_values,
+    unread_in_postgres,
+)
+from straybit_faults.wires.sql import (
+    MAX_PREPARED,
+    abridge,
+    abridge_main,
+    name_columns,
+    rename_fields,
+)
 from straybit_faults.wires.sql_names import name_parameters
 from straybit_faults.wires.tls import OPAQUE, RECORDS
 from straybit_faults.wires.tls import SETUP as TLS_SETUP
@@ -214,12 +225,19 @@ class _Statement(msgspec.Struct):
     """A statement without its details, and its parameters and columns as far as they are known."""
 
     identity: str | None = None
+    main_identity: str = ""
     sql: bytes = b""
     parameter_types: bytes = b""
     columns: _Columns = _Columns()
     replication: Replication | None = None
     earlier_columns: _Columns = _Columns()
     """The columns of an earlier statement with the same text, in case this one is not described."""
+
+    def name(self, message: Message, fields: Iterable[Field]) -> Message:
+        """Return the message with this statement's names, and these fields."""
+        return msgspec.structs.replace(
+            message, identity=self.identity, main_identity=self.main_identity, layout=fields
+        )
 
 
 _READY = frozenset({"ready_for_query"})
@@ -302,7 +320,7 @@ class _Session:
         elif kind == "parameter_description":
             statement.parameter_types = _read_list(message, "types", 4, text) or b""
         self._note_answer(text(message.fields[0]) if kind == "copy_response" else b"", kind)
-        return msgspec.structs.replace(message, identity=statement.identity, layout=fields)
+        return statement.name(message, fields)
 
     def _name_request(self, message: Message, text: Callable[..., bytes]) -> Message:
         kind = message.kind
@@ -321,7 +339,7 @@ class _Session:
             fields = _bound(message, self.last.sql, self.last.parameter_types, formats or b"")
         else:
             self.last = self._ask(kind, words)
-        return msgspec.structs.replace(message, identity=self.last.identity, layout=fields)
+        return self.last.name(message, fields)
 
     def _prepare(self, statement: _Statement, sql: bytes, types: bytes) -> None:
         """Give a statement its text and types, or the types that the same text had before.
@@ -343,9 +361,8 @@ class _Session:
         """Return the statement that a request refers to."""
         if kind in {"query", "parse"}:
             sql = words.get("sql", b"")
-            statement = _Statement(
-                "WITH ... FROM pg_type" if sql.startswith(_TYPE_SEARCH) else abridge(sql)
-            )
+            identity = "WITH ... FROM pg_type" if sql.startswith(_TYPE_SEARCH) else abridge(sql)
+            statement = _Statement(identity, abridge_main(sql))
             if statement.identity == "START_REPLICATION ...":
                 statement.replication = Replication(sql)
         elif kind in {"describe", "close"}:
@@ -526,6 +543,7 @@ WIRE = Framed(
         error=_error,
         is_setup=_is_setup,
         opaque=OPAQUE,
+        unread=unread_in_postgres,
         schemes={"postgres": 5432, "postgresql": 5432},
         usual=("query", "data_row"),
         state="straybit.state.sources:postgres_state",

@@ -44,11 +44,27 @@ _AFTER_PREAMBLE = re.compile(
 def abridge(sql: bytes) -> str:
     """Return a statement's short form, such as `SELECT ... FROM account` or `BEGIN`.
 
-    `BEGIN; INSERT INTO account ...; COMMIT` is named after its INSERT.
+    Stored flip ids and baselines contain these names, and count the messages that have each.
+    So no query may get another name, not even a better one.
     """
-    text = _DETAILS.sub(" ", sql.decode(errors="replace")).replace("`", "")
-    if main := _AFTER_PREAMBLE.match(text):
-        text = main[1]
+    return _abridge_text(_without_details(sql))
+
+
+@lru_cache(maxsize=256)
+def abridge_main(sql: bytes) -> str:
+    """Return the short form of the INSERT in `SET ...; INSERT ...`, and likewise for other data.
+
+    Return an empty string unless the query begins with statements that only prepare for another.
+    """
+    main = _AFTER_PREAMBLE.match(_without_details(sql)) if b";" in sql else None
+    return "" if main is None else _abridge_text(main[1])
+
+
+def _without_details(sql: bytes) -> str:
+    return _DETAILS.sub(" ", sql.decode(errors="replace")).replace("`", "")
+
+
+def _abridge_text(text: str) -> str:
     nested = 1
     while nested:
         text, nested = _NESTED.subn(" ", text)

@@ -61,9 +61,13 @@ _BLOCK = {
 
 
 def find_data_statements(sql: bytes, *, standard: bool) -> Iterator[tuple[int, int]]:
-    """Yield the start and the end of each statement whose literals are data."""
+    """Yield the start and the end of each statement whose literals are data.
+
+    If the first one has data, all count: stored baselines know literals by their numbers.
+    """
+    begins_with_data = _WITH_DATA.match(sql)
     for start, stop in _split(sql, standard):
-        if _WITH_DATA.match(sql, start, stop):
+        if begins_with_data or _WITH_DATA.match(sql, start, stop):
             yield start, stop
         elif _DEFINITION.match(sql, start, stop) and _BLOCK[standard].search(sql, start, stop):
             return

@@ -30,6 +30,9 @@ MAX_COMPRESSED = 1 << 20
 MAX_INFLATED = 4 << 20
 """Maximum number of bytes that one message is inflated to; that takes a few milliseconds."""
 
+FRAGMENTED = "a WebSocket message is split into several frames; send it in one frame"
+"""The reason why values may be missed: each frame is read alone."""
+
 _MAX_LENGTH = 1 << 60  # the reader's offsets end at 1 << 62
 _MAX_CONTROL = 125  # RFC 6455, 5.5
 
@@ -225,7 +228,7 @@ def _inflate(window: _Window, head: _Head, data: bytes) -> tuple[str, bytes] | i
     if window.lost:
         return f"unread: {window.lost}", b""
     if not (was_flushed and window.is_flushed):
-        return "unread: a compressed WebSocket message is split into several frames", b""
+        return f"unread: {FRAGMENTED}", b""
     return "deflate-stream", before
 
 
@@ -255,6 +258,12 @@ def frame_fields(kind: str) -> tuple[tuple[str, FieldClass, int | None], ...]:
         ("mask", FieldClass.PROTOCOL, 32),
         ("payload", FieldClass.PAYLOAD if kind == "frame" else FieldClass.PROTOCOL, None),
     )
+
+
+def continues_message(frame: bytes) -> bool:
+    """Return whether a frame adds bytes to earlier fragments. A last one is often empty."""
+    head = _read_head(frame)
+    return not isinstance(head, int) and head.opcode == _CONTINUATION and head.length > 0
 
 
 def close_error(frame: bytes) -> str:

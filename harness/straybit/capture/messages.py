@@ -32,6 +32,7 @@ class CapturedMessage(WholeMessage, frozen=True, kw_only=True, dict=True):
     `error` is an error code, if the wire's parser found one.
     `offset` is the position of the first byte in the sender's stream.
     `is_complete` is False if the message was too long to be recorded in full.
+    For `main_identity`, see `Message`.
     """
 
     link: str
@@ -42,6 +43,7 @@ class CapturedMessage(WholeMessage, frozen=True, kw_only=True, dict=True):
     error: str = ""
     offset: int = 0
     is_complete: bool = True
+    main_identity: str = ""
 
     @cached_property
     def leaves(self) -> list[Leaf]:
@@ -261,8 +263,8 @@ class _Stream:
         self._arrivals: deque[tuple[int, float]] = deque()  # the offset and time of each event
         self.unreadable = ""
         """Why the wire has given up, if it has."""
-        # The kind and identity of the last reply, if it only sets up the connection.
-        self._setup_reply: tuple[str, str | None] | None = None
+        # The kind and identities of the last reply, if it only sets up the connection.
+        self._setup_reply: tuple[str, str | None, str] | None = None
 
     def feed(self, data: bytes, time: float, omitted: int) -> None:
         """Add the next bytes. `omitted` more bytes of the same message were not recorded."""
@@ -320,7 +322,7 @@ class _Stream:
         data = _join_parts(raw, message, pending.parts)
 
         # A layout that is not a tuple is computed on demand, which is slow for thousands of rows.
-        name = (message.kind, message.identity)
+        name = (message.kind, message.identity, message.main_identity)
         skips_fields = name == self._setup_reply and not isinstance(message.layout, tuple)
         fields = () if skips_fields else message.fields
         if not is_complete:
@@ -340,6 +342,7 @@ class _Stream:
             error=message.error,
             offset=pending.start,
             is_complete=is_complete,
+            main_identity=message.main_identity,
         )
         learn_credentials(captured.wire, captured)
         if self._connection.brief and self._direction is Direction.DOWN and not skips_fields:
@@ -367,6 +370,13 @@ def _join_parts(data: bytes, message: Message, parts: Iterable[Part]) -> bytes:
 
 def is_setup(message: CapturedMessage) -> bool:
     """Return whether the message only sets up a connection."""
+    if not _looks_like_setup(message):
+        return False
+    main = message.main_identity
+    return not main or _looks_like_setup(msgspec.structs.replace(message, identity=main))
+
+
+def _looks_like_setup(message: CapturedMessage) -> bool:
     names = _setup_names(message.wire)
     verb = message.identity.partition(" ")[0]
     if message.kind.upper() in names or verb.upper() in names:

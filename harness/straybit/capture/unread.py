@@ -51,10 +51,13 @@ def _unread_parts(message: CapturedMessage) -> Iterator[Unread]:
         reason = "its protocol is unknown, so only plain text and numbers are found"
         yield Unread(message.link, reason, "describe it as a wire")
     elif not is_setup(message):
-        if not message.is_complete:
+        has_long_value = len(message.data) > LARGEST and any(
+            value.length > LARGEST for value in protocol.values(message)
+        )
+        if has_long_value or not message.is_complete:
             reason = f"only the first {LARGEST // 1024} KiB of a long message were read"
             yield Unread(message.link, reason)
-        for leaf in values_in(message.wire, message):
-            if leaf.unread:
-                cause, _, advice = leaf.unread.partition("; ")
-                yield Unread(message.link, f"a value could not be read ({cause})", advice)
+        reasons = [leaf.unread for leaf in values_in(message.wire, message) if leaf.unread]
+        for reason in (*reasons, *protocol.unread(message)):
+            cause, _, advice = reason.partition("; ")
+            yield Unread(message.link, f"a value could not be read ({cause})", advice)

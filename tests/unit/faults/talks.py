@@ -20,6 +20,7 @@ class Heard(msgspec.Struct, frozen=True):
     data: bytes
     fields: tuple[Field, ...]
     error: str = ""
+    main_identity: str = ""
 
     @property
     def values(self) -> dict[str, bytes]:
@@ -66,9 +67,8 @@ def heard(wire: str | Wire, *talk: bytes) -> list[Heard]:
             if isinstance(one, Message):
                 data = bytes(sent[at:] if one.size is None else sent[at : at + one.size])
                 identity = one.identity or one.kind
-                found.append(
-                    Heard(wire.name, one.kind, identity, direction, data, one.fields, one.error)
-                )
+                details = one.fields, one.error, one.main_identity
+                found.append(Heard(wire.name, one.kind, identity, direction, data, *details))
     return found
 
 

@@ -225,9 +225,9 @@ def test_notifications_are_data() -> None:
 
 
 def test_several_statements_in_one_query() -> None:
-    """Those with data yield their literals, and the first of them names the query."""
+    """Those with data yield their literals."""
     found = query(b"BEGIN; SET x = 1; INSERT INTO t (a) VALUES (';'); UPDATE u SET b = 2; COMMIT")
-    assert (found.identity, is_setup(found)) == ("INSERT INTO t", False)
+    assert not is_setup(found)
     assert contents(found) == [("a", b";"), ("b", b"2")]
 
 
