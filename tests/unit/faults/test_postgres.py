@@ -11,7 +11,8 @@ from straybit.capture.messages import is_setup
 from straybit.testing import Connection, check_wire
 from straybit_faults.proxy.reader import UnreadableError
 from straybit_faults.wire import FieldClass, Message, Part
-from straybit_faults.wires.postgres import MAX_STATEMENTS, WIRE
+from straybit_faults.wires.pg_session import MAX_STATEMENTS
+from straybit_faults.wires.postgres import WIRE
 from straybit_faults.wires.sql import abridge
 
 STARTUP = b"\0\0\0\x12\0\3\0\0user\0ann\0\0"
