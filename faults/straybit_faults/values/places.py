@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from bisect import bisect_right
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from decimal import Decimal
@@ -75,11 +76,18 @@ def find_equal(data: bytes, leaves: Iterable[Leaf], value: str) -> list[Match]:
             if scale := _scale_between(number, leaf.text):
                 matches.append(Match(leaf, leaf, scale=scale))
         elif leaf.type == "text":
-            for start, stop in _find_words(leaf.text, value, number):
-                word = sum(other.end() <= start for other in _WORD.finditer(leaf.text, 0, stop))
-                matches.append(Match(narrow(data, leaf, start, stop), leaf, word))
+            matches += _matches_in_text(data, leaf, list(_find_words(leaf.text, value, number)))
     certain = [one for one in matches if one.scale == 1 or _MINOR_UNIT.search(one.leaf.name)]
     return certain or matches
+
+
+def _matches_in_text(data: bytes, leaf: Leaf, spans: Sequence[tuple[int, int]]) -> Iterator[Match]:
+    if not spans:
+        return
+    raw = leaf.bytes_in(data)
+    word_ends = [word.end() for word in _WORD.finditer(leaf.text)]
+    for start, stop in spans:
+        yield Match(_narrow(raw, leaf, start, stop), leaf, bisect_right(word_ends, start))
 
 
 def _scale_between(number: Decimal | None, text: str) -> Decimal | None:
@@ -116,11 +124,14 @@ def _find_words(text: str, value: str, number: Decimal | None) -> Iterator[tuple
 
 def narrow(data: bytes, leaf: Leaf, start: int, stop: int) -> Leaf:
     """Return the characters from `start` to `stop` of a leaf's text as a leaf."""
-    raw = leaf.bytes_in(data)
+    return _narrow(leaf.bytes_in(data), leaf, start, stop)
+
+
+def _narrow(raw: bytes, leaf: Leaf, start: int, stop: int) -> Leaf:
     first, last = (len(leaf.text[:end].encode()) for end in (start, stop))
     if leaf.encoding in ESCAPES:
         first, last = (escaped_offset(leaf.encoding, raw, end) for end in (first, last))
-    return _slice(leaf, raw, first, last)
+    return _slice(leaf, raw, first, min(last, len(raw)))  # the last character may be cut off
 
 
 def part_of(data: bytes, leaf: Leaf, start: int) -> Leaf | None:

@@ -5,8 +5,9 @@ from __future__ import annotations
 import html
 import json
 import re
+from bisect import bisect_left
 from collections.abc import Callable, Iterator
-from functools import cache
+from functools import cache, lru_cache
 from unicodedata import category
 
 NUMBER = re.compile(r"-?(?:0|[1-9]\d{0,39})(?:[.,]\d{1,40})?(?:[eE][+-]?\d{1,3})?", re.ASCII)
@@ -49,13 +50,20 @@ def unescape(kind: str, data: bytes) -> bytes:
 
 def escaped_offset(kind: str, data: bytes, offset: int) -> int:
     """Return the position in escaped text of the unescaped byte at `offset`."""
+    starts, shifts = _index_escapes(kind, data)
+    return offset + shifts[bisect_left(starts, offset)]
+
+
+@lru_cache(maxsize=4)
+def _index_escapes(kind: str, data: bytes) -> tuple[list[int], list[int]]:
+    """Return where each escape begins in the unescaped text, and the bytes saved before it."""
     pattern, decode = ESCAPES[kind]
-    shift = 0
+    starts: list[int] = []
+    shifts = [0]
     for escape in pattern.finditer(data):
-        if escape.start() - shift >= offset:
-            break
-        shift += len(escape[0]) - len(decode(escape[0]))
-    return offset + shift
+        starts.append(escape.start() - shifts[-1])
+        shifts.append(shifts[-1] + len(escape[0]) - len(decode(escape[0])))
+    return starts, shifts
 
 
 def is_text(data: bytes) -> bool:
@@ -63,7 +71,7 @@ def is_text(data: bytes) -> bool:
     try:
         text = data.decode()
     except UnicodeDecodeError as error:
-        if error.start < len(data) - 3 or not error.start:
+        if error.reason != "unexpected end of data" or not error.start:
             return False
         text = data[: error.start].decode()
     return not _CONTROL.search(text)

@@ -72,6 +72,8 @@ def fields_in(
             yield Field(name, at, end - at, form=_form(data[at:end]))
         elif kind == 2:
             length, at = read_varint(data, at)
+            if length < 0:  # it would lead back to earlier fields, without end
+                raise ValueError(f"field {tag >> 3} has a negative length")
             end = at + length
             yield from _nested(data, at, end, f"{name}.", depth) or [
                 Field(name, at, min(length, len(data) - at))
