@@ -123,7 +123,7 @@ clean: ## remove everything that these targets created
 	rm -rf $(VENV) $(LOWEST) $(OUT) build .mypy_cache .ruff_cache .pytest_cache .hypothesis
 
 ### More tests
-.PHONY: unit test-lowest test-proofs mutants mutants-sample controls conformance commands clients systems browser s3-clients proxy-long storage-long
+.PHONY: unit test-lowest test-proofs mutants mutants-sample controls conformance commands clients systems browser s3-clients proxy-long storage-long fuzz
 unit: $(VENV)/.ready ## run the quick tests in UNIT
 	$(PYTEST) $(SPREAD) $(UNIT) -m 'not slow and not proof and $(HERE)' $(PYTEST_ARGS)
 
@@ -174,6 +174,16 @@ storage-long: $(VENV)/.dev ## run 10,000 operations while nodes are killed and p
 	STRAYBIT_OPERATIONS=10000 STRAYBIT_ROT_EVERY=10 $(BIN)/pytest --timeout 7200 tests/cluster/test_storm.py
 	STRAYBIT_OPERATIONS=10000 $(BIN)/pytest --timeout 7200 tests/unit/storage/test_linearizable.py
 	STRAYBIT_MODEL_EXAMPLES=2000 $(BIN)/pytest --timeout 7200 tests/unit/storage/test_model.py
+
+FUZZ_SECONDS ?= 600
+FUZZ_JOBS ?= 2
+READERS ?=
+fuzz: $(VENV)/.ready $(CACHE)/atheris/.ready ## fuzz each reader of values, or those in READERS, for FUZZ_SECONDS with atheris, FUZZ_JOBS at a time
+	PYTHONPATH=$(CACHE)/atheris $(BIN)/python tests/fuzz/fuzz.py --seconds $(FUZZ_SECONDS) --jobs $(FUZZ_JOBS) --out $(OUT)/fuzz $(READERS)
+
+$(CACHE)/atheris/.ready: | $(VENV)/.ready
+	$(BIN)/pip install --quiet --disable-pip-version-check --upgrade --target $(@D) 'atheris>=3,<4'
+	@touch $@
 
 ### Measurements
 .PHONY: verdicts agree census july-24 bench bench-sim sim size bench-proxy bench-check bench-s3
