@@ -32,7 +32,11 @@ OPTIONS = {
     "cluster-enabled": "yes",
     "repl-diskless-sync-delay": 0,
 }
-ERRORS = r" # (?!Config|Fail|Manual|Start|All|Received r|Setting|Conn)"
+ERRORS = (
+    r" # (?!Config|Fail|Manual|Start|All|Received r|Setting|Conn|Master replication ID changed"
+    r"|Currently unable to failover: Waiting|configEpoch set to)"
+)
+"""A warning in the log. Redis 7 also logs the steps of an ordinary failover as warnings."""
 SYNC_MESSAGES = (
     "up/command=PSYNC@",
     "down/reply=PSYNC@",
