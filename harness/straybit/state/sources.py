@@ -200,7 +200,8 @@ ORDER BY 1
 def postgres_state(url: str) -> Iterator[tuple[str, str]]:
     """Yield every column of every row, by table and primary key, and the number of rows.
 
-    If the test has an open transaction, read through it, so that uncommitted rows are included.
+    If the test has an open transaction in that database, read through it, so that uncommitted rows
+    are included.
     """
     with _postgres_cursor(url) as cursor:
         cursor.execute(_TABLES)
@@ -216,19 +217,44 @@ def postgres_state(url: str) -> Iterator[tuple[str, str]]:
 
 @contextmanager
 def _postgres_cursor(url: str) -> Iterator[Any]:
-    """Yield a cursor of this process's open transaction, or else of a new connection."""
+    """Yield a cursor of this process's open transaction in that database, or else a new one."""
     library = _import_library("psycopg", "psycopg2")
-    connection = _open_transaction(library)
-    if connection is None:
-        with closing(library.connect(url)) as connection, connection.cursor() as cursor:
-            cursor.execute(
-                f"SET statement_timeout = {TIMEOUT_S * 1000:.0f}; "
-                "SET default_transaction_read_only = on"
-            )
+    transactions = _open_transactions(library)
+    if transactions and all(_has_address(connection, url) for connection in transactions):
+        # Don't connect: the URL may lack the password.
+        with _borrowed_cursor(library, _prefer_writer(library, transactions)) as cursor:
             yield cursor
         return
-    plain = {"row_factory": library.rows.tuple_row} if library.__name__ == "psycopg" else {}
-    with connection.cursor(**plain) as cursor:
+
+    with closing(library.connect(url)) as own, own.cursor() as own_cursor:
+        own_cursor.execute(
+            f"SET statement_timeout = {TIMEOUT_S * 1000:.0f}; "
+            "SET default_transaction_read_only = on"
+        )
+        # A test may reach the same server by another name, or through a link.
+        own_cursor.execute(_SERVER_START)
+        server_start = own_cursor.fetchone()[0]
+        in_database = [
+            connection
+            for connection in transactions
+            if connection.info.dbname == own.info.dbname
+            and _ask(library, connection, _SERVER_START) == server_start
+        ]
+        if not in_database:
+            yield own_cursor
+            return
+    with _borrowed_cursor(library, _prefer_writer(library, in_database)) as cursor:
+        yield cursor
+
+
+@contextmanager
+def _borrowed_cursor(library: ModuleType, connection: Any) -> Iterator[Any]:  # noqa: ANN401 - the user's library
+    """Yield a cursor of a test's connection, and leave its transaction as it was."""
+    if library.__name__ == "psycopg":
+        plain_rows = {"row_factory": library.rows.tuple_row}
+    else:
+        plain_rows = {"cursor_factory": library.extensions.cursor}
+    with connection.cursor(**plain_rows) as cursor:
         cursor.execute("SAVEPOINT straybit")
         try:
             yield cursor
@@ -236,17 +262,52 @@ def _postgres_cursor(url: str) -> Iterator[Any]:
             cursor.execute("ROLLBACK TO SAVEPOINT straybit; RELEASE SAVEPOINT straybit")
 
 
-def _open_transaction(library: ModuleType) -> Any:  # noqa: ANN401 - the user's library
-    """Return a connection of this process that is idle in a transaction; None if there is none."""
+def _ask(library: ModuleType, connection: Any, query: str) -> object:  # noqa: ANN401 - the user's library
+    """Return the only value of a query on a test's connection; None if the query fails."""
+    with suppress(library.Error), _borrowed_cursor(library, connection) as cursor:
+        cursor.execute(query)
+        return cursor.fetchone()[0]
+    return None
+
+
+def _prefer_writer(library: ModuleType, connections: list[Any]) -> Any:  # noqa: ANN401 - the user's library
+    """Return a connection whose transaction has written something, or else the first one."""
+    if len(connections) > 1:
+        for connection in connections:
+            if _ask(library, connection, _HAS_WRITTEN):
+                return connection
+    return connections[0]
+
+
+def _has_address(connection: Any, url: str) -> bool:  # noqa: ANN401 - the user's library
+    """Return whether a connection has exactly the host, port and database of a URL."""
+    info = connection.info
+    parts = urlsplit(url)
+    addresses = {f"{info.host}:{info.port}"}
+    if info.port == _POSTGRES_PORT:
+        addresses.add(info.host)
+    return parts.netloc.rpartition("@")[2] in addresses and parts.path == f"/{info.dbname}"
+
+
+def _open_transactions(library: ModuleType) -> list[Any]:
+    """Return the connections of this process that are idle in a transaction."""
     is_psycopg3 = library.__name__ == "psycopg"
     connection_type = library.Connection if is_psycopg3 else library.extensions.connection
+    connections = []
     for candidate in gc.get_objects():
         # `isinstance` would read `__class__`, which makes lazy proxies load.
         is_open = issubclass(type(candidate), connection_type) and not candidate.closed
         if is_open and candidate.info.transaction_status == _IN_TRANSACTION:
-            return candidate
-    return None
+            connections.append(candidate)
+    return connections
 
+
+_SERVER_START = "SELECT extract(epoch FROM pg_postmaster_start_time())::text"
+"""Identifies a server, by the microsecond at which it started."""
+
+_HAS_WRITTEN = "SELECT txid_current_if_assigned() IS NOT NULL"
+
+_POSTGRES_PORT = 5432
 
 _IN_TRANSACTION = 2
 """PQTRANS_INTRANS of libpq."""

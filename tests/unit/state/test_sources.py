@@ -6,6 +6,7 @@ import os
 import socket
 import subprocess
 import sys
+from contextlib import ExitStack
 
 import pytest
 import redis
@@ -207,3 +208,23 @@ def test_what_a_test_wrote_in_an_open_transaction_is_read_there():
             assert db.execute("SELECT item FROM note").fetchall() == [("x",)]
             db.rollback()
         assert source_of(url)() == {"note: rows": "0"}
+
+
+@pytest.mark.fetched
+def test_only_a_transaction_in_the_named_database_is_read():
+    """Transactions in another database, on another server, or without writes are passed over,
+    and the right one is found although it knows the server by another name.
+    """
+    psycopg = pytest.importorskip("psycopg")
+    with servers.postgres() as (host, port), servers.postgres() as other, ExitStack() as stack:
+
+        def begin(url, statement):
+            stack.enter_context(psycopg.connect(url)).execute(statement)
+
+        url = f"postgresql://tester@{host}:{port}/postgres"
+        begin(url.replace("/postgres", "/template1"), "CREATE TABLE other_database ()")
+        begin("postgresql://tester@{}:{}/postgres".format(*other), "CREATE TABLE other_server ()")
+        assert source_of(url)() == {}
+        begin(url, "SELECT 1")
+        begin(url.replace(host, "localhost"), "CREATE TABLE invoice ()")
+        assert source_of(url)() == {"invoice: rows": "0"}
