@@ -7,6 +7,7 @@ import subprocess
 import sys
 import time
 from collections.abc import Iterable, Mapping
+from threading import RLock
 from typing import Any
 
 from straybit.capture.candidates import PlannedFlip
@@ -40,6 +41,17 @@ DELIVERY_TIMEOUT_S = 0.25
 
 POLL_INTERVAL_S = 0.002
 """Pause between two requests for a receipt."""
+
+_MONOTONIC_CLOCK = getattr(time, "CLOCK_UPTIME_RAW", time.CLOCK_MONOTONIC)
+"""The clock behind `time.monotonic`. Only macOS has the first one."""
+
+
+def proxy_time() -> float:
+    """Return the time on the proxy's clock.
+
+    This equals `time.monotonic()`, unless a test has replaced that function, as freezegun does.
+    """
+    return time.clock_gettime(_MONOTONIC_CLOCK)
 
 
 class ProxyProcess:
@@ -105,6 +117,7 @@ class ProxyLinks:
         self._next_event = 0
         self._next_receipt = 0
         self._listen_addresses: dict[Address, Address] = {}
+        self._creating = RLock()  # a plain lock would deadlock the greenlets of one thread
         self.armed: str | None = None
         """The link that has an armed flip."""
         self._receipt: Receipt | None = None
@@ -112,18 +125,24 @@ class ProxyLinks:
     def through(self, host: str, port: int) -> Address:
         """Return the address that leads to `host`:`port` through the proxy.
 
-        The link is created on first use.
+        The link is created on first use. Several threads may call this at once.
         """
-        if (host, port) not in self._listen_addresses:
-            listen_address = self._find_or_create(host, port)
+        with self._creating:
+            if (host, port) in self._listen_addresses:
+                return self._listen_addresses[host, port]
+            try:
+                listen_address = self._find_or_create(host, port)
+            except ProxyError:  # another greenlet or process may have just created the link
+                listen_address = self._find_or_create(host, port)
             # The link may have led to another server, which has exited since.
-            self._listen_addresses = {
+            others = {
                 server: address
                 for server, address in self._listen_addresses.items()
                 if address != listen_address
             }
-            self._listen_addresses[host, port] = listen_address
-        return self._listen_addresses[host, port]
+            # Replace the dictionary in one step: `leads_here` reads it without the lock.
+            self._listen_addresses = {**others, (host, port): listen_address}
+            return listen_address
 
     def leads_here(self, host: str, port: int) -> bool:
         """Return whether `host`:`port` is the address of the proxy or of one of its links."""
@@ -174,7 +193,7 @@ class ProxyLinks:
         raise AssertionError("a fixed port has one name")
 
     def exchange(self, since: float) -> Capture:
-        """Return the captured traffic since `since` (CLOCK_MONOTONIC seconds).
+        """Return the captured traffic since `since`, a `proxy_time`.
 
         Each call continues the previous one.
         An armed flip is removed, so later messages are not changed.
@@ -212,9 +231,9 @@ class ProxyLinks:
 
         Return None unless the changed bytes reached their receiver.
         """
-        deadline = time.monotonic() + DELIVERY_TIMEOUT_S
+        deadline = proxy_time() + DELIVERY_TIMEOUT_S
         while self._receipt is not None and self._receipt.delivered is None:
-            if time.monotonic() > deadline:
+            if proxy_time() > deadline:
                 return None
             time.sleep(POLL_INTERVAL_S)
             self._receipt = self.server.receipts(since=self._receipt.seq)[0]

@@ -1,9 +1,13 @@
 """Connections are redirected although other libraries replace the same methods of sockets."""
 
 import socket
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import closing
+from threading import Barrier
 
 import pytest
 
+from straybit.capture.proxy_links import ProxyLinks, ProxyProcess
 from straybit.capture.redirect import Redirect
 
 USUAL = socket.socket.connect
@@ -65,3 +69,18 @@ def test_another_class_of_sockets_keeps_its_own_methods(redirect, listening, mon
     redirect.remove()
     assert Green.connect is own
     assert USUAL is Green.__base__.connect
+
+
+def test_threads_that_connect_at_once_share_one_link(listening):
+    """Only one of the first connections to a server creates its link."""
+    thread_count = 8
+    all_ready = Barrier(thread_count)
+    with closing(ProxyProcess()) as proxy, ThreadPoolExecutor(thread_count) as pool:
+        links = ProxyLinks(proxy.address)
+
+        def link_address(_):
+            all_ready.wait()
+            return links.through(*listening.getsockname())
+
+        assert len(set(pool.map(link_address, range(thread_count)))) == 1
+        assert len(links.server.proxies()) == 1

@@ -13,6 +13,7 @@ import pytest
 
 from straybit.check.pytest.options import SEED
 from straybit.check.pytest.steps import TestSteps
+from straybit.check.tracing.insight import trace_new_threads
 
 StepCall = tuple[str, tuple[Any, ...]]
 """A method of `TestSteps`, and its arguments."""
@@ -42,6 +43,7 @@ class ChildPlugin:
         # If pytest cannot start, this process must not return to the caller of pytest.
         early_config.add_cleanup(lambda: os._exit(1))
         _stop_coverage(early_config)
+        trace_new_threads()  # before any module of the project is imported
         self.setup: ChildSetup = connection.recv()
 
     def configure(self, config: pytest.Config) -> None:
@@ -88,6 +90,7 @@ def serve(session: pytest.Session, connection: Connection) -> None:
     for node in session.items:
         item: Any = node
         item._traceback_filter = _last_entry
+    trace_new_threads()  # a fork of pytest's own process has no ChildPlugin
     steps = TestSteps(session)
     warmed_up = set()
     with suppress(EOFError):

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import sys
 from concurrent.futures import ThreadPoolExecutor
 from threading import Lock
 
@@ -40,8 +41,8 @@ class ChosenFlip:
         return damage_of(receipts[0]) if receipts else None
 
     def _new_receipts(self) -> list[Receipt]:
-        # In the test's thread, the HTTP client's exceptions would be traced as the product's.
-        with ThreadPoolExecutor(1) as thread:
+        # Use a thread that is not traced, or the HTTP client's exceptions would seem the product's.
+        with ThreadPoolExecutor(1, initializer=sys.settrace, initargs=(None,)) as thread:
             request = thread.submit(self._server.receipts, since=self._next_receipt)
         # A test's mocks may break the client. Its checksums then remain untraced.
         return [] if request.exception() else request.result()

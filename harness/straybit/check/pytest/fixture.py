@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import time
 from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import Any
@@ -11,7 +10,7 @@ from straybit.capture.addresses import parse_server_address, with_address
 from straybit.capture.change import changed_value
 from straybit.capture.link_names import is_down
 from straybit.capture.messages import CapturedMessage
-from straybit.capture.proxy_links import FLIP, ProxyLinks
+from straybit.capture.proxy_links import FLIP, ProxyLinks, proxy_time
 from straybit.report.values import change_of
 from straybit.trial.errors import InvalidTrial
 from straybit_faults.flip import FlipIdError
@@ -136,7 +135,7 @@ class Flipping:
     sent: CapturedMessage | None = None
 
     def __enter__(self) -> None:
-        self._began = time.monotonic()
+        self._began = proxy_time()
         self.links.arm_at(self.link, self.direction, self.aim)
 
     def __exit__(self, kind: object, error: BaseException | None, trace: object) -> None:

@@ -3,15 +3,16 @@
 from __future__ import annotations
 
 import os
-import time
 from collections.abc import Generator
 from typing import Any
 
 import msgspec
 import pytest
 
+from straybit.capture.proxy_links import proxy_time
 from straybit.check.gates import Gates, judge_gates
 from straybit.check.pytest.answers import answers_in
+from straybit.check.pytest.clock import running_clock
 from straybit.check.pytest.network import NETWORK
 from straybit.check.pytest.no_verdict import explain_no_flips
 from straybit.check.pytest.progress import Progress
@@ -70,9 +71,9 @@ class CheckPlugin:
     def pytest_runtest_call(self, item: pytest.Item) -> Generator[None, object, object]:
         """Find out whether the test function sends anything."""
         assert self._network is not None
-        began = time.monotonic()
+        began = proxy_time()
         hook_result = yield
-        took_s = time.monotonic() - began
+        took_s = proxy_time() - began
         capture = self._network.links.exchange(began)
         if capture.messages:
             learn_environment(os.environ.items())  # fixtures may have set credentials
@@ -88,11 +89,12 @@ class CheckPlugin:
         if not self._is_worker:
             self._journal = CheckJournal(self._settings.folder, self._started)
         progress = Progress(self._config)
-        check = SuiteCheck(
-            self._settings, self._network, self._network_tests, progress, self._journal
-        )
-        self._outcomes.append(check.outcome)
-        check.run(session)
+        with running_clock():
+            check = SuiteCheck(
+                self._settings, self._network, self._network_tests, progress, self._journal
+            )
+            self._outcomes.append(check.outcome)
+            check.run(session)
         return hook_result
 
     def pytest_keyboard_interrupt(self) -> None:

@@ -10,6 +10,7 @@ from __future__ import annotations
 
 import asyncio
 import doctest
+import queue
 import re
 import sys
 import threading
@@ -45,6 +46,9 @@ _CONTROL_FLOW = (
 )
 """Exceptions used for control flow. How often they are raised depends on timing."""
 
+_IDLE_WAITS = (queue.Empty, TimeoutError)
+"""Exceptions that a background thread raises whenever it has waited for work in vain."""
+
 _MEMORY_ADDRESS = re.compile(r"0x[0-9a-f]{6,}")
 
 
@@ -79,7 +83,8 @@ class TestCode(msgspec.Struct, frozen=True):
 class _FrameTracer:
     """Records the exceptions and return values of the functions that one test calls.
 
-    `raised` has the type and location of each exception in a function that the test called.
+    `raised` has the type and location of each exception in a function that the test called,
+    or in another thread, where a test client may run the application.
     `reached` says whether the code under test returned the damaged value to the test's file.
     `test_has_value` says whether the test function itself has received it.
     """
@@ -90,6 +95,7 @@ class _FrameTracer:
         self.test_has_value = False
         self._code = code
         self._pattern = None if damage is None else _damage_pattern(damage)
+        self._test_thread = threading.get_ident()
 
     def handle(self, frame: FrameType, event: str, value: Any) -> None:  # noqa: ANN401 - as in sys.settrace
         """Handle an event of `sys.settrace`."""
@@ -118,20 +124,52 @@ class _FrameTracer:
             return
         if self._code.has(frame.f_code):
             return  # the test raised it
+        if frame.f_globals.get("__name__") == "threading":
+            return  # it probes the attributes of locks
         if _is_test_framework(frame) or _is_rewritten_assertion(frame, error_type):
             return  # an assertion helper raised it
-        if self._is_called_by_test(frame):
+        if self._is_caused_by_test(frame, error_type):
             location = f"{frame.f_code.co_filename}:{frame.f_lineno}"
             self.raised[f"{error_type.__name__} {location}"] = None
 
-    def _is_called_by_test(self, frame: FrameType) -> bool:
-        """Return whether the test's file is among the callers, with no framework in between."""
+    def _is_caused_by_test(self, frame: FrameType, error_type: type[BaseException]) -> bool:
+        """Return whether the test's file is among the callers, with no framework in between.
+
+        The stack of another thread does not show for whom it works, so assume that it is the test.
+        """
         caller = frame.f_back
         while caller is not None and not _is_test_framework(caller):
             if self._code.has(caller.f_code):
                 return True
             caller = caller.f_back
-        return False
+        is_other_thread = caller is None and threading.get_ident() != self._test_thread
+        return is_other_thread and not issubclass(error_type, _IDLE_WAITS)
+
+
+class _TraceHook:
+    """The trace function of all threads. It passes events on to `tracer`, while there is one.
+
+    Before Python 3.12, a running thread cannot be given a trace function. So each thread gets this
+    one when it starts, even if that is long before a test is traced.
+    """
+
+    def __init__(self) -> None:
+        self.tracer: _FrameTracer | None = None
+
+    def trace(self, frame: FrameType, event: str, value: Any) -> Any:  # noqa: ANN401 - as in sys.settrace
+        tracer = self.tracer
+        if tracer is None:
+            return None
+        tracer.handle(frame, event, value)
+        return self.trace
+
+
+_HOOK = _TraceHook()
+
+
+def trace_new_threads() -> None:
+    """Make threads that start from now on traceable, such as those of fixtures and modules."""
+    threading.settrace(_HOOK.trace)
 
 
 class CallTracer:
@@ -208,18 +246,14 @@ class CallTracer:
             yield
             return
         previous = sys.gettrace()
-        threading.settrace(self._trace)
-        sys.settrace(self._trace)
+        trace_new_threads()  # a plugin may have replaced the hook
+        _HOOK.tracer = self._tracer
+        sys.settrace(_HOOK.trace)
         try:
             yield
         finally:
             sys.settrace(previous)
-            threading.settrace(previous)
-
-    def _trace(self, frame: FrameType, event: str, value: Any) -> Any:  # noqa: ANN401 - as in sys.settrace
-        # A thread may outlive the call that started it, so look up the current tracer each time.
-        self._tracer.handle(frame, event, value)
-        return self._trace
+            _HOOK.tracer = None
 
     def seen(self) -> CallTrace:
         """Return the call trace since `begin`."""
