@@ -4,8 +4,9 @@ The shop in `shop/` sends the price 19.99 to a store, and reads it back. `shop/g
 ways to treat a price that arrives damaged. The table holds what each command says about them
 today, whether that is right or not, so that a verdict changes only on purpose.
 
-The tests use released interfaces only. Version 0.3 gives the same verdicts, except one: for
-`range_check`, `straybit check` stopped after one flip in the request, and called it unclear.
+The tests use released interfaces only. `straybit check` of version 0.3 differs in three ways:
+it called `range_check` unclear after one flip in the request, it called `business_rule` protected,
+and with `--tests` it did not recognise the store's checksum.
 """
 
 import json
@@ -28,29 +29,28 @@ pytestmark = [pytest.mark.slow, pytest.mark.timeout(400)]
 #   trial    straybit replay --target, with a flip that turns 19.99 into 19.98
 #
 # Where the commands disagree, or are wrong:
-#   checksum       `tests` can't look into the client, so a real check is unclear. `follow` takes
+#   checksum       `tests` can't look into the client, so its real check is unclear. `follow` takes
 #                  the client's check of the reply for the test's own.
-#   business_rule  Only `pytest` tells a rule from a checksum. `command`, `follow` and `trial`
-#                  give both the same verdict.
+#   business_rule  `follow` and `trial` give a rule the same verdict as a checksum.
 #   silent_drop    No wrong price arrives. Only `pytest` sees that, and only in its own process.
 #                  For all others, a missing price is the same as a wrong one.
 #   hang           `follow` says that the test noticed, although it never got an answer.
 TABLE = """
-guard          message  pytest     command    tests    follow     trial
-no_check       request  through    through    through  test       SILENT
-no_check       reply    through    through    through  test       SILENT
-checksum       request  protected  protected  unclear  noticed    DETECTED
-checksum       reply    protected  protected  unclear  test       DETECTED
-business_rule  request  unclear    protected  unclear  noticed    DETECTED
-business_rule  reply    unclear    protected  unclear  test       DETECTED
-range_check    request  through    through    through  test       SILENT
-range_check    reply    through    through    through  test       SILENT
-silent_drop    request  through    through    through  test       SILENT
-silent_drop    reply    protected  through    through  test       SILENT
-hang           request  unclear    unclear    unclear  test       HANG
-hang           reply    unclear    unclear    unclear  test       HANG
-quoting_log    request  through    through    through  test       SILENT
-quoting_log    reply    through    through    through  test       SILENT
+guard          message  pytest     command    tests      follow     trial
+no_check       request  through    through    through    test       SILENT
+no_check       reply    through    through    through    test       SILENT
+checksum       request  protected  protected  protected  noticed    DETECTED
+checksum       reply    protected  protected  unclear    test       DETECTED
+business_rule  request  unclear    unclear    unclear    noticed    DETECTED
+business_rule  reply    unclear    unclear    unclear    test       DETECTED
+range_check    request  through    through    through    test       SILENT
+range_check    reply    through    through    through    test       SILENT
+silent_drop    request  through    through    through    test       SILENT
+silent_drop    reply    protected  through    through    test       SILENT
+hang           request  unclear    unclear    unclear    test       HANG
+hang           reply    unclear    unclear    unclear    test       HANG
+quoting_log    request  through    through    through    test       SILENT
+quoting_log    reply    through    through    through    test       SILENT
 """
 
 SHOP = Path(__file__).with_name("shop")

@@ -143,6 +143,7 @@ class CheckDriver:
         def find_damage(run: Rerun) -> str:
             return next(iter(differences(self.states[subject], run.state)), "")
 
+        self._watch_baseline()  # or a checksum that was overridden for the flip would stay wrong
         # The first run in a new process fills caches, so a no-op remedy allows a second run.
         remedies = (self.runner.renew, lambda: None)
         limit_s = self._limit_s(subject)

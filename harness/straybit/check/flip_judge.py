@@ -4,13 +4,14 @@ from __future__ import annotations
 
 import msgspec
 
-from straybit.capture.candidates import PlannedFlip, value_at
+from straybit.capture.candidates import ENCRYPTED, PlannedFlip, value_at
 from straybit.capture.change import changed_value
-from straybit.capture.messages import CapturedMessage
+from straybit.capture.messages import Capture, CapturedMessage
 from straybit.check.driver import CheckDriver
 from straybit.check.judge import FlipResult, result_of
 from straybit.check.moving import weigh
 from straybit.check.observation import SubjectRun
+from straybit.check.refusals import is_ciphertext, without_unrelated_check
 from straybit.check.result import Repetition
 from straybit.check.tracing.explain import (
     TLS,
@@ -20,10 +21,13 @@ from straybit.check.tracing.explain import (
     explain_from_outside,
     flipped_bytes,
     is_unread,
+    may_have_used_damage,
 )
+from straybit.check.witness import WITNESSED, reaction_of, witness_of
 from straybit.experiment.confirm import happens_again, untainted
 from straybit.experiment.model import Attempts, Probe
 from straybit.report.values import ChangedValue, decoded_change
+from straybit_faults.wire import Direction
 
 FINDINGS = frozenset({FlipResult.HUNG, FlipResult.RETURNED, FlipResult.STORED})
 """Results that are reported only if the same flip produces them twice."""
@@ -40,6 +44,8 @@ class FlipJudge:
         self._confirms = confirms
         self._explanations: dict[tuple[object, ...], Explanation] = {}
         """Cached explanations of earlier flips, keyed by test, value and test result."""
+        self._witnessed: dict[PlannedFlip, tuple[object, ...] | None] = {}
+        """The reaction to each witness; None if it was not delivered."""
 
     def __call__(self, probe: Probe[TracedFlip]) -> Attempts[TracedFlip, SubjectRun, Repetition]:
         """See Judge."""
@@ -85,6 +91,8 @@ class FlipJudge:
         """Explain a run of a command, or of a test whose process died."""
         flip = probe.fault.flip
         completed = self._complete_from_outside(flip, run)
+        if result_of(completed.evidence) is FlipResult.NOTICED and not completed.evidence.by_check:
+            return (yield from self._explain_refusal(probe, completed)), True
         if result_of(completed.evidence) not in FINDINGS or not self._confirms:
             return completed, True
 
@@ -94,15 +102,48 @@ class FlipJudge:
         is_certain, _ = yield from happens_again(probe, run, effect_of)
         return completed, is_certain
 
+    def _explain_refusal(
+        self, probe: Probe[TracedFlip], run: SubjectRun
+    ) -> Attempts[TracedFlip, SubjectRun, SubjectRun]:
+        """Look for a check behind a refusal that does not name one."""
+        flip = probe.fault.flip
+        if run.sent is None or probe.subject not in self._driver.recordings:
+            return run
+        baseline = self._driver.locate_in_baselines(flip)[-1].message
+        is_compared = self._is_compared(probe.subject)
+        if baseline is None or may_have_used_damage(run.evidence, is_compared=is_compared):
+            return run
+        if flip.value == ENCRYPTED:
+            return run.with_evidence(is_ciphertext=is_ciphertext(baseline.data, run.sent.data))
+
+        # A test may compare a checksum itself, so only its server's refusal counts.
+        is_refused_by_server = flip.direction is Direction.UP and bool(run.refusals)
+        is_credible = run.evidence.is_impartial or is_refused_by_server
+        witness = witness_of(flip, baseline) if is_credible else None
+        if witness is None or witness != witness_of(flip, run.sent):
+            return run
+        if witness not in self._witnessed:
+            second = yield Probe(probe.subject, TracedFlip(witness))
+            self._witnessed[witness] = reaction_of(second) if second.evidence.delivered else None
+        if self._witnessed[witness] != reaction_of(run):
+            return run
+        return run.with_evidence(check=WITNESSED)
+
     def _complete_from_outside(self, flip: PlannedFlip, run: SubjectRun) -> SubjectRun:
-        state = self._driver.states.get(flip.test)
+        recording = self._driver.recordings.get(flip.test)
+        baseline = Capture() if recording is None else recording.captures[-1]
         evidence = explain_from_outside(
-            run.evidence,
+            without_unrelated_check(flip, run, baseline),
             changed_value(run.sent, *run.flipped_bit(flip)),
             is_impartial=self._driver.runner.is_impartial,
-            is_compared=state is not None and state.has_content and not state.has_gaps,
+            is_compared=self._is_compared(flip.test),
         )
         return msgspec.structs.replace(run, evidence=evidence)
+
+    def _is_compared(self, subject: str) -> bool:
+        """Return whether everything that a subject leaves behind is compared."""
+        state = self._driver.states.get(subject)
+        return state is not None and state.has_content and not state.has_gaps
 
     def _explain_watched(self, probe: Probe[TracedFlip], run: SubjectRun) -> Explained:
         """Explain a run of a test by tracing its checksums and exceptions."""

@@ -33,6 +33,7 @@ class FlipEvidence(msgspec.Struct, frozen=True, kw_only=True):
     `is_wrong` means that the test received the wrong value. Whatever it did then says nothing
     about the product.
     `is_impartial` means that the subject doesn't know the right values, as is true of a command.
+    `is_ciphertext` means that the flip hit a message of an unknown protocol that is encrypted.
     `is_harmless` means that a command's output and state are right in spite of the flip.
     `is_unread` means that the value was sent with a checksum or over TLS, but was never read, so
     nothing could verify it.
@@ -49,6 +50,7 @@ class FlipEvidence(msgspec.Struct, frozen=True, kw_only=True):
     check: str = ""
     is_wrong: bool = False
     is_impartial: bool = False
+    is_ciphertext: bool = False
     is_harmless: bool = False
     is_unread: bool = False
     is_inconclusive: bool = False

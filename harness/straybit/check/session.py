@@ -44,7 +44,7 @@ class CheckSession:
     """Records subjects and repeats them with flipped bits.
 
     `inside` traces the subjects' process.
-    Without a tracer, a value is protected if every flip was noticed.
+    Without a tracer, a check is recognised by its error message or by a `witness`.
     `only` names the links to flip on. If it is empty, all links are used.
     If `control` is true, the check runs as usual but changes no bits.
     """

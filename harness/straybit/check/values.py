@@ -100,14 +100,17 @@ def _counts(repetition: Repetition) -> bool:
 
 def is_settled(flips: Sequence[Repetition]) -> bool:
     """Return whether another flip in the same value would not change its verdict."""
-    for flip in flips:
-        if lets_through(flip):
-            return True
-        if flip.evidence.is_harmless and _is_in_short_field(flip):
-            return True
+    if any(map(lets_through, flips)):
+        return True
+    harmless = [flip for flip in flips if flip.evidence.is_harmless]
+    telling_count = sum(map(is_telling, flips))
+    if telling_count > len(harmless):
+        telling_count -= len(harmless)  # the value matters, so the verdict needs harmful flips
+    elif any(map(_is_in_short_field, harmless)):
+        return True
     if sum(flip.evidence.is_inconclusive for flip in flips) >= MAX_INCONCLUSIVE_FLIPS:
         return True
-    return sum(map(is_telling, flips)) >= FLIPS_TO_SETTLE or len(flips) >= MAX_FLIPS_PER_VALUE
+    return telling_count >= FLIPS_TO_SETTLE or len(flips) >= MAX_FLIPS_PER_VALUE
 
 
 def is_telling(repetition: Repetition) -> bool:
@@ -127,9 +130,9 @@ def _is_noticed_by_check(repetition: Repetition, flip_count: int) -> bool:
     """Return whether a check noticed a flip, which is one of `flip_count` in its value."""
     if repetition.evidence.by_check:
         return True
-    # A command doesn't know the right values, so whatever refuses every flip must be a check.
+    # A rule of the business may refuse every flip in a value, but it cannot read ciphertext.
     is_noticed = repetition.ending is FlipResult.NOTICED
-    return repetition.evidence.is_impartial and is_noticed and flip_count >= FLIPS_TO_SETTLE
+    return repetition.evidence.is_ciphertext and is_noticed and flip_count >= FLIPS_TO_SETTLE
 
 
 def _judge_value(flips: Sequence[Repetition]) -> JudgedValue:

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import re
 from collections import Counter
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from itertools import zip_longest
 
 import msgspec
@@ -15,7 +15,13 @@ import msgspec
 from straybit.experiment.failed_tests import first_failure, is_comparison
 from straybit.experiment.runner import Failure
 from straybit.quoting import gate
-from straybit.quoting.complaints import COMMAND_ERRORS, Complaint, KnownComplaints, names_a_check
+from straybit.quoting.complaints import (
+    COMMAND_ERRORS,
+    Complaint,
+    KnownComplaints,
+    failed_checks_in,
+    names_a_check,
+)
 from straybit.quoting.tracebacks import exception_in
 from straybit.state import facts
 from straybit.state.facts import BaselineFacts, Difference
@@ -24,6 +30,24 @@ OUTPUT_FACT = "output"
 """The name of a command's standard output among the facts that are compared."""
 
 _TABLE_LAYOUT = re.compile(r"[\s+-]+")
+
+_QUOTED_CODE = re.compile(
+    r"""^\s                                  # a frame of a traceback, or its source
+      | ^\++\                                # sh -x
+      | ^>?\ *\d+\ *\|                       # source with line numbers
+      | \b(?:throw\ new|raise)\ [\w.]+\(
+      | \bCommand\ (?:'|failed:)             # a child's command line, in Python and Node.js
+    """,
+    re.VERBOSE,
+)
+_POINTER = re.compile(r"\s*[~^]*\^[~^]*\s*")
+"""The line below the source that Node.js and PostgreSQL quote."""
+
+
+class ErrorWithSuccess(Failure, frozen=True, kw_only=True):
+    """An error message of a command that exited as usual, and so may have used the damage."""
+
+    printed_differs: bool = False
 
 
 class Output(msgspec.Struct, frozen=True):
@@ -39,17 +63,26 @@ class Output(msgspec.Struct, frozen=True):
         lines = (line.strip() for line in self.errors)
         return [Complaint("", line, detector=COMMAND_ERRORS) for line in lines if line]
 
+    @property
+    def messages(self) -> Iterator[str]:
+        """The lines of standard error, except for those that quote source code or a command."""
+        for line, next_line in zip_longest(self.errors, self.errors[1:], fillvalue=""):
+            if not (_QUOTED_CODE.search(line) or _POINTER.fullmatch(next_line)):
+                yield line.strip()
+
 
 class BaselineOutput(msgspec.Struct, frozen=True):
     """What baseline runs have in common.
 
     `error_words` has the highest count, in any of them, of each word that indicates an error.
+    `failed_checks` has the phrases about failed checks that they print even without a flip.
     """
 
     code: int
     printed: BaselineFacts
     complaints: KnownComplaints
     error_words: Counter[str]
+    failed_checks: frozenset[str] = frozenset()
 
     @classmethod
     def of(cls, outputs: Sequence[Output]) -> BaselineOutput:
@@ -58,10 +91,12 @@ class BaselineOutput(msgspec.Struct, frozen=True):
         assert printed is not None
         complaints = KnownComplaints()
         error_words: Counter[str] = Counter()
+        failed_checks: set[str] = set()
         for output in outputs:
             complaints.add(output.complaints)
             error_words |= COMMAND_ERRORS.count_words(output.errors)
-        return cls(outputs[-1].code, printed, complaints, error_words)
+            failed_checks.update(*map(failed_checks_in, output.errors))
+        return cls(outputs[-1].code, printed, complaints, error_words, frozenset(failed_checks))
 
 
 def compare(baseline: BaselineOutput, output: Output, *, is_test: bool = False) -> Failure | None:
@@ -73,16 +108,21 @@ def compare(baseline: BaselineOutput, output: Output, *, is_test: bool = False) 
     if is_test:
         return None if output.code == baseline.code else _describe_failed_suite(baseline, output)
 
-    complaint = _find_complaint(baseline, output)
-    reason = _reason_to_quote(complaint, output)
-    by_check = names_a_check(complaint)
+    failed_check = _find_failed_check(baseline, output)
+    complaint = failed_check or _find_complaint(baseline, output)
+    reason = _reason_to_quote(complaint, output, is_failed_check=bool(failed_check))
     if output.code != baseline.code:
         what = _with_reason(_describe_exit(output), reason)
-        return Failure(what=what, notices=True, by_check=by_check)
-    if complaint:
-        return Failure(what=f"reported {reason!r}", notices=True, by_check=by_check)
+        return Failure(what=what, notices=True, by_check=bool(failed_check))
 
     difference = next(facts.compare(baseline.printed, {OUTPUT_FACT: output.text}), None)
+    if complaint:
+        return ErrorWithSuccess(
+            what=f"reported {reason!r}",
+            notices=True,
+            by_check=bool(failed_check),
+            printed_differs=difference is not None,
+        )
     if difference is None:
         return None
     actual, expected = facts.near(*_first_changed_line(difference))
@@ -95,9 +135,11 @@ def _describe_failed_suite(baseline: BaselineOutput, output: Output) -> Failure:
     if test is not None:
         what = f"{test.name} failed" if test.name else _describe_exit(output)
         return Failure(what=_with_reason(what, test.why), notices=not test.compared)
-    complaint = _find_complaint(baseline, output)
+    failed_check = _find_failed_check(baseline, output)
+    complaint = failed_check or _find_complaint(baseline, output)
+    reason = _reason_to_quote(complaint, output, is_failed_check=bool(failed_check))
     return Failure(
-        what=_with_reason(_describe_exit(output), _reason_to_quote(complaint, output)),
+        what=_with_reason(_describe_exit(output), reason),
         notices=bool(complaint) and not is_comparison(complaint),
     )
 
@@ -110,6 +152,14 @@ def _with_reason(what: str, reason: str) -> str:
     return f"{what}: {reason}" if reason else what
 
 
+def _find_failed_check(baseline: BaselineOutput, output: Output) -> str:
+    """Return a message that a check failed, unless baseline runs print the same phrase."""
+    for message in output.messages:
+        if failed_checks_in(message) - baseline.failed_checks:
+            return message
+    return ""
+
+
 def _find_complaint(baseline: BaselineOutput, output: Output) -> str:
     """Return the most informative error line that baseline runs do not print, if there is one."""
     # If baseline runs write to standard error too, such as progress, a new line proves little:
@@ -118,20 +168,17 @@ def _find_complaint(baseline: BaselineOutput, output: Output) -> str:
     if baseline.complaints and output.code == baseline.code and not has_more_error_words:
         return ""
     new_lines = [complaint.words for complaint in baseline.complaints.new_among(output.complaints)]
-    about_checks = filter(names_a_check, new_lines)
     about_errors = filter(COMMAND_ERRORS.detect, new_lines)
-    return next(about_checks, None) or next(about_errors, None) or next(iter(new_lines), "")
+    return next(about_errors, None) or next(iter(new_lines), "")
 
 
-def _reason_to_quote(complaint: str, output: Output) -> str:
+def _reason_to_quote(complaint: str, output: Output, *, is_failed_check: bool) -> str:
     """Return the complaint, or the exception if there is a traceback, with secrets masked."""
     if not complaint:
         return ""
     exception = exception_in(output.errors)
     # A message about a checksum says more than the exception that follows it.
-    # Lines of source code in a traceback are indented, and so do not count.
-    is_message_of_check = names_a_check(complaint) and complaint in output.errors
-    if not exception or (is_message_of_check and not names_a_check(exception)):
+    if not exception or (is_failed_check and not names_a_check(exception)):
         return gate.mask(complaint)
     return gate.mask(exception)
 

@@ -20,11 +20,56 @@ MAX_BRIEF_LENGTH = 100
 
 _ERROR_WORDS = "error|exception|fail|fatal|panic|invalid|corrupt|mismatch"
 
-_CHECK_WORDS = re.compile(
-    r"\bTLS|\bSSL|checksum|\bcrc|\bdigest|\bhash\b|\bmd5\b|\bsha-?\d|\bhmac|\bMAC\b|signature"
-    r"|ciphertext|corrupted on transfer|integrity(?!Error)",
-    re.IGNORECASE,
+_CHECKSUM = r"(?:checksum|crc(?:-?\d+c?)?|md5|sha-?\d+|hmac)s?"
+_ANY_CHECK = rf"(?:{_CHECKSUM}|digests?|hash(?:es)?|mac|signatures?)"
+"""These words have other meanings as well, as in `daily digest failed` and `invalid MAC`."""
+
+_END_OF_PHRASE = r"(?!\ (?!(?:in|for|on|at|of|from|while|when|detected|\w*\d\w*)\b)\w)"
+"""No other noun follows, as it does in `invalid checksum algorithm`."""
+
+_FAILED_CHECK = re.compile(
+    rf"""\b(?:
+        {_ANY_CHECK}\ (?:sum\ )?(?:mismatch(?:ed)?|differs?)
+      | {_ANY_CHECK}\ (?:does|do|did)(?:\ not|n't)\ match
+      | not\ match\ (?:the\ )?(?:calculated|computed|expected)\ {_ANY_CHECK}
+      | (?:{_ANY_CHECK}|ciphertext|integrity)\ (?:check|verification)\ (?:failed|failure)
+      | {_CHECKSUM}\ (?:is\ |validation\ )?(?:error|failed|invalid|incorrect|wrong){_END_OF_PHRASE}
+      | (?:bad|wrong|invalid|incorrect)\ {_CHECKSUM}{_END_OF_PHRASE}
+      | bad\ (?:digest|signature|record\ mac){_END_OF_PHRASE}
+      | corrupted\ mac | message\ authentication\ (?:code\ incorrect|failed)  # OpenSSH, Go
+      | incorrect\ data\ check  # zlib
+      | corrupted\ on\ transfer  # rclone
+      | eintegrity  # npm
+    )\b""",
+    re.VERBOSE,
 )
+"""Says that a check failed. Merely naming one proves nothing."""
+
+_HARMLESS_BEFORE = re.compile(
+    r"\b(?:no|not|0|without|ignor\w+|skip\w*|allow\w*|password|function|method|type|referential)"
+    r" (?:an? |the )?$"
+)
+"""As in `no checksum error` and `function signature mismatch`."""
+
+_HARMLESS_AFTER = re.compile(r"""(?: count)?["']? ?[=:] ?["']?(?:0|false|null|none|nil)\b""")
+"""As in `checksum_error=false`."""
+
+_NOT_PROSE = re.compile(
+    r"""
+      (?<![^\s"'<>(\[])[^\s"'<>]*[/\\][^\s"'<>]*  # a path or a URL
+    | (?<!\S)--?\w\S*                             # an option
+    | \b(?:ERROR|WARN(?:ING)?)\b                  # a level, which may follow a logger's name
+    | \bin\ [`'][^']*'                            # a function in a Ruby backtrace
+    | \b(?:\w+\.)+(?:[a-z]\w*|(?=[A-Z]))          # modules and files, but not a class in them
+    """,
+    re.VERBOSE,
+)
+
+_WORD_BOUNDARY = re.compile(r"_|(?<=[a-z\d])(?=[A-Z])|(?<=[A-Z])(?=[A-Z][a-z])")
+"""Separates the words in `BadDigest`, `CRCError` and `bad_record_mac`."""
+
+MAX_SEARCHED_LENGTH = 2_000
+"""Number of characters of a line that are searched for a failed check."""
 
 _NO_KNOWN_SECRETS = Secrets()
 
@@ -160,9 +205,31 @@ class KnownComplaints:
         return (service if self._per_service else ""), kind
 
 
+def failed_checks_in(line: str) -> set[str]:
+    """Return the phrases in a line that say that a checksum, a signature or a MAC did not match.
+
+    They are in lower case, with spaces between their words. Paths, URLs, options and the names of
+    modules are not searched.
+    """
+    prose = _NOT_PROSE.sub("|", line[:MAX_SEARCHED_LENGTH])
+    words = _WORD_BOUNDARY.sub(" ", prose).lower()
+    phrases = set()
+    for match in _FAILED_CHECK.finditer(words):
+        before, after = words[: match.start()], words[match.end() :]
+        if not (_HARMLESS_BEFORE.search(before) or _HARMLESS_AFTER.match(after)):
+            phrases.add(match[0])
+    return phrases
+
+
 def names_a_check(line: str) -> bool:
-    """Return whether a complaint comes from a checksum, a signature or encryption.
+    """Return whether a complaint says that a checksum, a signature or a MAC did not match.
 
     Such a check would notice any other bit as well.
     """
-    return _CHECK_WORDS.search(line) is not None
+    return bool(failed_checks_in(line))
+
+
+def has_phrase(data: bytes, phrase: str) -> bool:
+    """Return whether some data has a phrase of `failed_checks_in`, in any spelling."""
+    words = (re.escape(word.encode()) for word in phrase.split())
+    return re.search(rb"(?:[ _+]|%20)?".join(words), data, re.IGNORECASE) is not None

@@ -104,6 +104,32 @@ def test_a_checksum_is_recognised_anywhere_on_standard_error(errors):
 
 
 @pytest.mark.parametrize(
+    "errors",
+    [
+        (
+            "Traceback (most recent call last):",
+            '  File "shop.py", line 4, in load',
+            '    require(is_intact, "checksum mismatch") and require(price < 25, "too high")',
+            "ValueError: too high",
+        ),
+        ("get.js:4", "must(ok, 'checksum mismatch'); must(cheap)", "    ^", "Error: too high"),
+        ("+ verify --or-say 'checksum mismatch'", "too high"),
+        ("CalledProcessError: Command 'buy || echo checksum mismatch' returned 1",),
+    ],
+)
+def test_quoted_source_code_is_no_failed_check(errors):
+    """Tracebacks and shells quote code that has the message of a check which did not fail."""
+    assert not compare(MODEL, Output(1, "", errors)).by_check
+
+
+def test_a_failed_check_that_baseline_runs_also_report_does_not_count():
+    """The routine warning looks new, because it quotes the damaged value."""
+    baseline = BaselineOutput.of([Output(0, "", ("old checksum mismatch for apples",))])
+    errors = ("old checksum mismatch for arples", "error: no such product")
+    assert not compare(baseline, Output(1, "", errors)).by_check
+
+
+@pytest.mark.parametrize(
     ("line", "notices"), [("shop: bad seal", True), ("got 3, want 1", False), ("", False)]
 )
 def test_an_error_is_no_wrong_data_although_the_runner_of_tests_is_unknown(line, notices):

@@ -129,7 +129,22 @@ BELIEVED = Digests(of_damage=(CRC,), by_product=True)
 
 def test_a_test_that_ends_differently_was_protected_by_a_checksum():
     """The checksum of the undamaged data came with it."""
-    assert told(REFUSED, observed(failure=None, digests=BELIEVED)).check == CHECKSUM
+    assert told(REFUSED, observed(failure=None, digests=BELIEVED), REFUSED).check == CHECKSUM
+
+
+def test_a_conflict_with_what_the_first_run_left_behind_is_no_check():
+    """The second run ends differently with or without the override."""
+    accepted = observed(failure=None)
+    conflict = {"errors": ("Duplicate shop.py:9",), "is_own": False}
+    assert not told(accepted, observed(**conflict, digests=BELIEVED), observed(**conflict)).check
+
+
+def test_a_business_rule_that_quotes_a_checksum_is_no_check():
+    """The override changes the checksum in the error's message, and nothing else."""
+    wrong = Digests(of_damage=(bytes.fromhex("12345678"),), by_product=True)
+    refused = observed(texts=("too high (ref 12345678)",), digests=wrong, is_own=False)
+    believing = observed(texts=("too high (ref 0badc0de)",), digests=BELIEVED, is_own=False)
+    assert not told(refused, believing, refused).check
 
 
 def test_a_checksum_that_was_never_sent_is_no_check():
@@ -186,7 +201,10 @@ def test_checks_that_are_not_in_checksum_functions_of_the_process():
     error = ("127.0.0.1:9000 answered with the error 400",)
     head = b"PUT /a HTTP/1.1\r\nContent-MD5: %s\r\n\r\n\xff\x00" % digest
     refused = observed(wire=error, digests=digests, answer=head)
-    assert told(refused, observed(failure=None)).check == SERVER
+    accepted = observed(failure=None)
+    assert told(refused, accepted, refused).check == SERVER
+    # A hash that serves as an id: the server accepts intact data with any id.
+    assert told(refused, accepted, accepted, refused).check == ""
     assert told(refused, refused, refused).check == ""
 
 

@@ -2,14 +2,18 @@
 
 from __future__ import annotations
 
+import random
+
 import msgspec
 import pytest
 from check_samples import repetition
 
 from straybit.check.judge import FlipEvidence, FlipResult, result_of
+from straybit.check.refusals import is_ciphertext
 from straybit.check.report.findings import worst
 from straybit.check.tracing.explain import explain_from_outside
 from straybit.check.values import is_settled, judge_values
+from straybit.experiment.command_output import BaselineOutput, Output, compare
 from straybit.experiment.runner import Failure
 from straybit.report.values import ChangedValue
 
@@ -91,3 +95,40 @@ def test_a_flip_that_changes_no_result_of_a_command_lets_nothing_through():
     assert found(is_impartial=True, is_compared=True) == (False, 0)
     assert found(is_impartial=True, is_compared=False) == (True, 1)
     assert found(is_impartial=False, is_compared=True) == (True, 1)
+
+
+@pytest.mark.parametrize(
+    ("printed", "evidence", "is_compared", "by_check"),
+    [
+        ("39.99", {}, True, False),
+        ("19.99", {"state_differs": True}, True, False),
+        ("19.99", {}, False, False),
+        ("19.99", {}, True, True),
+        ("19.99", {"wire": ("the client sent GET /backup again",)}, False, True),
+    ],
+)
+def test_a_check_that_only_warns_counts_if_the_damage_was_repaired(
+    printed, evidence, is_compared, by_check
+):
+    """A command that logs a mismatch and succeeds may have used the wrong value."""
+    baseline = BaselineOutput.of([Output(0, "19.99")])
+    failure = compare(baseline, Output(0, printed, ("warning: checksum mismatch",)))
+    observed = FlipEvidence(delivered=True, failure=failure, **evidence)
+    explained = explain_from_outside(observed, WRONG, is_impartial=True, is_compared=is_compared)
+    assert explained.by_check is by_check
+
+
+def test_a_harmless_flip_does_not_settle_a_value_that_matters():
+    """Once a flip was harmful, the verdict needs five harmful ones."""
+    harmless = repetition(is_harmless=True)
+    noticed = repetition(FlipResult.NOTICED, check="a checksum")
+    assert not is_settled([*[noticed] * 4, harmless])
+    assert is_settled([*[noticed] * 4, harmless, noticed])
+
+
+def test_binary_data_with_a_random_id_is_no_ciphertext():
+    """Nearly all bytes of an encrypted message differ between runs."""
+    random_bytes = random.Random(0).randbytes
+    assert is_ciphertext(random_bytes(40), random_bytes(40))
+    assert not is_ciphertext(random_bytes(16) + bytes(24), random_bytes(16) + bytes(24))
+    assert not is_ciphertext(random_bytes(8), random_bytes(8))

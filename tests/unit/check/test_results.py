@@ -72,13 +72,15 @@ def test_a_value_is_the_same_whichever_test_sends_it():
     ]
 
 
-def test_a_value_is_protected_if_a_command_refuses_every_flip():
-    """A value is protected if a command, which knows no right values, refuses five flips;
-    four may be chance.
+def test_refusing_every_flip_protects_only_ciphertext():
+    """A business rule may refuse any number of flips, but not in encrypted data.
+
+    There, four refusals may still be chance.
     """
-    refused = repetition(
-        FlipResult.NOTICED, failure=Failure(what="exit code 1", notices=True), is_impartial=True
-    )
+    failure = Failure(what="exit code 1", notices=True)
+    by_rule = repetition(FlipResult.NOTICED, failure=failure, is_impartial=True)
+    assert coverage_of([by_rule] * 20).total.count(Protection.PROTECTED) == 0
+    refused = repetition(FlipResult.NOTICED, failure=failure, is_ciphertext=True)
     assert [
         coverage_of([refused] * count).total.count(Protection.PROTECTED) for count in (4, 5)
     ] == [0, 1]

@@ -11,6 +11,7 @@ import socket
 import subprocess
 import sys
 import time
+import zlib
 from contextlib import nullcontext
 from pathlib import Path
 from types import SimpleNamespace
@@ -296,17 +297,18 @@ def test_an_ambiguous_limit_is_a_percentage_and_warns(command):
 
 @pytest.mark.slow
 def test_flips_go_on_until_each_value_is_settled_and_a_baseline_keeps_them(command):
-    """A command that refuses a wrong reply gets five flips in it; without the check, it fails."""
+    """A command that verifies a reply protects its value; without the check, the run fails."""
     words = command("--flips=200", "--baseline=integrity.json")
     lenient = GET.replace("print(client.recv(1000), *eval(sys.argv[3]))", "got = client.recv(1000)")
-    strict = f"{lenient}assert got.count(b'19.99') == 20\nprint('done')"
+    right = zlib.crc32(b"$120\r\n%b\r\n" % (b"19.99 " * 20))
+    strict = f"import zlib{lenient}assert zlib.crc32(got) == {right}, 'bad CRC'"
     made = run_here([strict if word == GET else word for word in words])
     assert made.returncode == 0, made.stderr
-    assert "2 of 2 values are protected" in made.stdout
-    assert "ok: 2 protected values are the new baseline" in made.stdout
+    assert "1 of 2 values are protected" in made.stdout
+    assert "ok: 1 protected value" in made.stdout
     broken = run_here(words)
     assert broken.returncode == 1
-    assert "FAILED: all 2 values of the baseline are still protected" in broken.stdout
+    assert "of the baseline are still protected" in broken.stdout
 
 
 def test_a_repeated_flip_that_matches_nothing_says_so(command):

@@ -3,7 +3,8 @@
 The message, class and file of an exception prove nothing: a business rule may reject a wrong price,
 and a web framework may turn the exception of a check into an ordinary reply. Instead, the same
 flip is repeated while the test's process computes checksums as if the bit were intact (see
-`digests`). If the test then ends differently, a checksum made the difference.
+`digests`). If the test then ends differently, and as before without that override, a checksum
+made the difference.
 
 That checksum counts as a check only if the product compared it with something that it received:
 
@@ -15,7 +16,8 @@ That checksum counts as a check only if the product compared it with something t
 
 A server's checksum functions cannot be wrapped. If it rejects a request that has a checksum, the
 flip is repeated while the sender computes that checksum as if its data had the flipped bit. If
-the server then answers differently, it verifies the checksum.
+the server then answers differently, and refuses the intact data with that checksum as it refused
+the flip, it verifies the checksum. The first alone is also true of a hash that serves as an id.
 
 If no check noticed the damage, the test may have received the wrong value, and failed only
 because it knows the right one.
@@ -36,6 +38,7 @@ from straybit.capture.messages import CapturedMessage
 from straybit.check.judge import FlipEvidence
 from straybit.check.observation import SubjectRun
 from straybit.check.tracing.digests import FlippedBytes, damage_in, find_damage
+from straybit.experiment.command_output import ErrorWithSuccess
 from straybit.experiment.confirm import happens_again
 from straybit.experiment.model import Attempts, Probe
 from straybit.experiment.wire_evidence import error_in
@@ -94,10 +97,22 @@ def explain(
     if first.seen.listed > listed:
         return Explanation(check=LISTED)
     if first.refusals and _carries(first.exchange.messages, first.seen.digests.of_original):
-        fitting = yield _traced(probe, ChecksumOverride.SENDER)
-        if _has_trace(fitting) and fitting.refusals != first.refusals:
+        is_verified = yield from _is_verified_by_server(probe, first)
+        if is_verified:
             return Explanation(check=SERVER)
     return (yield from _explain_by_receiver(probe, first, baseline_exceptions))
+
+
+def _is_verified_by_server(
+    probe: Probe[TracedFlip], first: SubjectRun
+) -> Attempts[TracedFlip, SubjectRun, bool]:
+    """Find out whether the server refused a request because its checksum did not match."""
+    fitting = yield _traced(probe, ChecksumOverride.SENDER)
+    if not _has_trace(fitting) or fitting.refusals == first.refusals:
+        return False
+    intact = msgspec.structs.replace(probe.fault.flip, control=True)
+    witness = yield Probe(probe.subject, TracedFlip(intact, ChecksumOverride.SENDER))
+    return _has_trace(witness) and witness.refusals == first.refusals
 
 
 def _explain_by_receiver(
@@ -112,8 +127,6 @@ def _explain_by_receiver(
         if not _differs(first, overridden):
             is_certain = _harm(first) == _harm(overridden)
             return _explain_without_check(overridden, baseline_exceptions, is_certain=is_certain)
-        if overridden.end != first.end and _is_compared(first, overridden):
-            return Explanation(check=CHECKSUM)
     plain = _traced(probe, ChecksumOverride.NOBODY)
     is_certain, second = yield from happens_again(plain, first, _harm, is_valid=_has_trace)
     if not _has_trace(second):
@@ -133,21 +146,38 @@ def _has_trace(run: SubjectRun) -> bool:
 
 def _differs(first: SubjectRun, overridden: SubjectRun) -> bool:
     """Return whether a test behaved differently when its checksum functions ignored the flip."""
-    has_other_messages = overridden.seen.texts != first.seen.texts
+    has_other_messages = _error_texts(overridden) != _error_texts(first)
     return overridden.end != first.end or has_other_messages or overridden.seen.reached
+
+
+def _error_texts(run: SubjectRun) -> list[bytes]:
+    """Return the messages of a run's errors, without the checksums of the damaged data.
+
+    The override changes those in any error that quotes them, also in that of a business rule.
+    """
+    checksums = Checksums(run.seen.digests.of_damage)
+    texts = []
+    for text in run.seen.texts:
+        data = text.encode(errors="replace")
+        for start, stop in sorted(checksums.places(data), reverse=True):
+            data = data[:start] + data[stop:]
+        texts.append(data)
+    return texts
 
 
 def _only_the_override_mattered(
     first: SubjectRun, overridden: SubjectRun, second: SubjectRun
 ) -> bool:
-    """Return whether the override changed the error's text, or let the value reach the test.
+    """Return whether the override changed the end or an error's text, or let the value through.
 
-    Both can also vary by chance, so `second`, without the override, must be like `first`.
+    These can also vary by chance, or because the first run left data behind that now causes a
+    conflict. So `second`, without the override, must be like `first`.
     """
-    is_text_stable = first.seen.texts == second.seen.texts
-    changed_the_messages = is_text_stable and overridden.seen.texts != first.seen.texts
+    changed_the_end = second.end == first.end != overridden.end
+    changed_the_messages = _error_texts(second) == _error_texts(first) != _error_texts(overridden)
     let_the_value_through = overridden.seen.reached and not second.seen.reached
-    return _is_compared(first, overridden) and (changed_the_messages or let_the_value_through)
+    has_mattered = changed_the_end or changed_the_messages or let_the_value_through
+    return has_mattered and _is_compared(first, overridden)
 
 
 def explain_from_outside(
@@ -170,16 +200,33 @@ def explain_from_outside(
         has_compared = not is_impartial and _quotes_both_values(failure.what, change)
         is_wrong = has_compared or not (failure.notices or failure.silent)
 
+    if failure is not None and may_have_used_damage(evidence, is_compared=is_compared):
+        failure = msgspec.structs.replace(failure, by_check=False)
+
     # If the command reports success with a wrong result, error replies do not count as detection:
     # an error page that is saved as a file is damage, too.
     wire = () if is_accepted and not evidence.hung else evidence.wire
     return msgspec.structs.replace(
         evidence,
         wire=wire,
+        failure=failure,
         is_impartial=is_impartial,
         is_harmless=is_impartial and is_compared and not evidence.has_effect,
         is_wrong=is_wrong,
     )
+
+
+def may_have_used_damage(evidence: FlipEvidence, *, is_compared: bool) -> bool:
+    """Return whether a command reported an error, but then succeeded without a sign of repair.
+
+    A repair leaves the result as it should be. It shows in the state, or as another request.
+    """
+    failure = evidence.failure
+    if not isinstance(failure, ErrorWithSuccess):
+        return False
+    if failure.printed_differs or evidence.state_differs:
+        return True
+    return not (is_compared or evidence.wire)
 
 
 def _quotes_both_values(text: str, change: ChangedValue | None) -> bool:
