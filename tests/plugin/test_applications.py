@@ -23,6 +23,10 @@ def wait_for_work():
     with contextlib.suppress(queue.Empty):
         queue.Queue().get(timeout=0)
 
+def run_hidden(function):
+    __tracebackhide__ = True  # as in anyio, which runs asynchronous endpoints
+    return function()
+
 def serve():
     "Like a web framework, turn the exception of a check that straybit can't see into a status."
     try:
@@ -66,7 +70,7 @@ THREAD = """
         return {thread}
 
     def test_checked(thread):
-        assert thread.submit(shop.serve).result() == 200
+        assert thread.submit(shop.run_hidden, shop.serve).result() == 200
 """
 
 

@@ -136,13 +136,17 @@ class _FrameTracer:
         """Return whether the test's file is among the callers, with no framework in between.
 
         The stack of another thread does not show for whom it works, so assume that it is the test.
+        Hidden frames don't matter there: anyio hides its own, like a test framework.
         """
+        is_behind_framework = False
         caller = frame.f_back
-        while caller is not None and not _is_test_framework(caller):
-            if self._code.has(caller.f_code):
-                return True
+        while caller is not None:
+            if _is_test_framework(caller):
+                is_behind_framework = True
+            elif self._code.has(caller.f_code):
+                return not is_behind_framework
             caller = caller.f_back
-        is_other_thread = caller is None and threading.get_ident() != self._test_thread
+        is_other_thread = threading.get_ident() != self._test_thread
         return is_other_thread and not issubclass(error_type, _IDLE_WAITS)
 
 
