@@ -15,18 +15,18 @@ from rich.text import Text
 
 from straybit.backends.signals import interruption
 from straybit.capture.allowlist import HostAllowlist
-from straybit.capture.unread import unread_in
 from straybit.cli._applications import application_options, may_restart_option, say
 from straybit.cli._errors import one_line
-from straybit.cli._options import F, convert, is_given, seed_option, time_option
+from straybit.cli._options import DURATION, F, convert, is_given, seed_option, time_option
 from straybit.experiment.command import require_program
+from straybit.follow.baseline import LATE_S
 from straybit.follow.errors import TraceError
 from straybit.follow.files import ALL_FILES, ROUTE_FILE, as_json, load_route, read_route, rewrite
-from straybit.follow.hops import Hop, Route
+from straybit.follow.hops import Route
 from straybit.follow.options import FollowOptions
 from straybit.follow.recorder import BaselineRecorder
 from straybit.follow.subjects import through_containers, through_servers
-from straybit.follow.text import describe_unread, describe_verdict, format_route
+from straybit.follow.text import describe_unread, format_route
 from straybit.follow.tracer import ValueTracer
 from straybit.journal.file import JOURNAL, Journal
 from straybit.journal.records import Error, Interrupted, Verdict
@@ -89,6 +89,12 @@ def _option_by_service(name: str, metavar: str, help_text: str) -> Callable[[F],
     metavar="FILE",
     help="Earlier output of --json. Fail if a hop that was protected no longer is.",
 )
+@click.option(
+    "--wait",
+    "late_s",
+    type=DURATION,
+    help=f"How long services may pause before they go on working. The default is {LATE_S:g}s.",
+)
 @click.option("--repeat", metavar="HOP", help="Try only this hop; reports show the whole command.")
 @seed_option
 @time_option
@@ -113,6 +119,7 @@ def command(
     may_damage: tuple[str, ...],
     may_restart: tuple[str, ...],
     baseline: Path | None,
+    late_s: float | None,
     repeat: str | None,
     seed: int,
     time_s: float | None,
@@ -144,6 +151,7 @@ def command(
             value=value,
             seed=seed,
             repeat=repeat,
+            late_s=late_s,
         )
         _check_options(options, baseline)
         earlier = None if baseline is None else read_route(baseline)
@@ -151,10 +159,12 @@ def command(
         other_values: list[str] = []
         try:
             with _recording(out, options, earlier) as recorder:
-                other_values = _follow(options, recorder, time_s)
+                other_values = _follow(options, recorder, time_s, earlier)
         finally:  # an aborted run still reports the hops that it finished
             result = _write_files(out, baseline)
             _print_route(out, other_values, prints_json=prints_json)
+    for warning in recorder.warnings:
+        say(f"Warning: {warning}")
     for expectation in result.expectations:
         if not expectation.met:
             say(f"FAILED: {expectation.detail}")
@@ -207,19 +217,17 @@ def _recording(
             recorder.end(baseline)
 
 
-def _follow(options: FollowOptions, recorder: BaselineRecorder, time_s: float | None) -> list[str]:
+def _follow(
+    options: FollowOptions, recorder: BaselineRecorder, time_s: float | None, earlier: Route | None
+) -> list[str]:
     """Follow one value, and return the others that could be followed."""
     try:
-        with _open_subject(options) as tracer, Console(stderr=True).status("") as status:
-
-            def show_progress(hop: Hop) -> None:
-                line = f"{hop.sender} -> {hop.receiver}: {describe_verdict(hop)}"
-                status.update(Text(gate.quote(line)))
-
-            recorder.on_flip = show_progress
+        with _open_subject(options) as tracer, _progress() as recorder.on_progress:
             values = tracer.values(options.value)
+            if earlier is not None and options.value is None:
+                values = _with_value_of(earlier, tracer, values)
             if not values:
-                unread = describe_unread(unread_in(tracer.baseline.runs[1:]))
+                unread = describe_unread(tracer.baseline.unread)
                 advice = " ".join(unread) or "Choose one with --follow VALUE."
                 raise TraceError(f"No data of the test was found in its messages. {advice}")
             best, *others = values
@@ -229,11 +237,39 @@ def _follow(options: FollowOptions, recorder: BaselineRecorder, time_s: float | 
         raise TraceError(f"The run broke off: {error}. Try again.") from error
 
 
+def _with_value_of(baseline: Route, tracer: ValueTracer, values: list[str]) -> list[str]:
+    """Put the baseline's value first. Say so if the test no longer sends it."""
+    value = tracer.value_like(baseline) or next(iter(values), None)
+    if value is None:
+        return []
+    if value != baseline.value:
+        say(f"{gate.quote(baseline.value)} is no longer sent; following {gate.quote(value)}.")
+    return [value, *(other for other in values if other != value)]
+
+
+@contextmanager
+def _progress() -> Iterator[Callable[[str], None]]:
+    """Yield a function that shows progress: in a spinner, or with one line per hop in a log."""
+    console = Console(stderr=True)
+    hops_shown: set[str] = set()
+    with console.status("") as status:
+
+        def show(line: str) -> None:
+            status.update(Text(gate.quote(line)))
+            hop, _, _ = line.rpartition(":")
+            if not console.is_terminal and hop not in hops_shown:
+                hops_shown.add(hop)
+                say(gate.quote(hop))
+
+        yield show
+
+
 def _open_subject(options: FollowOptions) -> AbstractContextManager[ValueTracer]:
     if options.through:
         allowlist = HostAllowlist(options.hints.may_damage)
         return through_servers(options.test, options.through, allowlist, say)
-    return through_containers(options.test, options.application, options.hints, say)
+    late_s = LATE_S if options.late_s is None else options.late_s
+    return through_containers(options.test, options.application, options.hints, say, late_s=late_s)
 
 
 def _write_files(folder: Path, baseline: Path | None) -> RunResult:

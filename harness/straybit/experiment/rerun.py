@@ -20,8 +20,7 @@ The steps with a star are for subjects that use an application whose services ke
 from __future__ import annotations
 
 import time
-from collections import Counter
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from typing import Generic, Protocol, TypeVar
 
 import msgspec
@@ -62,10 +61,6 @@ class ProxiedNetwork(Protocol[F_contra]):
         """Close every connection, so that a subject that hangs stops waiting."""
 
 
-ServiceStates = Mapping[str, Counter[str]]
-"""The lines that describe the data of each service."""
-
-
 class ApplicationServices(Protocol):
     """The services of an application that keep running between the runs of a subject."""
 
@@ -83,9 +78,6 @@ class ApplicationServices(Protocol):
 
     def complaints(self) -> Iterable[Complaint]:
         """Return the complaints in the logs since the last call."""
-
-    def wrong_states(self) -> ServiceStates:
-        """Return the states that differ from those after baseline runs."""
 
 
 class Rerun(msgspec.Struct, frozen=True, kw_only=True):
@@ -185,15 +177,6 @@ class RerunDriver(Generic[F]):
             if not trouble or remedy is None:
                 return trouble
             remedy()
-
-    def wrong_states(self) -> ServiceStates:
-        """Return the states of services that differ from those after baseline runs.
-
-        This is separate from `run`, because it has to execute a command in each service.
-        """
-        if self.services is None:
-            return {}
-        return self.services.wrong_states()
 
     def _run(
         self,

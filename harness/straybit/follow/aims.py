@@ -6,6 +6,7 @@ A list may hold the rows of earlier runs, and a test may poll until its answer i
 
 from __future__ import annotations
 
+import base64
 from collections.abc import Iterator, Sequence
 from typing import Any, NamedTuple
 
@@ -43,46 +44,104 @@ class LeafAim(msgspec.Struct, frozen=True, kw_only=True):
     skips_old_rows: bool = False
     follows_old_rows: bool = False
 
-    def attributes(self, latest: Sequence[CapturedMessage]) -> dict[str, Any]:
-        """Return the toxic's aim, given the latest run that had this kind of message."""
+    @classmethod
+    def anywhere(cls, like: CapturedMessage) -> LeafAim:
+        """Return the aim at the first value in messages such as `like`."""
+        return cls(like=like, aim=ValueAim())
+
+    def attributes(self, latest: Sequence[CapturedMessage], choice: int) -> dict[str, Any]:
+        """Return the toxic's attributes, given the latest run that had this kind of message."""
         aim, ordinal = self.aim, self.ordinal
         if self.skips_old_rows:
             aim = msgspec.structs.replace(aim, skip=sorted(self.rows_in(latest)))
         if self.follows_old_rows:
             ordinal = len(self.select(latest))
-        message = {"wire": self.like.wire, "message": self.like.kind, "ordinal": ordinal}
-        if self._identity is not None:
-            message["identity"] = self._identity
-        return {**message, **msgspec.to_builtins(aim)}
+        selection = _message_attributes(self.like, ordinal)
+        return {**selection, **msgspec.to_builtins(aim), "choice": choice}
+
+    def finds_new(self, run: Sequence[CapturedMessage], latest: Sequence[CapturedMessage]) -> bool:
+        """Return whether a run has the value here, and not only in the rows of earlier runs."""
+        if self.skips_old_rows:
+            return bool(_with(self, skip=list(self.rows_in(latest))).select(run))
+        if self.follows_old_rows:
+            return len(self.select(run)) > len(self.select(latest))
+        return bool(self.select(run))
+
+    def beside(
+        self, other: Sighting, previous: Sequence[CapturedMessage], last: Sequence[CapturedMessage]
+    ) -> LeafAim:
+        """Return the aim at another value in the same row, given the last two baseline runs."""
+        path = other.match.whole.path
+        where = {name: text for name, text in self.aim.where.items() if name != path}
+        aim = ValueAim(path=path, word=other.match.word, where=where)
+        moved = msgspec.structs.replace(self, aim=aim)
+        counted = _with(moved, skip=list(moved.rows_in(previous))) if self.skips_old_rows else moved
+        return msgspec.structs.replace(moved, ordinal=_ordinal(counted, other, last))
 
     def select(self, run: Sequence[CapturedMessage]) -> list[Sighting]:
         """Return the places that the toxic would count in a run."""
         return [
             Sighting(message, match)
-            for message in self._matching(run)
+            for message in _same_stream(self.like, run)
             for match in self.aim.select(message.data, message.leaves)
         ]
 
     def rows_in(self, run: Sequence[CapturedMessage]) -> set[int]:
         """Return the fingerprints of all rows that have the path, whatever their value."""
         fingerprints: set[int] = set()
-        for message in self._matching(run):
+        for message in _same_stream(self.like, run):
             rows = Rows(message.leaves)
             at_path = (leaf for leaf in message.leaves if leaf.path == self.aim.path)
             fingerprints.update(map(rows.fingerprint, at_path))
         return fingerprints
 
-    @property
-    def _identity(self) -> str | None:
-        has_identity = self.like.identity != self.like.kind
-        return generalise(self.like.identity) if has_identity else None
 
-    def _matching(self, run: Sequence[CapturedMessage]) -> Iterator[CapturedMessage]:
-        stream = (self.like.link, self.like.direction, self.like.kind)
-        for message in run:
-            is_same_stream = (message.link, message.direction, message.kind) == stream
-            if is_same_stream and matches(self._identity or "*", message.identity):
-                yield message
+class ContentAim(msgspec.Struct, frozen=True):
+    """The bytes `data`, after `ordinal` earlier places with them in that direction of the link."""
+
+    data: bytes
+    ordinal: int
+
+    def attributes(self, latest: Sequence[CapturedMessage], bit: int) -> dict[str, Any]:
+        """Return the toxic's attributes."""
+        return {"find": base64.b64encode(self.data).decode(), "ordinal": self.ordinal, "bit": bit}
+
+
+class FieldAim(msgspec.Struct, frozen=True):
+    """A field in message number `ordinal` among those such as `like`."""
+
+    like: CapturedMessage
+    field: str
+    ordinal: int
+
+    @classmethod
+    def at(cls, message: CapturedMessage, field: str, run: Sequence[CapturedMessage]) -> FieldAim:
+        """Return the aim at a field in one of the messages of a run."""
+        ordinal = sum(other.at < message.at for other in _same_stream(message, run))
+        return cls(message, field, ordinal)
+
+    def attributes(self, latest: Sequence[CapturedMessage], bit: int) -> dict[str, Any]:
+        """Return the toxic's attributes."""
+        return {**_message_attributes(self.like, self.ordinal), "field": self.field, "bit": bit}
+
+
+def _message_attributes(like: CapturedMessage, ordinal: int) -> dict[str, Any]:
+    attributes = {"wire": like.wire, "message": like.kind, "ordinal": ordinal}
+    if like.identity != like.kind:
+        attributes["identity"] = generalise(like.identity)
+    return attributes
+
+
+def _same_stream(
+    like: CapturedMessage, run: Sequence[CapturedMessage]
+) -> Iterator[CapturedMessage]:
+    """Yield the messages that a toxic with `_message_attributes` looks at."""
+    stream = (like.link, like.direction, like.kind)
+    identity = generalise(like.identity) if like.identity != like.kind else "*"
+    for message in run:
+        is_same_stream = (message.link, message.direction, message.kind) == stream
+        if is_same_stream and matches(identity, message.identity):
+            yield message
 
 
 class RunSightings(NamedTuple):

@@ -5,7 +5,8 @@ This module does no I/O.
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
+from itertools import zip_longest
 from random import Random
 
 MAX_FLIPS_PER_PLACE = 12
@@ -35,3 +36,24 @@ def choose_flips(plausible: Sequence[PlausibleFlip], seed: int = 0) -> list[Plau
         random.shuffle(drawn)
         small[:-ALWAYS_SMALLEST] = drawn
     return large[:per_half] + small[-per_half:]
+
+
+def order_flips(
+    plausible: Sequence[PlausibleFlip], seed: int, is_left_over: Callable[[str], bool]
+) -> list[PlausibleFlip]:
+    """Return the flips to try: the largest change, the smallest, the second largest, and so on.
+
+    Wrong values that earlier flips have left behind come last. A single flip is tried twice.
+    """
+    fresh: list[PlausibleFlip] = []
+    stale: list[PlausibleFlip] = []
+    for flip in choose_flips(plausible, seed):
+        (stale if is_left_over(flip[1]) else fresh).append(flip)
+    ordered = [*_from_both_ends(fresh), *_from_both_ends(stale)]
+    return ordered * 2 if len(ordered) == 1 else ordered
+
+
+def _from_both_ends(flips: list[PlausibleFlip]) -> list[PlausibleFlip]:
+    middle = (len(flips) + 1) // 2
+    pairs = zip_longest(flips[:middle], reversed(flips[middle:]))
+    return [flip for pair in pairs for flip in pair if flip is not None]

@@ -10,6 +10,7 @@ from enum import IntEnum
 
 from straybit.capture.logins import Conversations
 from straybit.capture.messages import Capture, CapturedMessage, is_setup
+from straybit.follow.hops import Route
 from straybit.follow.route import Kind, kind_of
 from straybit.follow.spelling import Excerpt
 from straybit.follow.value import VaryingValue, find_matches, kinds_with, text_of, value_in_run
@@ -117,6 +118,20 @@ def value_called(name: str, runs: Sequence[Capture]) -> str:
         ):
             return candidate.value
     return name
+
+
+def value_like(route: Route, runs: Sequence[Capture]) -> str | None:
+    """Return the value of an earlier route. If the test has changed it, return its successor."""
+    messages = [message for message in runs[-1].messages if not is_setup(message)]
+    value = value_called(route.value, runs)
+    if kinds_with(value, messages):
+        return value
+    spots = {(hop.ends, hop.message, hop.field) for hop in route.hops}
+    for candidate in _candidates(runs, messages):
+        message = candidate.message
+        if (ends_of(message), kind_of(message)[3], candidate.leaf.path) in spots:
+            return candidate.value
+    return None
 
 
 def _candidates(

@@ -32,33 +32,49 @@ OPEN = (HopVerdict.UNNOTICED, HopVerdict.TEST)
 """Verdicts that mark a hole: no service notices the corruption, so it would reach users."""
 
 MIN_FLIPS_FOR_VERDICT = 2
-"""A single flip may be a coincidence."""
+"""A single flip may be a coincidence, unless the wrong value itself was seen."""
+
+NO_COMPLAINT = "no service complained"
+LOGGED_BUT_USED = "logged, but used"
+"""The reason of a hole on which a service complained about the wrong value, and passed it on."""
+
+MAX_EVIDENCE_LINES = 6
 
 
-class FlipVerdict(msgspec.Struct, frozen=True):
+class FlipVerdict(msgspec.Struct, frozen=True, kw_only=True):
     """The result of one flip.
 
-    `now` is the corrupted value. `by` is the service that noticed, and `words` is its complaint.
-    `began_clean` is False if damage from an earlier flip may have caused the verdict.
+    `now` is the corrupted value. `by` is the service that reacted, and `words` is its complaint.
     """
 
     now: str
     verdict: HopVerdict
+    reason: str = ""
+    evidence: tuple[str, ...] = ()
     by: str = ""
     words: str = ""
     receipt: Receipt | None = None
-    began_clean: bool = True
+
+
+class MarkedText(msgspec.Struct, frozen=True):
+    """A part of a message as it was sent. The value is `marked`."""
+
+    before: str
+    marked: str
+    after: str
 
 
 class Hop(msgspec.Struct, frozen=True, kw_only=True):
     """One hop of a value, from `sender` to `receiver`, over a connection from `caller` to `callee`.
 
     `value` is the correct value, and `became` is the value after a flip.
-    `flips` is the number of delivered flips, of which `noticed` were noticed.
+    `flips` is the number of delivered flips, of which a service refused `noticed`.
+    `reason` explains the verdict, and `evidence` lists what was seen after one of the flips.
     `noticed_by` has the service and its complaint, or the reason for having no verdict.
     `field` is the path of the value in the message, if it is known, and `spelling` its encoding.
     `finished` is False if the run ended before the hop had all its flips.
-    `replay` is the command that repeats the hop, by passing its `id` to `--repeat`.
+    `excerpt` shows the value in its message.
+    `repeat` is the command that repeats the hop, by passing its `id` to `--repeat`.
     """
 
     caller: str
@@ -75,13 +91,22 @@ class Hop(msgspec.Struct, frozen=True, kw_only=True):
     spelling: str = "text"
     finished: bool = True
     id: str = ""
-    replay: str = ""
     field: str = ""
+    reason: str = ""
+    evidence: tuple[str, ...] = ()
+    excerpt: MarkedText | None = None
+    repeat: str = ""
 
     @property
     def ends(self) -> tuple[str, str]:
         """The sender and the receiver."""
         return self.sender, self.receiver
+
+    def without_verdict(self, reason: str) -> Hop:
+        """Return this hop with no verdict."""
+        return msgspec.structs.replace(
+            self, verdict=HopVerdict.UNSEEN, reason=reason, noticed_by=reason, noticed=0
+        )
 
 
 class Route(msgspec.Struct, frozen=True):
@@ -89,50 +114,21 @@ class Route(msgspec.Struct, frozen=True):
 
     If `finished` is false, hops may be missing: some are found only by flips on earlier hops.
     `unread` lists the traffic that could not be read, and may have further hops.
+    `unreached` names the services in whose messages the value was never seen.
+    `advice` says how to close the holes.
     """
 
     value: str
     hops: tuple[Hop, ...]
     finished: bool = True
     unread: tuple[Unread, ...] = ()
+    unreached: tuple[str, ...] = ()
+    advice: tuple[str, ...] = ()
 
     @property
     def has_verdict(self) -> bool:
         """Whether any hop has a verdict."""
         return any(hop.verdict is not HopVerdict.UNSEEN for hop in self.hops)
-
-
-def lost_protection(before: Route, now: Route) -> list[Hop]:
-    """Return the hops that were protected `before`, and are not known to be protected `now`."""
-    lost = []
-    for hop in before.hops:
-        verdicts = {successor.verdict for successor in _successors(hop, before, now)}
-        if not hop.field and HopVerdict.NOTICED in verdicts:
-            verdicts.discard(HopVerdict.HARMLESS)  # version 0.3 had one hop for all fields
-        if hop.verdict is HopVerdict.NOTICED and verdicts != {HopVerdict.NOTICED}:
-            lost.append(hop)
-    return lost
-
-
-def was_tried_again(hop: Hop, before: Route, now: Route) -> bool:
-    """Return whether the run that produced `now` got far enough to retest a hop of `before`."""
-    if now.finished:
-        return True
-    successors = _successors(hop, before, now)
-    return bool(successors) and all(successor.finished for successor in successors)
-
-
-def _successors(hop: Hop, before: Route, now: Route) -> list[Hop]:
-    """Return the hops of `now` that correspond to a hop of `before`.
-
-    If the hop's message was renamed, return all new messages between the same two services.
-    """
-    parallel = [other for other in now.hops if other.ends == hop.ends]
-    same = [other for other in parallel if other.message == hop.message]
-    old_messages = {other.message for other in before.hops if other.ends == hop.ends}
-    renamed = [other for other in parallel if other.message not in old_messages]
-    same_field = [other for other in same if hop.field and other.field == hop.field]
-    return same_field or same or renamed
 
 
 def hop_of(
@@ -150,49 +146,43 @@ def hop_of(
     link, direction, _, message = kind
     caller, callee = link_ends(link)
     sender, receiver = (caller, callee) if direction == Direction.UP else (callee, caller)
-    counts = Counter(hit.verdict for hit in hits)
-    verdict = weigh_flips(counts)
-    example = next((hit for hit in hits if hit.verdict is verdict), None)
-
-    noticed_by = unseen
-    if verdict is HopVerdict.UNSEEN and hits:
-        noticed_by = _explain_no_verdict(hits)
-    elif example is not None and example.by:
-        noticed_by = f"{example.by}: {example.words}"
-    return Hop(
+    hop = Hop(
         caller=caller,
         callee=callee,
         sender=sender,
         receiver=receiver,
         message=message,
         value=str(value),  # the name of an upload is a subclass of str
-        became="" if example is None else example.now,
-        verdict=verdict,
-        flips=counts.total() - counts[HopVerdict.UNSEEN],
-        noticed=counts[HopVerdict.NOTICED],
-        noticed_by=noticed_by,
+        verdict=HopVerdict.UNSEEN,
+        flips=len(hits),
         spelling=spelling,
     )
-
-
-def _explain_no_verdict(hits: Sequence[FlipVerdict]) -> str:
-    counts = Counter(hit.verdict for hit in hits)
-    if counts.keys() == {HopVerdict.UNSEEN}:
-        return hits[0].words
-    tally = ", ".join(f"{count} {verdict}" for verdict, count in counts.items())
-    return f"the flips prove nothing ({tally})"
+    verdict = weigh_flips(Counter(hit.verdict for hit in hits))
+    examples = [hit for hit in hits if hit.verdict is verdict]
+    if not examples:
+        return hop.without_verdict("only one flip was delivered" if hits else unseen)
+    example = examples[0]
+    noticed_by = f"{example.by}: {example.words}" if example.by else ""
+    return msgspec.structs.replace(
+        hop,
+        became=example.now,
+        verdict=verdict,
+        noticed=sum(bool(hit.by) and hit.verdict not in OPEN for hit in hits),
+        noticed_by=example.reason if verdict is HopVerdict.UNSEEN else noticed_by,
+        reason=example.reason,
+        evidence=example.evidence[:MAX_EVIDENCE_LINES],
+    )
 
 
 def weigh_flips(counts: Counter[HopVerdict]) -> HopVerdict:
     """Combine the verdicts of single flips into the verdict of the hop.
 
-    Each verdict needs `MIN_FLIPS_FOR_VERDICT` flips.
-    One unnoticed flip does not prove a hole, but it rules out protection.
+    One wrong value that got through is a hole. A good verdict needs every flip to be good.
     """
-    missed = counts[HopVerdict.UNNOTICED] + counts[HopVerdict.TEST]
-    if missed >= MIN_FLIPS_FOR_VERDICT:
-        return HopVerdict.UNNOTICED if counts[HopVerdict.UNNOTICED] else HopVerdict.TEST
-    commonest = max(HopVerdict.HARMLESS, HopVerdict.NOTICED, key=lambda verdict: counts[verdict])
-    if missed or counts[commonest] < MIN_FLIPS_FOR_VERDICT:
+    for verdict in (*OPEN, HopVerdict.UNSEEN):
+        if counts[verdict]:
+            return verdict
+    if counts.total() < MIN_FLIPS_FOR_VERDICT:
         return HopVerdict.UNSEEN
-    return commonest
+    # A service that ignores some wrong values and refuses the others lets none through.
+    return HopVerdict.NOTICED if counts[HopVerdict.NOTICED] else HopVerdict.HARMLESS

@@ -7,15 +7,12 @@ from dataclasses import dataclass, field
 from enum import Enum, auto
 
 from straybit.capture.messages import Capture, CapturedMessage
-from straybit.experiment.rerun import ServiceStates
+from straybit.experiment.runner import Failure
 from straybit.follow.hops import Hop
 from straybit.follow.places import HopKey, Place
 from straybit.follow.route import Kind
 from straybit.quoting.complaints import Complaint
 from straybit_faults.receipt import Receipt
-
-Signature = tuple[str, str]
-"""A key that is equal for repetitions of a complaint; see `Complaint.kind`."""
 
 Changes = Mapping[Kind, tuple[bytes, bytes]]
 """Kinds of messages that changed after a flip elsewhere, with their new and baseline bytes."""
@@ -26,14 +23,10 @@ class Action(Enum):
 
     FLIP = auto()
     """Run the test with a flip."""
-    RESTORE_AND_FLIP = auto()
-    """`RESTORE`, then `FLIP`."""
     RUN = auto()
     """Run the test once without a flip."""
     RESTORE = auto()
     """Run the test without a flip until it passes, and restart services in between."""
-    READ_STATE = auto()
-    """Run the `state` commands of the services."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -51,34 +44,28 @@ class Step:
     became: str = ""
 
 
-@dataclass(frozen=True, kw_only=True)
-class StepObservation:
-    """The result of one step.
+@dataclass(frozen=True, kw_only=True, eq=False)
+class RunObservation:
+    """What one run of the test showed.
 
-    `failure` is None if the test passed. `complaints` are those that baseline runs did not have.
-    `doubtful` has the complaints that also occurred in runs without a flip.
-    `earlier` has the messages of the last run that passed without a flip; they may show old damage.
+    `failure` is None if the test passed. `hung` means that its connections had to be closed.
+    `complaints` has the exits of services, and the complaints in their logs.
+    `states` has the output of each service's `state` command after the run.
     `gaps` names the services whose traffic may have bypassed the proxies during the run.
     """
 
-    failure: str | None = None
-    messages: tuple[CapturedMessage, ...] = ()
+    failure: Failure | None = None
+    hung: bool = False
+    capture: Capture = field(default_factory=Capture)
     receipt: Receipt | None = None
     complaints: tuple[Complaint, ...] = ()
-    doubtful: frozenset[Signature] = frozenset()
-    earlier: tuple[CapturedMessage, ...] = ()
+    states: Mapping[str, str] = field(default_factory=dict)
     gaps: tuple[str, ...] = ()
-    wrong_states: ServiceStates = field(default_factory=dict)
 
     @property
-    def capture(self) -> Capture:
-        """The messages as a capture."""
-        return Capture(self.messages)
-
-    @property
-    def signatures(self) -> frozenset[Signature]:
-        """The signatures of the complaints."""
-        return frozenset(complaint.kind for complaint in self.complaints)
+    def messages(self) -> tuple[CapturedMessage, ...]:
+        """The messages of the run, in chronological order."""
+        return self.capture.messages
 
 
 @dataclass(frozen=True)
@@ -86,9 +73,11 @@ class HopResult:
     """The verdict on one hop, and the receipts of the flips that support it.
 
     `changes` has the changes that the flips so far have caused in other messages.
+    `breakdown` says why the run cannot go on after this hop, if it cannot.
     """
 
     key: HopKey
     hop: Hop
     receipts: tuple[Receipt, ...]
     changes: Changes
+    breakdown: str = ""

@@ -21,6 +21,7 @@ class FollowOptions:
     value: str | None = None
     seed: int = 0
     repeat: str | None = None
+    late_s: float | None = None
 
     def command_line(self) -> str:
         """Return the command for a run with these options, with secrets masked."""
@@ -37,6 +38,8 @@ class FollowOptions:
             yield from ("--follow", str(self.value))
         if self.seed:
             yield from ("--seed", str(self.seed))
+        if self.late_s is not None:
+            yield from ("--wait", f"{self.late_s:g}s")
         repeatable = {
             "--file": self.application.files,
             "--container": self.application.containers,

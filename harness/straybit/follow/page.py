@@ -2,32 +2,45 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+import textwrap
+from collections.abc import Iterator, Sequence
 
 import msgspec
 from markupsafe import Markup
+from rich.cells import cell_len
 
 from straybit.follow.bits import MAX_FLIPS_PER_PLACE
 from straybit.follow.hops import OPEN, Hop, HopVerdict, Route
-from straybit.follow.text import describe_unread, describe_verdict, headline, label_of
+from straybit.follow.text import describe_limits, describe_verdict, headline, label_of
 from straybit.journal.records import Verdict
 from straybit.journal.result import RunResult
 from straybit.report.template import template
 
-STATION_DISTANCE_PX = 76
-MARGIN_PX = STATION_DISTANCE_PX // 3
-MAX_CAPTION_LENGTH = 52
-"""Number of characters that fit beside the route line in the diagram."""
+MARGIN_PX = 25
+LINE_PX = 20
+GAP_PX = 16
+"""Space between the captions of a hop and the next station."""
+MAX_LINE_CELLS = 48
+"""Number of monospace characters that fit beside the route line. Wide ones count twice."""
+MAX_NAME_CELLS = 40
+"""The same for the larger names of the stations."""
+
+
+class _Caption(msgspec.Struct, frozen=True):
+    """One line of text. `style` is its CSS class."""
+
+    text: str
+    style: str
+    y: int
 
 
 class _Station(msgspec.Struct, frozen=True):
-    """A service in the diagram, with its outgoing hop and that hop's two captions."""
+    """A service in the diagram, with its outgoing hop, which ends at `next_y`."""
 
-    name: str
     y: int
-    hop: Hop | None = None
-    message: str = ""
-    verdict: str = ""
+    next_y: int
+    hop: Hop | None
+    captions: list[_Caption]
 
 
 def route_svg(route: Route) -> str:
@@ -36,8 +49,7 @@ def route_svg(route: Route) -> str:
     stations = list(_stations(route))
     return template("way.svg.j2", "straybit.follow").render(
         stations=stations,
-        step=STATION_DISTANCE_PX,
-        height=stations[-1].y + MARGIN_PX,
+        height=stations[-1].next_y,
         description=f"{headline(route)} {'; '.join(verdicts)}",
     )
 
@@ -52,7 +64,7 @@ def route_html(route: Route | None, result: RunResult) -> str:
         colour=_header_verdict(route, result),
         picture="" if route is None else Markup(route_svg(route)),
         describe_verdict=describe_verdict,
-        unread=describe_unread(() if route is None else route.unread),
+        limits=[] if route is None else describe_limits(route),
     )
 
 
@@ -63,7 +75,8 @@ def route_markdown(route: Route | None, result: RunResult) -> str:
         result=result,
         headline=_headline(route),
         describe_verdict=describe_verdict,
-        unread=describe_unread(() if route is None else route.unread),
+        advice=() if route is None else route.advice,
+        limits=[] if route is None else describe_limits(route),
     )
 
 
@@ -92,17 +105,29 @@ def _stations(route: Route) -> Iterator[_Station]:
     last_receiver = ""
     for hop in route.hops:
         if last_receiver not in ("", hop.sender):
-            yield _Station(last_receiver, y)
-            y += STATION_DISTANCE_PX // 2
-        yield _Station(
-            hop.sender, y, hop, _shorten(label_of(hop, route)), _shorten(describe_verdict(hop))
-        )
-        y += STATION_DISTANCE_PX
+            station = _station(last_receiver, y)
+            yield station
+            y = station.next_y
+        texts = [(label_of(hop, route), "what"), (describe_verdict(hop), f"said {hop.verdict}")]
+        station = _station(hop.sender, y, hop, texts)
+        yield station
+        y = station.next_y
         last_receiver = hop.receiver
-    yield _Station(last_receiver, y)
+    yield _station(last_receiver, y)
 
 
-def _shorten(caption: str) -> str:
-    if len(caption) <= MAX_CAPTION_LENGTH:
-        return caption
-    return f"{caption[: MAX_CAPTION_LENGTH - 1]}…"
+def _station(
+    name: str, y: int, hop: Hop | None = None, texts: Sequence[tuple[str, str]] = ()
+) -> _Station:
+    """Lay out the name of a station and the captions of its hop, each with a style."""
+    lines = [(line, "station") for line in _wrap(name, MAX_NAME_CELLS)]
+    lines += [(line, style) for text, style in texts for line in _wrap(text, MAX_LINE_CELLS)]
+    captions = [
+        _Caption(line, style, y + number * LINE_PX) for number, (line, style) in enumerate(lines)
+    ]
+    return _Station(y, y + len(lines) * LINE_PX + GAP_PX, hop, captions)
+
+
+def _wrap(text: str, cells: int) -> list[str]:
+    has_wide_characters = cell_len(text) > len(text)
+    return textwrap.wrap(text, cells // 2 if has_wide_characters else cells) or [""]

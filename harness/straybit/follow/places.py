@@ -5,14 +5,15 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence
 from decimal import Decimal
-from itertools import islice
 from math import inf
 
 import msgspec
 
 from straybit.capture.logins import Conversations
 from straybit.capture.messages import Capture, CapturedMessage, is_setup
-from straybit.follow.aims import LeafAim, RunSightings, Sighting, choose_aims
+from straybit.experiment.wire_evidence import error_in
+from straybit.follow.aims import ContentAim, FieldAim, LeafAim, RunSightings, Sighting, choose_aims
+from straybit.follow.conversation import replies_to
 from straybit.follow.route import Kind, holds_data, kind_of
 from straybit.follow.spelling import Excerpt, Spelling, find_value, plausible_flips
 from straybit.follow.value import (
@@ -31,8 +32,8 @@ from straybit_faults.values.scalars import SCALARS
 from straybit_faults.values.text import ESCAPES
 
 MAX_PLACES_PER_HOP = 3
-MAX_HOPS_PER_KIND = 3
-"""A hop is one path in one kind of message."""
+MAX_HOPS_PER_KIND = 6
+"""A hop is one path in one kind of message. Further paths are listed, but not tried."""
 
 UNKNOWN = "in another form"
 """The name of the spelling of a value that cannot be read, such as an encrypted one."""
@@ -41,19 +42,16 @@ HopKey = tuple[Kind, str]
 """A kind of message, and the value's path in it. The path is empty if it is unknown."""
 
 
-class ContentAim(msgspec.Struct, frozen=True):
-    """The bytes `data`, after `ordinal` earlier places with them in that direction of the link."""
-
-    data: bytes
-    ordinal: int
-
-
 class Place(msgspec.Struct, frozen=True, kw_only=True):
     """The value in one message of the last baseline run, where it is `text`.
 
     `flips` has the plausible flips, each with the value that it leaves. A flip is a `choice`
-    for a `LeafAim`, and a bit for a `ContentAim`. If there are none, `obstacle` says why.
+    for a `LeafAim`, and a bit for other aims. If there are none, `obstacle` says why.
     `spelling` names the encoding. `scale` is as in `Match`.
+    `span` has the start and the end of the bytes that hold the value, and `row` its list item.
+    `copies` is the number of places on this hop, of which only the first few are tried.
+    `is_last` means that no later message on this hop has the value.
+    `is_regular` is false if a run may lack this place for reasons other than a flip.
     """
 
     value: str
@@ -61,9 +59,14 @@ class Place(msgspec.Struct, frozen=True, kw_only=True):
     sent: CapturedMessage
     path: str = ""
     spelling: str
-    aim: LeafAim | ContentAim
+    aim: LeafAim | ContentAim | FieldAim
     flips: tuple[tuple[int, str], ...]
     scale: Decimal = Decimal(1)
+    span: tuple[int, int] = (0, 0)
+    row: tuple[int, ...] = ()
+    copies: int = 1
+    is_last: bool = True
+    is_regular: bool = True
     obstacle: str = "no flip leaves a plausible value"
 
     @property
@@ -103,7 +106,7 @@ def find_places(
 ) -> list[Place]:
     """Return the places of a value in the last of the baseline runs, the first few for each hop.
 
-    Kinds of messages that have the value although no test runs, as those of `idle`, are left out.
+    Kinds of messages that have the value although no test runs, as those of `idle`, get no flips.
     Without `by_path`, only places that can be found by their bytes are returned.
     """
     messages = runs[-1].messages
@@ -111,7 +114,7 @@ def find_places(
     if not text:
         return []
     background = kinds_with(value, idle)
-    wanted = [sent for sent in messages if kind_of(sent) not in background and not is_setup(sent)]
+    wanted = [sent for sent in messages if not is_setup(sent)]
 
     places = list(_places_in_leaves(value, text, runs, wanted)) if by_path else []
     with_leaves = {place.kind for place in places}
@@ -123,12 +126,18 @@ def find_places(
 
     logins = Conversations(runs)
     is_amount = to_decimal(text) is not None and not text.isdigit()
-    return [
-        _without_flips(place, "it may be part of a login")
-        if logins.is_login(place.sent) and not is_amount
-        else place
-        for place in places
-    ]
+    earlier_kinds = set(map(kind_of, runs[-2].messages))
+
+    def qualify(place: Place) -> Place:
+        is_regular = place.kind in earlier_kinds and place.kind not in background
+        place = msgspec.structs.replace(place, is_regular=is_regular)
+        if logins.is_login(place.sent) and not is_amount:
+            return _without_flips(place, "it may be part of a login")
+        if place.kind in background:
+            return _without_flips(place, "it is also sent while no test runs")
+        return place
+
+    return [qualify(place) for place in places]
 
 
 def _without_flips(place: Place, obstacle: str) -> Place:
@@ -149,16 +158,35 @@ def _places_in_leaves(
     hops_of_kind: dict[Kind, int] = defaultdict(int)
     for key, sightings in _sightings(text, wanted).items():
         is_coincidence = key in earlier_keys and key not in earlier
-        if is_coincidence or hops_of_kind[key[0]] == MAX_HOPS_PER_KIND:
+        if is_coincidence:
             continue
         hops_of_kind[key[0]] += 1
-        aims = choose_aims(
-            RunSightings(earlier_messages, earlier.get(key, ())),
-            RunSightings(runs[-1].messages, sightings),
-            equals=text if is_constant_text else None,
+        aims = list(
+            choose_aims(
+                RunSightings(earlier_messages, earlier.get(key, ())),
+                RunSightings(runs[-1].messages, _unless_refused(sightings, runs[-1].messages)),
+                equals=text if is_constant_text else None,
+            )
         )
-        for sighting, aim in islice(aims, MAX_PLACES_PER_HOP):
-            yield _place_in_leaf(value, text, sighting, aim)
+        for sighting, aim in aims[:MAX_PLACES_PER_HOP]:
+            place = _place_in_leaf(value, text, sighting, aim, copies=len(aims))
+            if sighting.message is not sightings[-1].message:
+                place = msgspec.structs.replace(place, is_last=False)
+            if hops_of_kind[key[0]] > MAX_HOPS_PER_KIND:
+                place = _without_flips(place, f"only {MAX_HOPS_PER_KIND} fields were tried")
+            yield place
+
+
+def _unless_refused(
+    sightings: Sequence[Sighting], run: Sequence[CapturedMessage]
+) -> Sequence[Sighting]:
+    """Leave out the requests that are refused even without a flip, if there are others."""
+    accepted = [
+        sighting
+        for sighting in sightings
+        if not any(map(error_in, replies_to(sighting.message, run)))
+    ]
+    return accepted or sightings
 
 
 def _sightings(
@@ -171,7 +199,9 @@ def _sightings(
     return sightings
 
 
-def _place_in_leaf(value: str, text: str, sighting: Sighting, aim: LeafAim) -> Place:
+def _place_in_leaf(
+    value: str, text: str, sighting: Sighting, aim: LeafAim, *, copies: int
+) -> Place:
     message, match = sighting
     flips = ranked_flips(message, match.leaf)
     # Count the small changes from the end, because another run's value has more or fewer flips.
@@ -186,6 +216,9 @@ def _place_in_leaf(value: str, text: str, sighting: Sighting, aim: LeafAim) -> P
         aim=aim,
         flips=tuple((choice, flips[choice].became) for choice in choices),
         scale=match.scale,
+        span=(match.leaf.at, match.leaf.at + match.leaf.length),
+        row=match.whole.row,
+        copies=copies,
     )
 
 
@@ -236,6 +269,7 @@ def _place_at(
         spelling=spelling.name,
         aim=_content_aim(spelling.data, sent, at, messages),
         flips=tuple(plausible_flips(text, spelling)),
+        span=(at, at + len(spelling.data)),
     )
     if isinstance(value, VaryingValue):
         return _without_flips(place, "the value differs in each run, and its place is not known")
@@ -260,6 +294,7 @@ def place_of_change(
                 spelling=UNKNOWN,
                 aim=_content_aim(data, sent, at, messages),
                 flips=tuple((bit, "another value") for bit in bits),
+                span=(at, at + len(data)),
             )
     return None
 

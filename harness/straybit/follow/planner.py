@@ -10,10 +10,10 @@ from zlib import crc32
 
 import msgspec
 
-from straybit.capture.unread import unread_in
 from straybit.experiment.model import Probe
 from straybit.follow.baseline import Baseline
 from straybit.follow.errors import TraceError
+from straybit.follow.excerpt import mark_value
 from straybit.follow.hops import Hop, hop_of
 from straybit.follow.model import HopResult, Step
 from straybit.follow.places import HopKey, Place, find_encrypted, find_places, place_of_change
@@ -51,13 +51,11 @@ class HopPlanner:
         self._places: list[Place] = []
         self._first_places: dict[HopKey, Place] = {}
         self._ids: dict[HopKey, str] = {}
-        self.unread = tuple(unread_in(baseline.runs[1:]))
-        """The traffic that may carry the value unseen."""
         for place in find_places(value, baseline.runs, baseline.idle, by_path=by_path):
             self._add(place)
         if not self._places:
             advice = "If it differs in each run, name its member instead, as in --follow price."
-            reasons = describe_unread(self.unread) or [advice]
+            reasons = describe_unread(baseline.unread) or [advice]
             raise TraceError(
                 f"{gate.quote(value)} was not found in any message. {' '.join(reasons)}"
             )
@@ -94,6 +92,10 @@ class HopPlanner:
         """Return the id of a hop."""
         return self._ids[key]
 
+    def position_of(self, key: HopKey) -> tuple[int, int]:
+        """Return the number of a hop in the order of the probes, and the number of hops."""
+        return list(self._first_places).index(key) + 1, len(self._first_places)
+
     def hops(self, results: Sequence[HopResult], why_untried: str) -> list[Hop]:
         """Return all known hops in chronological order.
 
@@ -106,7 +108,9 @@ class HopPlanner:
             if hop is None:
                 hop = hop_of(place.kind, self._value, place.spelling, unseen=why_untried)
                 hop = msgspec.structs.replace(hop, finished=False)
-            hop = msgspec.structs.replace(hop, id=self._ids[key], field=gate.quote(place.path))
+            hop = msgspec.structs.replace(
+                hop, id=self._ids[key], field=gate.quote(place.path), excerpt=mark_value(place)
+            )
             timed.append((place.sent.at, hop))
         for message in find_encrypted(self._baseline.messages, self._places):
             hop = hop_of(kind_of(message), self._value, unseen="encrypted with TLS")
@@ -116,7 +120,7 @@ class HopPlanner:
         hops = [hop for _, hop in timed]
         receivers = {hop.receiver for hop in hops}
         hops += [self._bypass(link) for link in self._bypasses if link.caller in receivers]
-        return [msgspec.structs.replace(hop, message=gate.quote(hop.message)) for hop in hops]
+        return [_quoted(hop) for hop in hops]
 
     def _add(self, place: Place) -> None:
         self._places.append(place)
@@ -140,3 +144,14 @@ class HopPlanner:
         """Return a hop without a verdict for a link that has no proxy."""
         kind = (link_name(link.caller, link.callee), Direction.UP, "", f"port {link.port}")
         return hop_of(kind, self._value, unseen="no proxy is on this link")
+
+
+def _quoted(hop: Hop) -> Hop:
+    """Return a hop whose texts from the application are safe to print."""
+    return msgspec.structs.replace(
+        hop,
+        message=gate.quote(hop.message),
+        reason=gate.quote(hop.reason),
+        noticed_by=gate.quote(hop.noticed_by),
+        evidence=tuple(map(gate.quote, hop.evidence)),
+    )

@@ -10,8 +10,9 @@ from collections.abc import Callable
 
 import msgspec
 
+from straybit.follow.comparison import Protection, compare_routes
 from straybit.follow.files import DETAIL_OF
-from straybit.follow.hops import OPEN, Hop, HopVerdict, Route, lost_protection, was_tried_again
+from straybit.follow.hops import OPEN, Hop, HopVerdict, Route
 from straybit.follow.model import HopResult
 from straybit.follow.options import FollowOptions
 from straybit.follow.text import describe_hop, describe_verdict, headline
@@ -23,13 +24,17 @@ from straybit.outcome import Evidence, judge
 
 
 class BaselineRecorder(HopListener):
-    """A listener that writes to the journal. `on_flip` is called with the hop after each flip."""
+    """A listener that writes to the journal, and passes the progress on to `on_progress`.
+
+    After `end`, `warnings` has what a user should know about the comparison with a baseline.
+    """
 
     def __init__(self, journal: Journal, options: FollowOptions) -> None:
         self._journal = journal
         self._options = options
         self._route: Route | None = None
-        self.on_flip: Callable[[Hop], None] = lambda _: None
+        self.on_progress: Callable[[str], None] = lambda _: None
+        self.warnings: list[str] = []
         started = describe_run(
             "follow",
             id=run_id("follow", options.seed),
@@ -42,9 +47,9 @@ class BaselineRecorder(HopListener):
         journal.write(started)
         journal.write(Detail(of=DETAIL_OF, data={}))
 
-    def flipped(self, hop: Hop) -> None:
+    def progressed(self, line: str) -> None:
         """See Listener."""
-        self.on_flip(hop)
+        self.on_progress(line)
 
     def judged(self, hop_id: str, result: HopResult) -> None:
         """See Listener."""
@@ -82,40 +87,45 @@ class BaselineRecorder(HopListener):
     def end(self, baseline: Route | None) -> None:
         """Write the expectations and errors that decide the exit code, then the final record."""
         if self._route is not None:
-            self._conclude(self._route)
-            if baseline is not None:
-                self._compare(baseline, self._route)
+            compared = [] if baseline is None else compare_routes(baseline, self._route)
+            if baseline is not None and not compared:
+                self.warnings.append("The baseline has no protected hop, so it protects nothing.")
+            self._conclude(self._route, is_compared=bool(compared))
+            for hop, protection in compared:
+                self._record_protection(hop, protection)
         self._journal.write(RunEnded())
 
-    def _conclude(self, route: Route) -> None:
+    def _conclude(self, route: Route, *, is_compared: bool) -> None:
         if not route.has_verdict:
-            self._journal.write(Error(what=headline(route)))
+            was_flipped = any(hop.flips for hop in route.hops)
+            if not (is_compared and was_flipped):
+                self._journal.write(Error(what=headline(route)))
             return
-        # List the holes in `about`, so that they do not fail the run. `_compare` reports new ones.
+        # List the holes in `about`, so that they do not fail the run. A baseline reports new ones.
         holes = tuple(hop.id for hop in route.hops if hop.verdict in OPEN)
         answered = Expectation(
             text="at least one hop has a verdict", met=True, detail=headline(route), about=holes
         )
         self._journal.write(answered)
 
-    def _compare(self, baseline: Route, route: Route) -> None:
-        if not route.has_verdict:
-            return
-        lost = lost_protection(baseline, route)
-        for hop in baseline.hops:
-            if hop.verdict is not HopVerdict.NOTICED:
-                continue
-            where = describe_hop(hop)
-            text = f"damage is still noticed {where}"
-            if not was_tried_again(hop, baseline, route):
-                self._journal.write(Error(what=f"The protected hop {where} was not tried again."))
-            elif hop in lost:
-                detail = f"damage is no longer noticed {where}"
-                self._journal.write(Expectation(text=text, met=False, detail=detail))
-            else:
-                self._journal.write(Expectation(text=text, met=True))
+    def _record_protection(self, hop: Hop, protection: Protection) -> None:
+        assert self._route is not None
+        where = describe_hop(hop)
+        text = f"damage is still noticed {where}"
+        was_flipped = any(other.flips for other in self._route.hops)
+        if protection is Protection.UNTRIED or not was_flipped:
+            self._journal.write(Error(what=f"The protected hop {where} was not tried again."))
+        elif protection is Protection.LOST:
+            detail = f"damage is no longer noticed {where}"
+            self._journal.write(Expectation(text=text, met=False, detail=detail))
+        elif protection is Protection.UNPROVEN:
+            detail = f"Every flip is still refused {where}, but no checksum was found there."
+            self.warnings.append(detail)
+            self._journal.write(Expectation(text=text, met=True, detail=detail))
+        else:
+            self._journal.write(Expectation(text=text, met=True))
 
     def _with_command(self, hop: Hop) -> Hop:
         if not hop.id:  # it is encrypted, or has no proxy
             return hop
-        return msgspec.structs.replace(hop, replay=self._options.command_for_hop(hop.value, hop.id))
+        return msgspec.structs.replace(hop, repeat=self._options.command_for_hop(hop.value, hop.id))

@@ -58,6 +58,12 @@ class Excerpt(str):
         found.data = whole[middle : middle + EXCERPT_BYTES]
         return found
 
+    def with_data(self, data: bytes) -> Excerpt:
+        """Return an excerpt of the same name that has other bytes."""
+        other = Excerpt(self)
+        other.data = data
+        return other
+
 
 def spellings_of(value: str) -> Iterator[Spelling]:
     """Yield the ways in which a value may be written, except base64."""

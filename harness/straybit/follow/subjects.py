@@ -12,7 +12,7 @@ from straybit.capture.addresses import addresses_of, with_address
 from straybit.capture.allowlist import HostAllowlist
 from straybit.capture.proxy_links import ProxyProcess
 from straybit.experiment.command import CommandRunner
-from straybit.follow.baseline import Baseline
+from straybit.follow.baseline import LATE_S, Baseline
 from straybit.follow.tracer import ValueTracer
 from straybit.targets.compose.choice import ApplicationChoice
 from straybit.targets.compose.hints import Hints
@@ -36,6 +36,7 @@ def through_containers(
     say: Callable[[str], None],
     *,
     control: bool = False,
+    late_s: float = LATE_S,
 ) -> Iterator[ValueTracer]:
     """Follow values through the containers of an application, which is restored afterwards.
 
@@ -50,7 +51,9 @@ def through_containers(
 
             def record() -> ValueTracer:
                 runner = CommandRunner(test, is_test=True)
-                tracer = ValueTracer(runner, traffic, session.services, control=control)
+                tracer = ValueTracer(
+                    runner, traffic, session.services, control=control, late_s=late_s
+                )
                 tracer.record()
                 return tracer
 

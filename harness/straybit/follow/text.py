@@ -9,8 +9,8 @@ from collections import Counter
 from collections.abc import Iterable, Iterator
 
 from straybit.capture.unread import Unread
-from straybit.follow.hops import OPEN, Hop, HopVerdict, Route
-from straybit.targets.compose.traffic import link_ends
+from straybit.follow.hops import LOGGED_BUT_USED, NO_COMPLAINT, OPEN, Hop, HopVerdict, Route
+from straybit.targets.compose.traffic import TEST, link_ends
 
 MAX_LABEL_LENGTH = 40
 
@@ -25,7 +25,7 @@ def headline(route: Route) -> str:
     """Summarise the verdicts of a route in a sentence or two."""
     if not route.has_verdict:
         reasons = dict.fromkeys(hop.noticed_by for hop in route.hops)
-        return f"No verdict on the route of {route.value}: {'; '.join(reasons)}."
+        return f"No verdict on the route of {_name_of(route)}: {'; '.join(reasons)}."
     answer = _describe_holes(route) or _describe_protection(route)
     return answer if route.finished else f"{answer} Not every hop was tried."
 
@@ -46,10 +46,19 @@ def _describe_holes(route: Route) -> str:
             comma = ","
     if all(hop.verdict is HopVerdict.TEST for hop in holes):
         return (
-            f"Only the test noticed when {route.value} changed on {where}. "
+            f"Only the test noticed when {_name_of(route)} changed on {where}. "
             "In production, nobody would."
         )
-    return f"{route.value} could change on {where}{comma} without anybody noticing."
+    is_mixed = any(hop.verdict is HopVerdict.TEST for hop in holes)
+    ending = "without any service noticing" if is_mixed else "without anybody noticing"
+    if any(hop.reason != NO_COMPLAINT for hop in holes if hop.reason):
+        ending = "and still be used"
+    return f"{_name_of(route)} could change on {where}{comma} {ending}."
+
+
+def _name_of(route: Route) -> str:
+    """Return the value. A single word is quoted, so that it is not read as part of a sentence."""
+    return f'"{route.value}"' if route.value.isalpha() else route.value
 
 
 def _describe_protection(route: Route) -> str:
@@ -57,20 +66,20 @@ def _describe_protection(route: Route) -> str:
     if route.finished and counts.keys() == {HopVerdict.NOTICED}:
         if route.unread:
             return (
-                f"{route.value} is protected on {_visible_hops(len(route.hops))}, "
+                f"{_name_of(route)} is protected on {_visible_hops(len(route.hops))}, "
                 "but it may also travel in traffic that was not read."
             )
-        return f"{route.value} is protected on {_every_hop(len(route.hops))}."
+        return f"{_name_of(route)} is protected on {_every_hop(len(route.hops))}."
     tally = ", ".join(
         f"{counts[verdict]} {name}"
         for verdict, name in _NAMES_IN_HEADLINE.items()
         if counts[verdict]
     )
-    return f"No hole was found on the hops of {route.value}: {tally}."
+    return f"No hole was found on the hops of {_name_of(route)}: {tally}."
 
 
 def _every_hop(count: int) -> str:
-    return "its only hop" if count == 1 else f"all {count} hops"
+    return {1: "its only hop", 2: "both hops"}.get(count, f"all {count} hops")
 
 
 def _visible_hops(count: int) -> str:
@@ -87,6 +96,14 @@ def describe_unread(unread: Iterable[Unread]) -> list[str]:
     return list(dict.fromkeys(sentences))
 
 
+def describe_limits(route: Route) -> list[str]:
+    """Return sentences about the traffic and the services that the verdicts do not cover."""
+    sentences = describe_unread(route.unread)
+    if route.unreached:
+        sentences.append(f"The value was not seen at {', '.join(route.unreached)}.")
+    return sentences
+
+
 def format_route(route: Route) -> Iterator[str]:
     """Yield the lines of the report for a terminal."""
     yield headline(route)
@@ -99,11 +116,12 @@ def format_route(route: Route) -> Iterator[str]:
         ends = f"{hop.sender:<{sender_width}} -> {hop.receiver:<{receiver_width}}"
         yield f"{number:>3}  {ends}  {label_of(hop, route):<{label_width}}  {describe_verdict(hop)}"
 
-    if route.unread:
-        yield ""
-        yield from describe_unread(route.unread)
+    for paragraph in (route.advice, describe_limits(route)):
+        if paragraph:
+            yield ""
+            yield from paragraph
 
-    commands = [f"{number:>3}  {hop.replay}" for number, hop in numbered if hop.replay]
+    commands = [f"{number:>3}  {hop.repeat}" for number, hop in numbered if hop.repeat]
     if commands:
         yield ""
         yield "To repeat one hop:"
@@ -134,17 +152,19 @@ def describe_hop(hop: Hop) -> str:
 
 def describe_verdict(hop: Hop) -> str:
     """Describe the hop's verdict in a short phrase."""
-    if not hop.finished:
-        return f"no verdict: {hop.noticed_by}"
+    is_logged = hop.reason == LOGGED_BUT_USED
     match hop.verdict:
+        case HopVerdict.UNNOTICED | HopVerdict.TEST if is_logged:
+            return f"{LOGGED_BUT_USED}: {hop.became}"
         case HopVerdict.UNNOTICED:
             return f"nobody noticed {hop.became}"
         case HopVerdict.TEST:
             return f"only the test noticed {hop.became}"
         case HopVerdict.NOTICED:
             service, _, complaint = hop.noticed_by.partition(": ")
+            service = "the client" if service == TEST else service
             return f'{service} noticed: "{complaint}", {hop.noticed} of {hop.flips}'
         case HopVerdict.HARMLESS:
-            return "harmless: the value was not used"
+            return f"harmless: {hop.reason or 'the value was not used'}"
         case HopVerdict.UNSEEN:
-            return f"cannot be seen: {hop.noticed_by}"
+            return f"no verdict: {hop.noticed_by}"

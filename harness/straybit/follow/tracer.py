@@ -12,15 +12,20 @@ import time
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
 
+from straybit.backends.containers.containers import service_of
 from straybit.experiment.loop import ExperimentLimits, run_experiment
 from straybit.experiment.model import Probe
 from straybit.experiment.runner import OutOfTimeError, Runner
-from straybit.follow.baseline import IDLE_S, Baseline, record_baseline
-from straybit.follow.choice import value_called, values_of
+from straybit.follow.advice import advise
+from straybit.follow.baseline import IDLE_S, LATE_S, Baseline, record_baseline
+from straybit.follow.choice import value_called, value_like, values_of
 from straybit.follow.driver import FollowDriver, FollowNetwork
+from straybit.follow.errors import TraceError
 from straybit.follow.hops import Hop, Route
 from straybit.follow.judge import MAX_UNPROTECTED_FLIPS, HopJudge
+from straybit.follow.late_work import time_to_wait
 from straybit.follow.model import HopResult, Step
+from straybit.follow.places import Place
 from straybit.follow.planner import HopPlanner
 from straybit.follow.value import VaryingValue
 from straybit.targets.compose.links import ComposeLink
@@ -35,8 +40,8 @@ NOT_REPEATED = "only one hop was repeated"
 class HopListener:
     """Callbacks for the progress of `ValueTracer.follow`. By default, they do nothing."""
 
-    def flipped(self, hop: Hop) -> None:
-        """Handle the preliminary state of a hop, after each flip."""
+    def progressed(self, line: str) -> None:
+        """Handle a line that says which flip is next."""
 
     def judged(self, hop_id: str, result: HopResult) -> None:
         """Handle the final result of a hop."""
@@ -50,7 +55,7 @@ class ValueTracer:
 
     `services` are the application's containers, if it has any.
     If `control` is true, all steps run as usual, but no bit is changed.
-    For `idle_s` and `max_unprotected`, see `IDLE_S` and `MAX_UNPROTECTED_FLIPS`.
+    For `idle_s`, `late_s` and `max_unprotected`, see the constants that are their defaults.
     """
 
     baseline: Baseline
@@ -63,18 +68,20 @@ class ValueTracer:
         *,
         control: bool = False,
         idle_s: float = IDLE_S,
+        late_s: float = LATE_S,
         max_unprotected: int = MAX_UNPROTECTED_FLIPS,
     ) -> None:
         self._driver = FollowDriver(runner, FollowNetwork(traffic, control=control), services)
         self._by_path = services is None or services.proxies.aims_at_paths
         self._idle_s = idle_s
+        self._late_s = late_s
         self._max_unprotected = max_unprotected
         self.bypasses: Sequence[ComposeLink] = ()
         """Links without a proxy."""
 
     def record(self) -> None:
         """Run the test without a flip. Raises TraceError."""
-        self.baseline = record_baseline(self._driver, self._idle_s)
+        self.baseline = record_baseline(self._driver, self._idle_s, self._late_s)
 
     def values(self, chosen: str | None = None) -> list[str]:
         """Return the values that can be followed, the best one first, or only `chosen`.
@@ -86,6 +93,10 @@ class ValueTracer:
         if self._by_path or chosen:
             return values
         return [value for value in values if not isinstance(value, VaryingValue)]
+
+    def value_like(self, route: Route) -> str | None:
+        """Return the value of an earlier route, or the one that has taken its place."""
+        return value_like(route, self.baseline.runs)
 
     def follow(
         self,
@@ -104,18 +115,27 @@ class ValueTracer:
         planner = HopPlanner(
             value, self.baseline, bypasses=self.bypasses, only=only, by_path=self._by_path
         )
+        if not self.baseline.hosts_application:
+            self._driver.rerun.linger_s = time_to_wait(value, self.baseline.runs)
+
+        def show_progress(place: Place, flips: int) -> None:
+            number, count = planner.position_of(place.key)
+            ends = f"{place.sender} -> {place.receiver}"
+            listener.progressed(f"hop {number} of {count}, {ends}: flip {flips + 1}")
+
         judge = HopJudge(
             self.baseline,
+            value,
             seed=seed,
             max_unprotected=self._max_unprotected,
-            on_flip=listener.flipped,
+            on_flip=show_progress,
         )
         results: list[HopResult] = []
 
         def publish(why_untried: str = ENDED_EARLY, *, is_final: bool = False) -> list[Hop]:
             hops = planner.hops(results, why_untried)
             is_finished = is_final and all(hop.finished for hop in hops)
-            listener.route_changed(Route(str(value), tuple(hops), is_finished, planner.unread))
+            listener.route_changed(self._route(value, hops, is_finished=is_finished))
             return hops
 
         def plan(so_far: Sequence[HopResult]) -> Iterator[Probe[Step]]:
@@ -129,6 +149,8 @@ class ValueTracer:
                 results.append(result)
                 listener.judged(hop_id, result)
                 publish()
+            if result.breakdown:
+                raise TraceError(result.breakdown)
 
         # The loop checks the time between hops, and the driver between the flips of a hop.
         limits = ExperimentLimits(time_s=time_s)
@@ -136,3 +158,16 @@ class ValueTracer:
         with suppress(OutOfTimeError):
             run_experiment(self._driver, plan, judge, limits=limits, on_result=accept)
         return publish(NOT_REPEATED if only and results else OUT_OF_TIME, is_final=True)
+
+    def _route(self, value: str, hops: Sequence[Hop], *, is_finished: bool) -> Route:
+        services = self._driver.services
+        running = () if services is None else map(service_of, services.names)
+        reached = {name for hop in hops for name in hop.ends}
+        return Route(
+            value=str(value),
+            hops=tuple(hops),
+            finished=is_finished,
+            unread=self.baseline.unread,
+            unreached=tuple(sorted(set(running) - reached)),
+            advice=tuple(advise(hops)),
+        )

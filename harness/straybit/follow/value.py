@@ -5,18 +5,26 @@ A value is a text such as `19.99`, an `Excerpt` of an upload, or a `VaryingValue
 
 from __future__ import annotations
 
+import operator
+import re
 from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
+from itertools import islice
 
 from straybit.capture.logins import UNKNOWN as UNKNOWN_WIRE
 from straybit.capture.messages import CapturedMessage
 from straybit.follow.route import Kind, holds_data, kind_of
 from straybit.follow.spelling import EXCERPT_BYTES, Excerpt, Spelling, find_value
 from straybit_faults.values import Leaf
-from straybit_faults.values.places import Match, find_equal, part_of
+from straybit_faults.values.flips import to_decimal
+from straybit_faults.values.places import CENTS, Match, find_equal, part_of
 
 MAX_TEXT_LENGTH = 200
 """A longer value is recognised by an excerpt."""
+MAX_ANCHORS = 1_000
+"""Number of places in one value at which a damaged excerpt is searched for."""
+
+_NUMBER_IN_TEXT = re.compile(r"(?<![\w.])-?\d+(?:\.\d+)?(?!\w|\.\d)")
 
 
 class VaryingValue(str):
@@ -103,6 +111,44 @@ def _is_in_field_without_leaves(message: CapturedMessage, at: int) -> bool:
         if field.at <= at < field.at + message.size_of(field):
             return field.name not in with_leaves and not field.name.startswith("header.")
     return not message.fields
+
+
+def carries(message: CapturedMessage, text: str) -> bool:
+    """Return whether a message holds a value of its run."""
+    return bool(find_matches(text, message)) or any(find_outside_leaves(text, message))
+
+
+def count_in_text(value: str, text: str) -> int:
+    """Count the places of a value in the output of a command."""
+    if not value:
+        return 0
+    data = text.encode()
+    if isinstance(value, Excerpt):
+        return data.count(value.data)
+    number = to_decimal(value)
+    if number is None:
+        return len(re.findall(rf"(?<!\w){re.escape(value)}(?!\w)", text))
+    numbers = Counter(map(to_decimal, _NUMBER_IN_TEXT.findall(text)))
+    has_cents = number != number.to_integral_value()
+    return numbers[number] or (numbers[number * CENTS] if has_cents else 0)
+
+
+def damaged_excerpts(right: Excerpt, messages: Iterable[CapturedMessage]) -> dict[bytes, Excerpt]:
+    """Return the copies of an excerpt in which one byte differs, or two neighbouring ones."""
+    size = len(right.data)
+    half = size // 2 - 1
+    # A flip leaves the start or the end of the excerpt intact.
+    anchors = ((right.data[:half], 0), (right.data[-half:], size - half))
+    damaged = {}
+    for message in messages:
+        for data in (message.data, *(leaf.raw for leaf in message.leaves)):
+            for anchor, offset in anchors:
+                for at in islice(re.finditer(re.escape(anchor), data), MAX_ANCHORS):
+                    copy = data[max(0, at.start() - offset) :][:size]
+                    changes = sum(map(operator.ne, copy, right.data))
+                    if len(copy) == size and 0 < changes <= 2:
+                        damaged[copy] = right.with_data(copy)
+    return damaged
 
 
 def kinds_with(value: str, messages: Sequence[CapturedMessage]) -> Counter[Kind]:

@@ -13,6 +13,7 @@ from collections.abc import Iterable
 import msgspec
 
 from straybit.quoting import gate
+from straybit.quoting.levels import reports_problem
 from straybit.quoting.secrets import Secrets
 
 MAX_BRIEF_LENGTH = 100
@@ -85,6 +86,8 @@ class Detector(msgspec.Struct, frozen=True, kw_only=True):
     varying: re.Pattern[str]
     skips_indented_lines: bool = False
     """Indented lines continue an earlier one, like the frames of a traceback."""
+    reads_levels: bool = False
+    """Whether the level of a structured line decides, instead of its words."""
     secrets_vary: bool = False
     """Whether lines that differ only in a token or a password are of the same kind."""
     max_kind_length: int | None = None
@@ -94,13 +97,16 @@ class Detector(msgspec.Struct, frozen=True, kw_only=True):
         """Return a detector for exactly the lines that match a user's pattern, if there is one."""
         if pattern is None:
             return self
-        return msgspec.structs.replace(self, words=re.compile(pattern), skips_indented_lines=False)
+        return msgspec.structs.replace(
+            self, words=re.compile(pattern), skips_indented_lines=False, reads_levels=False
+        )
 
     def detect(self, line: str, service: str = "", *, at: float = 0.0) -> Complaint | None:
         """Return the line as a complaint; None if it is not one."""
         if self.skips_indented_lines and line[:1].isspace():
             return None
-        if self.words.search(line) is None:
+        is_problem = reports_problem(line, self.words) if self.reads_levels else None
+        if not (self.words.search(line) if is_problem is None else is_problem):
             return None
         return Complaint(service, line.strip(), at, detector=self)
 
@@ -136,6 +142,7 @@ SERVICE_LOGS = Detector(
     ),
     varying=re.compile(r"\b(?=\w*\d)\w+|\b[a-f]{4}\b"),
     skips_indented_lines=True,
+    reads_levels=True,
     secrets_vary=True,
 )
 """For the logs of containers, which have request ids and UUIDs."""
@@ -151,19 +158,19 @@ PROCESS_LOGS = Detector(
 class Complaint(msgspec.Struct, frozen=True):
     """A line in which a service reports a problem, as the service wrote it.
 
-    `at` is a time of the log's clock. `code` is set if the complaint is an error reply.
+    `at` is a time of the log's clock. `is_exit` is true if the service has exited.
     """
 
     service: str
     words: str
     at: float = 0.0
-    code: str = ""
+    is_exit: bool = False
     detector: Detector = SERVICE_LOGS
 
     @property
     def kind(self) -> tuple[str, str]:
         """A key that groups repetitions: the service, and the text without numbers and ids."""
-        return self.service, self.code or self.detector.kind_of(self.words)
+        return self.service, self.detector.kind_of(self.words)
 
     @property
     def brief(self) -> str:

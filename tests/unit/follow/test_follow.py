@@ -155,8 +155,9 @@ def test_a_value_is_followed_to_where_nobody_notices_a_change(shop):
     with shop() as run:
         done = run(how=in_a_new_process)
     assert done.returncode == 0, done.stderr
-    assert done.stdout.startswith("19.99 could change on all 2 hops without anybody noticing.")
+    assert done.stdout.startswith("19.99 could change on both hops without anybody noticing.")
     assert "1  catalogue -> test    GET /apples   nobody noticed 99.99" in done.stdout
+    assert "hop 2 of 2, test -> ledger" in done.stderr
 
 
 @pytest.mark.slow
@@ -170,6 +171,31 @@ def test_a_server_checksum_protects_a_hop_and_a_test_does_not(shop, tmp_path):
         done = run("--baseline", str(tmp_path / "before.json"), EXACT="yes")
     assert done.returncode == 1
     assert "FAILED: damage is no longer noticed from test to ledger, in POST /orders" in done.stderr
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("order", "followed"),
+    [('{"weight": 1.25, "price": 19.99}', "19.99"), ('{"weight": 1.25, "price": 24.5}', "24.5")],
+)
+def test_a_baseline_passes_if_only_the_test_has_changed(shop, tmp_path, order, followed):
+    """Its value is followed, or else the one that now stands in the same field."""
+    script = TEST.partition("price = ")[0] + 'call("LEDGER_URL", "POST /orders", b\'%s\')'
+    with shop(checks=True) as run:
+        (tmp_path / "before.json").write_text(
+            run("--json", script=script % '{"price": 19.99}').stdout
+        )
+        done = run("--json", "--baseline", str(tmp_path / "before.json"), script=script % order)
+    assert verdicts(done) == [("test", "ledger", "noticed")]
+    assert json.loads(done.stdout)["value"] == followed
+
+
+@pytest.mark.slow
+def test_a_baseline_without_a_protected_hop_gets_a_warning(shop, tmp_path):
+    (tmp_path / "before.json").write_text('{"value": "19.99", "hops": []}')
+    with shop() as run:
+        done = run("--baseline", str(tmp_path / "before.json"))
+    assert (done.returncode, "it protects nothing" in done.stderr) == (0, True)
 
 
 @pytest.mark.parametrize(

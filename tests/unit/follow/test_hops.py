@@ -7,12 +7,13 @@ from pathlib import Path
 import msgspec
 import pytest
 
-from straybit.follow.bits import choose_flips
+from straybit.follow.advice import advise
+from straybit.follow.bits import choose_flips, order_flips
+from straybit.follow.comparison import Protection, compare_routes
 from straybit.follow.hops import (
     Hop,
     HopVerdict,
     Route,
-    lost_protection,
     weigh_flips,
 )
 from straybit.follow.page import route_html, route_svg
@@ -39,22 +40,19 @@ def hop(verdict=UNNOTICED, sender="web", receiver="queue", **rest):
 @pytest.mark.parametrize(
     ("hits", "verdict"),
     [
-        ([UNNOTICED, NOTICED, UNNOTICED], UNNOTICED),
-        ([UNNOTICED, NOTICED, NOTICED], UNSEEN),
-        ([NOTICED, NOTICED, HARMLESS], NOTICED),
-        ([UNNOTICED, HARMLESS, HARMLESS], UNSEEN),
-        ([UNNOTICED], UNSEEN),
+        ([UNNOTICED, NOTICED, NOTICED], UNNOTICED),
         ([UNNOTICED, TEST], UNNOTICED),
-        ([NOTICED, TEST, TEST], TEST),
-        ([HARMLESS, NOTICED, HARMLESS], HARMLESS),
-        ([NOTICED, UNSEEN], UNSEEN),
-        ([HARMLESS, HARMLESS, UNSEEN], HARMLESS),
-        ([UNSEEN], UNSEEN),
+        ([NOTICED, TEST, UNSEEN], TEST),
+        ([NOTICED, NOTICED, HARMLESS], NOTICED),
+        ([HARMLESS, HARMLESS], HARMLESS),
+        ([NOTICED, NOTICED, UNSEEN], UNSEEN),
+        ([HARMLESS, HARMLESS, UNSEEN], UNSEEN),
+        ([NOTICED], UNSEEN),
         ([], UNSEEN),
     ],
 )
-def test_two_flips_prove_a_hole(hits, verdict):
-    """A hole needs two flips, since one may be an accident; undelivered flips do not count."""
+def test_the_worst_flip_decides(hits, verdict):
+    """One wrong value that got through is a hole, and a good verdict needs at least two flips."""
     assert weigh_flips(Counter(hits)) is verdict
 
 
@@ -62,7 +60,7 @@ def test_two_flips_prove_a_hole(hits, verdict):
     ("verdicts", "answer"),
     [
         ([UNNOTICED, NOTICED], "19.99 could change on 1 of its 2 hops without anybody noticing."),
-        ([UNNOTICED, TEST], "19.99 could change on all 2 hops without anybody noticing."),
+        ([UNNOTICED, TEST], "19.99 could change on both hops without any service noticing."),
         (
             [UNNOTICED, UNSEEN],
             "19.99 could change on the hop that can be seen, without anybody noticing.",
@@ -74,7 +72,7 @@ def test_two_flips_prove_a_hole(hits, verdict):
                 "In production, nobody would."
             ),
         ),
-        ([NOTICED, NOTICED], "19.99 is protected on all 2 hops."),
+        ([NOTICED, NOTICED], "19.99 is protected on both hops."),
         (
             [NOTICED, UNSEEN],
             "No hole was found on the hops of 19.99: 1 protected, 1 without a verdict.",
@@ -85,6 +83,55 @@ def test_two_flips_prove_a_hole(hits, verdict):
 def test_the_first_line_is_the_answer(verdicts, answer):
     """The headline counts the hops on which production would miss a change."""
     assert headline(Route("19.99", tuple(map(hop, verdicts)))) == answer
+
+
+def lost_protection(before, now):
+    return [hop for hop, kept in compare_routes(before, now) if kept is Protection.LOST]
+
+
+@pytest.mark.parametrize(
+    ("evidence", "noticed", "protection"),
+    [((), 9, Protection.UNPROVEN), ((), 8, Protection.LOST), (("a witness",), 9, Protection.LOST)],
+)
+def test_only_an_old_baseline_passes_without_a_witness(evidence, noticed, protection):
+    """Version 0.3 stored no evidence. Its hop must still refuse every flip."""
+    before = Route("19.99", (hop(NOTICED, evidence=evidence),))
+    now = Route("19.99", (hop(UNSEEN, flips=9, noticed=noticed),))
+    assert compare_routes(before, now) == [(before.hops[0], protection)]
+
+
+def test_holes_are_summed_up_as_advice():
+    """A harmless hop does not interrupt a stretch of holes, but a protected one does."""
+    hops = [
+        hop(UNNOTICED, "test", "web"),
+        hop(NOTICED, "web", "queue"),
+        hop(UNNOTICED, "queue", "worker", reason="logged, but used"),
+        hop(UNNOTICED, "worker", "db"),
+        hop(HARMLESS, "db", "worker"),
+        hop(TEST, "db", "web"),
+    ]
+    assert advise(hops) == [
+        (
+            "Compute a checksum in the client, keep it with the value, and verify it in web. "
+            "That closes hop 1."
+        ),
+        "Reject the data instead of only logging its damage. That closes hop 3.",
+        (
+            "Compute a checksum in worker, keep it with the value, and verify it in web. "
+            "That closes hops 4 and 6."
+        ),
+    ]
+
+
+def test_a_single_word_is_quoted_in_the_headline():
+    assert headline(Route("All", (hop(),))).startswith('"All" could change')
+
+
+def test_leftovers_are_flipped_last():
+    """Large and small changes alternate, so that two flips get past a check of the range."""
+    plausible = [(bit, str(bit)) for bit in range(6)]
+    ordered = order_flips(plausible, 0, lambda wrong: wrong == "0")
+    assert [bit for bit, _ in ordered] == [1, 5, 2, 4, 3, 0]
 
 
 def test_a_hop_that_lost_its_check_is_found_by_its_ends_and_message():

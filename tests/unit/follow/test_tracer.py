@@ -1,176 +1,22 @@
-"""Verdicts on the hops of applications that are only functions, without sockets or processes."""
+"""The hops that are found in applications that are only functions; see test_verdicts.py, too."""
 
 import base64
-import itertools
 import zlib
-from collections import Counter
-from types import SimpleNamespace
 
 import pytest
 
-from straybit.capture.messages import TrafficReader
 from straybit.experiment.runner import Failure
-from straybit.follow.baseline import IDLE_S
 from straybit.follow.errors import TraceError
 from straybit.follow.tracer import ValueTracer
-from straybit.quoting.complaints import Complaint
-from straybit.target import Exit
-from straybit.targets.compose.hints import Hints
 from straybit.targets.compose.links import ComposeLink
-from straybit.targets.compose.services import ComposeServices
-from straybit_faults.aim import places_of
-from straybit_faults.identity import matches
-from straybit_faults.receipt import Receipt
-from straybit_faults.toxics.attributes import read_attributes
-from straybit_faults.traffic import TrafficEvent
-from straybit_faults.values.flips import message_bit, ranked_flips
 from straybit_faults.wire import Direction
+
+from .fakes import Network, Services, recorded, verdicts
+
+pytestmark = pytest.mark.usefixtures("no_waits")
 
 ENCRYPTED = b"\x16\x03\x01\x00\x01\x01" + b"\x17\x03\x03\x00\x04abcd"
 """The beginning of a TLS handshake, and a record with data."""
-
-
-class Network:
-    """The proxies and the test command of a tracer.
-
-    `play` is one run of the application, and gets this object.
-    """
-
-    def __init__(self, play):
-        self.play = play
-        self.ids = itertools.count(100_000)
-        self.receipt = None
-        self._clock = itertools.count(1)
-        self._passages, self._offsets, self._aim, self._hit = [], Counter(), None, None
-
-    def send(self, link, data, direction=Direction.UP):
-        """Return what the receiver gets."""
-        time = next(self._clock)
-        self._passages.append(
-            TrafficEvent(
-                seq=time,
-                t=time,
-                proxy=link,
-                connection=0,
-                event="data",
-                direction=direction,
-                data=data,
-            )
-        )
-        got = bytearray(data)
-        for byte, bit, details in self._flips_in(link, direction, data):
-            got[byte] ^= 1 << bit
-            offset = self._offsets[link, direction] + byte
-            changed = {"offset": offset, "before": data[byte], "after": got[byte]}
-            self._hit = (time, Receipt(link=link, direction=direction, **changed, **details))
-        self._offsets[link, direction] += len(data)
-        return bytes(got)
-
-    def _flips_in(self, link, direction, data):
-        """Yield the byte and bit that the armed toxic flips in the latest message, if any."""
-        if self._aim is None or self._aim[:2] != (link, direction):
-            return
-        toxic, ordinals = self._aim[2:]
-        if toxic.content:
-            for at in places_of(toxic.content, data):
-                if next(ordinals) == 0:
-                    yield at + toxic.bit // 8, toxic.bit % 8, {}
-            return
-        message = TrafficReader().read(self._passages).messages[-1]
-        if not matches(toxic.identity or "*", message.identity):
-            return
-        for match in toxic.value_aim.select(message.data, message.leaves):
-            if next(ordinals) == 0:
-                flips = ranked_flips(message, match.leaf)
-                flip = flips[toxic.choice % len(flips)]
-                byte, bit = divmod(message_bit(message.field(match.leaf.field), flip.bit), 8)
-                texts = {"was": flip.was, "became": flip.became, "refused_by": flip.refused_by}
-                yield byte, bit, texts
-
-    def post(self, link, body, target=b"/orders"):
-        """Return the body that the callee gets."""
-        head = b"POST %s HTTP/1.1\r\nContent-Length: %d\r\n\r\n" % (target, len(body))
-        return self.send(link, head + body)[len(head) :]
-
-    def get(self, link, body):
-        """Return the body that the caller gets."""
-        self.send(link, b"GET /next HTTP/1.1\r\n\r\n")
-        head = b"HTTP/1.1 200 OK\r\nContent-Length: %d\r\n\r\n" % len(body)
-        return self.send(link, head + body, Direction.DOWN)[len(head) :]
-
-    def arm(self, like, aim):
-        toxic = read_attributes("bitflip", aim, like.direction)
-        self._aim = like.link, like.direction, toxic, itertools.count(-toxic.ordinal)
-
-    def exchange(self):
-        found = TrafficReader().read(self._passages)
-        time, self.receipt = self._hit or (0, None)
-        for sent in (sent for sent in found.messages if sent.at == time):
-            self.receipt.message, self.receipt.identity = sent.kind, sent.identity
-        self._passages, self._offsets, self._aim, self._hit = [], Counter(), None, None
-        return found
-
-    def prepare(self, subject):
-        pass
-
-    def call(self, limit_s, cut):
-        return self.play(self)
-
-    def state(self):
-        pass
-
-    def finish(self, limit_s, cut):
-        pass
-
-
-class Services(ComposeServices):
-    """Containers without a `reset`.
-
-    `lines` is the log of the worker, and `rows` what the `state` of db prints.
-    """
-
-    def __init__(self):
-        self.hints = Hints(state={"db": "print"})
-        self.names = []
-        self.lines = []
-        self.rows = set()
-        self.exited = []
-        self.restarted = []
-        self.proxies = SimpleNamespace(gaps=set, aims_at_paths=True)
-
-    def exits(self):
-        return tuple(self.exited)
-
-    def revive(self, restart=()):
-        self.restarted += restart
-
-    def complaints(self):
-        while self.lines:
-            yield Complaint("worker", self.lines.pop(0))
-
-    def shell(self, service, command):
-        return b"\n".join(self.rows).decode()
-
-
-def _only_failure(returned):
-    return returned if isinstance(returned, Failure) else None
-
-
-def recorded(play, services=None, *, idle_s=0.0, **limits):
-    """A tracer that has run its test without a flip.
-
-    By default it does not wait for traffic before the test.
-    """
-    network = Network(lambda network: _only_failure(play(network)))
-    tracer = ValueTracer(network, network, services, idle_s=idle_s, **limits)
-    tracer.record()
-    return tracer
-
-
-def verdicts(play, services=None, **limits):
-    """The hops of 19.99, in words."""
-    hops = recorded(play, services, **limits).follow("19.99")
-    return [f"{hop.sender} {hop.receiver} {hop.verdict}" for hop in hops]
 
 
 def test_a_chunked_message_gets_a_verdict():
@@ -179,6 +25,7 @@ def test_a_chunked_message_gets_a_verdict():
     def play(network):
         head = b"POST /orders HTTP/1.1\r\nTransfer-Encoding: chunked\r\n\r\n"
         network.send("test:web", head + b'10\r\n{"price": 19.99}\r\n0\r\n\r\n')
+        network.send("test:web", b"HTTP/1.1 204 No Content\r\n\r\n", Direction.DOWN)
 
     assert verdicts(play) == ["test web unnoticed"]
 
@@ -194,14 +41,14 @@ def test_a_wrong_value_that_goes_on_beside_an_id_is_not_harmless():
 
 
 def test_a_changed_upload_that_goes_on_beside_an_id_is_not_harmless():
-    """A hop is not harmless if the value is missing from a message that usually has it."""
+    """The changed bytes are recognised in the next message."""
 
     def play(network):
         file = network.post("test:web", bytes(range(256)))
         network.post("web:store", b"--%d\r\n%s" % (next(network.ids), file))
 
     tracer = recorded(play)
-    assert [hop.verdict for hop in tracer.follow(tracer.values()[0])] == ["unseen", "unnoticed"]
+    assert [hop.verdict for hop in tracer.follow(tracer.values()[0])] == ["unnoticed"] * 2
 
 
 def test_an_upload_can_be_chosen_by_the_name_that_is_offered():
@@ -211,17 +58,6 @@ def test_an_upload_can_be_chosen_by_the_name_that_is_offered():
     )
     (upload,) = tracer.values("the upload of 256 bytes")
     assert [hop.verdict for hop in tracer.follow(upload)] == ["unnoticed", "unnoticed"]
-
-
-def test_a_value_that_the_receiver_replaces_is_harmless():
-    """A hop is harmless if the right value goes on whatever arrived."""
-
-    def play(network):
-        network.post("test:web", b"19.99")
-        network.post("web:db", b"insert into invoice values (%d, 19.99)" % next(network.ids))
-        network.get("web:db", b"19.99")
-
-    assert verdicts(play) == ["test web harmless", "web db unnoticed", "db web harmless"]
 
 
 def test_a_gap_only_voids_what_rests_on_unseen_traffic():
@@ -235,17 +71,6 @@ def test_a_gap_only_voids_what_rests_on_unseen_traffic():
     assert verdicts(play, services) == ["test web harmless", "web store unnoticed"]
     services.proxies.gaps = lambda: {"store"}
     assert verdicts(play, services) == ["test web unseen", "web store unnoticed"]
-
-
-def test_a_consumer_at_the_end_of_the_way_is_not_called_harmless():
-    """A service that fetches the value and keeps it out of sight is judged like one
-    that is sent it.
-    """
-
-    def play(network):
-        network.get("mailer:queue", network.post("test:queue", b"19.99"))
-
-    assert verdicts(play) == ["test queue unnoticed", "queue mailer unnoticed"]
 
 
 @pytest.mark.parametrize("spelled", [b"two%20apples", b"two+apples"])
@@ -290,28 +115,6 @@ def test_the_request_of_somebody_else_is_quoted_without_its_token(monkeypatch):
         ValueTracer(network, network).record()
 
 
-@pytest.mark.parametrize(
-    ("times", "verdict", "words"),
-    [
-        (1, "noticed", "worker: wrong checksum"),
-        (2, "unseen", 'worker also reported "wrong checksum" without a flip'),
-    ],
-)
-def test_a_complaint_that_comes_again_without_a_flip_is_no_hole(times, verdict, words):
-    """A worker that retries a damaged order during the next run is not reported
-    as one that noticed nothing.
-    """
-    services, retries = Services(), []
-
-    def play(network):
-        if network.post("test:worker", b"19.99") != b"19.99":
-            retries[:] = ["wrong checksum"] * times
-        services.lines += [retries.pop()] if retries else []
-
-    (hop,) = recorded(play, services).follow("19.99")
-    assert (hop.verdict, hop.noticed_by.partition(";")[0]) == (verdict, words)
-
-
 @pytest.mark.parametrize("is_checked", [False, True])
 def test_a_value_that_is_twice_in_a_message_is_flipped_in_both_places(is_checked):
     """A hop is open if the second copy is, even if the first one is checked or unused."""
@@ -323,48 +126,6 @@ def test_a_value_that_is_twice_in_a_message_is_flipped_in_both_places(is_checked
         network.post("worker:bank", b"pay (%d, %s, 19.99)" % (next(network.ids), price))
 
     assert verdicts(play, services) == ["test worker unnoticed", "worker bank unnoticed"]
-
-
-def test_damage_that_stays_in_the_state_is_not_blamed_on_later_hops():
-    """Without a `reset`, a hop whose flips change nothing is no hole,
-    and the reason says what to do.
-    """
-    services = Services()
-
-    def play(network):
-        services.rows.add(network.post("test:db", b"19.99"))
-        network.post("test:web", b"19.99")
-        network.post("web:bank", b"19.99")
-
-    hops = recorded(play, services).follow("19.99")
-    assert [hop.verdict for hop in hops] == ["unnoticed", "unseen", "unnoticed"]
-    assert hops[1].noticed_by == "db still holds earlier damage; add a `reset`"
-
-
-@pytest.mark.parametrize(("show", "verdict"), [(b" ".join, "harmless"), (max, "unseen")])
-def test_damage_that_stays_in_messages_is_not_blamed_on_later_hops(show, verdict):
-    """Wrong values that a server still returns do not show that a later flip went on."""
-    rows = set()
-
-    def play(network):
-        rows.add(network.post("test:db", b"19.99"))
-        network.post("test:web", b"19.99")
-        network.post("web:bank", b"19.99")
-        network.get("test:db", show(sorted(rows)))
-
-    assert verdicts(play, max_unprotected=2)[:2] == ["test db unnoticed", f"test web {verdict}"]
-
-
-def test_work_that_starts_after_the_test_is_followed(monkeypatch):
-    """The way includes what a worker does half a second after the test has ended."""
-    jobs = []
-
-    def play(network):
-        price = network.post("test:worker", b"19.99")
-        jobs[:] = [lambda: network.post("worker:db", price)]
-
-    monkeypatch.setattr("time.sleep", lambda seconds: seconds > 0.5 and jobs and jobs.pop()())
-    assert verdicts(play, idle_s=IDLE_S) == ["test worker unnoticed", "worker db unnoticed"]
 
 
 def test_a_server_that_sent_the_value_earlier_can_end_the_way():
@@ -396,18 +157,6 @@ def test_a_link_without_a_proxy_is_listed():
         "unseen",
     )
     assert (hop.flips, hop.noticed_by) == (0, "no proxy is on this link")
-
-
-def test_an_exit_counts_as_a_complaint():
-    """A service that exits whenever the value is wrong has noticed."""
-    services = Services()
-
-    def play(network):
-        if network.post("test:worker", b"19.99") != b"19.99":
-            services.exited.append(Exit(service="worker", status=1, t=0.0))
-
-    (hop,) = recorded(play, services).follow("19.99")
-    assert (hop.verdict, hop.noticed_by) == ("noticed", "worker: exited")
 
 
 def test_both_ends_of_a_hop_are_restarted_in_turn_before_the_run_gives_up():
@@ -451,16 +200,16 @@ def test_an_unknown_hop_cannot_be_repeated():
 
 
 def test_a_hop_whose_time_runs_out_is_not_called_protected(monkeypatch):
-    """Three noticed flips of nine are no verdict: a range check may have noticed them."""
-    services, clock = Services(), [0.0]
+    """Four refused flips of nine are no verdict: the others may get through."""
+    clock = [0.0]
     monkeypatch.setattr("time.monotonic", lambda: clock[0])
 
     def play(network):
-        if network.post("test:worker", b"19.99") != b"19.99":
-            services.lines.append("wrong checksum")
-            clock[0] += 1
+        is_wrong = network.request("test:web", b"19.99") != b"19.99"
+        network.reply("test:web", status=400 if is_wrong else 200)
+        clock[0] += is_wrong
 
-    (hop,) = recorded(play, services).follow("19.99", time_s=4)
+    (hop,) = recorded(play).follow("19.99", time_s=4)
     assert (hop.verdict, hop.noticed_by) == ("unseen", "the time limit was reached")
     assert clock == [4]
 
@@ -475,9 +224,10 @@ def test_credentials_that_travelled_are_masked_in_a_quoted_log_line():
         request = head.encode() + b"Content-Length: 5\r\n\r\n19.99"
         if network.send("web:worker", request) != request:
             services.lines.append(f"wrong checksum {' '.join(secrets)}")
+        network.reply("web:worker")
 
     (hop,) = recorded(play, services).follow("19.99")
-    assert hop.noticed_by == "worker: wrong checksum *** *** ***"
+    assert 'worker logged "wrong checksum *** *** ***"' in hop.evidence
     assert not any(secret in repr(hop) for secret in secrets)
 
 

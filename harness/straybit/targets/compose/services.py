@@ -96,7 +96,8 @@ class ComposeServices(Containers):
         if exit.host:
             raise EngineError(f"{exit.service}: {exit.host}. Try again.")
         line = self.last_line(exit)
-        return Complaint(service_of(exit.service), f"exited: {line}" if line else "exited")
+        words = f"exited: {line}" if line else "exited"
+        return Complaint(service_of(exit.service), words, is_exit=True)
 
     def last_line(self, exit: Exit) -> str:
         """Return the last line that a container wrote before an exit, with secrets masked."""
@@ -214,15 +215,6 @@ class ComposeServices(Containers):
         """Run a service's `state` command, and count its lines in the same way as the baseline."""
         output = self.shell(service, self.hints.state[service])
         return self.baseline_states[service].count(output)
-
-    def wrong_states(self) -> dict[str, Counter[str]]:
-        """Return the states that differ from those after baseline runs, by service."""
-        wrong = {}
-        for service, baseline in self.baseline_states.items():
-            lines = self.read_state(service)
-            if lines != baseline.lines:
-                wrong[service] = lines
-        return wrong
 
     def shell(self, service: str, command: str) -> str:
         """Run a command in a service and return its output."""

@@ -1,0 +1,89 @@
+"""Advice: where a checksum would close the holes of a route, and which reset a test needs.
+
+This module does no I/O.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from itertools import groupby
+
+from straybit.follow.baseline import Baseline
+from straybit.follow.conversation import is_lasting_write, target_of
+from straybit.follow.hops import LOGGED_BUT_USED, OPEN, Hop, HopVerdict
+from straybit.follow.places import Place
+from straybit.quoting import gate
+from straybit.targets.compose.traffic import TEST
+
+_RESETS = {
+    "postgres": "psql -U postgres -c 'delete from {}'",
+    "mysql": "mysql -e 'delete from {}'",
+    "resp": "redis-cli flushdb",
+}
+"""Commands that remove what a write has left in a table or under a key."""
+
+
+def advise(hops: Sequence[Hop]) -> list[str]:
+    """Return a sentence for each stretch of open hops. Hops are numbered from 1."""
+    numbered = [
+        (number, hop)
+        for number, hop in enumerate(hops, 1)
+        if hop.verdict not in (HopVerdict.HARMLESS, HopVerdict.UNSEEN)
+    ]
+    sentences: list[str] = []
+    stretches = groupby(numbered, lambda entry: _sort_of_hole(entry[1]))
+    for sort, entries in stretches:
+        numbers, stretch = zip(*entries, strict=True)
+        closes = f"That closes {_describe_numbers(numbers)}."
+        if sort == LOGGED_BUT_USED:
+            sentences.append(f"Reject the data instead of only logging its damage. {closes}")
+        elif sort:
+            first, last = _name(stretch[0].sender), _name(stretch[-1].receiver)
+            where = "there again" if first == last else f"in {last}"
+            sentences.append(
+                f"Compute a checksum in {first}, keep it with the value, "
+                f"and verify it {where}. {closes}"
+            )
+    return sentences
+
+
+def _sort_of_hole(hop: Hop) -> str:
+    if hop.verdict not in OPEN:
+        return ""
+    return LOGGED_BUT_USED if hop.reason == LOGGED_BUT_USED else "unchecked"
+
+
+def _name(service: str) -> str:
+    return "the client" if service == TEST else service
+
+
+def _describe_numbers(numbers: Sequence[int]) -> str:
+    if len(numbers) == 1:
+        return f"hop {numbers[0]}"
+    if len(numbers) > 2 and numbers[-1] - numbers[0] == len(numbers) - 1:
+        return f"hops {numbers[0]} to {numbers[-1]}"
+    return f"hops {', '.join(map(str, numbers[:-1]))} and {numbers[-1]}"
+
+
+def describe_breakdown(
+    place: Place, route: Sequence[Place], failure: str, baseline: Baseline
+) -> str:
+    """Say why the test keeps failing after a flip in `place`, and what would help."""
+    what = (
+        f"The test has failed ever since a flip from {place.sender} to {place.receiver}: "
+        f"{gate.quote(failure).rstrip('.')}."
+    )
+    if baseline.is_reset:
+        return f"{what} The `reset` does not remove the damage."
+    new_data = "let the test use new data in each run"
+    if baseline.hosts_application:
+        return f"{what} Let the command reset its data first, or {new_data}."
+    reset = next(_resets(route), f"{place.receiver}=COMMAND")
+    return f'{what} Add a reset, such as --reset "{reset}", or {new_data}.'
+
+
+def _resets(route: Sequence[Place]) -> Iterator[str]:
+    for place in route:
+        if is_lasting_write(place.sent) and place.sent.wire in _RESETS:
+            command = _RESETS[place.sent.wire].format(gate.quote(target_of(place.sent)))
+            yield f"{place.receiver}={command}"

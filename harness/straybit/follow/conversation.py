@@ -1,0 +1,138 @@
+"""What a request does, and how it was answered.
+
+This module does no I/O.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Sequence
+
+from straybit.capture.messages import CapturedMessage, is_setup
+from straybit.capture.unread import UNKNOWN_WIRE
+from straybit.experiment.wire_evidence import error_in
+from straybit_faults.wire import Direction
+
+_DATABASES = frozenset({"postgres", "mysql", "mongodb", "resp", "memcached"})
+
+_READS = re.compile(
+    r"select|show|explain|head|options|find|aggregate|count|distinct|exists|keys|sismember"
+    r"|[hm]?gets?|h?scan|hmget|hgetall|hexists|z(?:rev)?range\w*|zscore",
+    re.IGNORECASE,
+)
+_HAND_OVERS = re.compile(r"[lr]pushx?|s?publish|xadd|notify", re.IGNORECASE)
+"""Commands that give a value to another client of the database."""
+
+_ERROR_MEMBER = re.compile(r"errors?(?:\..*)?", re.IGNORECASE)
+_STATUS_MEMBER = re.compile(r"status|result", re.IGNORECASE)
+_FAILED_STATUS = re.compile(r"error|fail\w*|reject\w*|refused|invalid", re.IGNORECASE)
+_NOT_OK = re.compile(rb'\{(?:[^{\[]*,)?\s*"(?:ok|success)"\s*:\s*false')
+
+
+def verb_of(message: CapturedMessage) -> str:
+    """Return the command of a request or of its reply, such as INSERT or POST."""
+    return message.identity.partition(" ")[0]
+
+
+def target_of(message: CapturedMessage) -> str:
+    """Return the table or the key that a message is about."""
+    return message.identity.rpartition(" ")[2]
+
+
+def is_lookup(message: CapturedMessage) -> bool:
+    """Return whether a message is a request that only reads."""
+    return message.direction is Direction.UP and _READS.fullmatch(verb_of(message)) is not None
+
+
+def is_to_database(message: CapturedMessage) -> bool:
+    """Return whether a message is a request to a database."""
+    return message.direction is Direction.UP and message.wire in _DATABASES
+
+
+def is_hand_over(message: CapturedMessage) -> bool:
+    """Return whether a request puts data into a queue, for a consumer to fetch."""
+    if is_to_database(message):
+        return _HAND_OVERS.fullmatch(verb_of(message)) is not None
+    return message.direction is Direction.UP and message.wire in ("amqp", "nats")
+
+
+def is_lasting_write(message: CapturedMessage) -> bool:
+    """Return whether a request stores data in a database, where it stays after it was read."""
+    return is_to_database(message) and not is_lookup(message) and not is_hand_over(message)
+
+
+def replies_to(request: CapturedMessage, run: Sequence[CapturedMessage]) -> list[CapturedMessage]:
+    """Return the messages that answer a request."""
+    replies: list[CapturedMessage] = []
+    if request.direction is not Direction.UP:
+        return replies
+    for message in _later_on_connection(request, run):
+        if message.direction is Direction.UP:
+            if replies:
+                break
+        elif message.identity == request.identity:
+            replies.append(message)
+    return replies
+
+
+def _later_on_connection(
+    request: CapturedMessage, run: Sequence[CapturedMessage]
+) -> Iterator[CapturedMessage]:
+    connection = (request.link, request.connection)
+    for message in run:
+        if (message.link, message.connection) == connection and message.turn > request.turn:
+            yield message
+
+
+def is_rolled_back(request: CapturedMessage, run: Sequence[CapturedMessage]) -> bool:
+    """Return whether the transaction of a request was undone, or could not be committed."""
+    for message in _later_on_connection(request, run):
+        verb = verb_of(message).upper()
+        if message.direction is Direction.UP and verb == "ROLLBACK":
+            return True
+        if message.direction is Direction.UP and verb == "COMMIT":
+            return any(map(error_in, replies_to(message, run)))
+    return False
+
+
+def refusal_in(message: CapturedMessage) -> str:
+    """Describe the error that a reply reports; return an empty string if there is none."""
+    if is_setup(message):
+        return ""
+    if code := error_in(message):
+        is_status = message.wire == "http1" and code.isdigit()
+        return f"rejected with HTTP {code}" if is_status else f"rejected with {code}"
+    if _has_error_in_body(message):
+        return "replied with an error"
+    return ""
+
+
+def _has_error_in_body(message: CapturedMessage) -> bool:
+    """Return whether an HTTP reply reports an error despite its status, as GraphQL does."""
+    if message.direction is Direction.UP or message.wire not in ("http1", "http2"):
+        return False
+    for leaf in message.leaves:
+        if leaf.path.count("/") != 1:  # it is no member of the body itself
+            continue
+        if _ERROR_MEMBER.fullmatch(leaf.name) and leaf.text not in ("", "0"):
+            return True
+        if _STATUS_MEMBER.fullmatch(leaf.name) and _FAILED_STATUS.fullmatch(leaf.text):
+            return True
+    body = message.field("body")
+    return body is not None and _NOT_OK.match(message.data, body.at) is not None
+
+
+def status_of(replies: Sequence[CapturedMessage]) -> bytes:
+    """Return what is the same in all answers with one meaning, such as an HTTP status.
+
+    In an unknown protocol, that is the answer without its digits.
+    """
+    if not replies:
+        return b""
+    final = replies[-1]
+    if final.wire == UNKNOWN_WIRE:
+        return re.sub(rb"\d+", b"0", b"".join(reply.data for reply in replies))
+    status = final.field("status") if final.wire == "http1" else None
+    if status is None:
+        return b""
+    return final.data[status.at : status.at + final.size_of(status)]

@@ -1,0 +1,210 @@
+"""Everything that one run with a flip showed, before it is judged.
+
+This module does no I/O.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, field, replace
+
+from straybit.capture.messages import CapturedMessage
+from straybit.capture.recording import generalise
+from straybit.follow.conversation import refusal_in, replies_to, status_of
+from straybit.follow.history import History
+from straybit.follow.model import RunObservation, Step
+from straybit.follow.places import UNKNOWN, Place
+from straybit.follow.route import Spot, find_changes, kind_of
+from straybit.follow.signs import Normaliser, Sign, SignType, count_signs, sign_of_reply
+from straybit.follow.spelling import Excerpt
+from straybit.follow.trail import Trail, TrailFinder
+from straybit.follow.value import VaryingValue, carries, damaged_excerpts, value_in_run
+from straybit.quoting import gate
+from straybit.targets.compose.traffic import TEST, ends_of, link_ends
+from straybit_faults.receipt import Receipt
+from straybit_faults.values.flips import CHANGED_BYTE, DAMAGED, to_decimal
+from straybit_faults.wire import Direction
+
+
+class MissedFlipError(Exception):
+    """Raised if a flip did not change the value on its hop. The message says why."""
+
+
+@dataclass(frozen=True, kw_only=True)
+class FlipFindings:
+    """The findings in a `run` with a flip, and in the runs without one that followed.
+
+    `shown` is the wrong value as a report shows it.
+    `signs` has the signs that baseline runs lack, each with the words to quote.
+    `changes` has the new content of fields that are otherwise constant,
+    and `changed_states` that of such states.
+    `is_superseded` means that a later message on the same hop had the right value.
+    `next_failure` says why the next run failed without a flip, if it did.
+    """
+
+    run: RunObservation
+    receipt: Receipt
+    shown: str
+    finder: TrailFinder
+    trail: Trail
+    signs: dict[Sign, str]
+    changes: dict[Spot, bytes]
+    changed_states: dict[str, bytes] = field(default_factory=dict)
+    is_superseded: bool = False
+    next_failure: str = ""
+
+    def with_next_run(self, run: RunObservation) -> FlipFindings:
+        """Add what a later run without a flip showed. Call this before the history learns of it."""
+        trail = self.trail
+        if trail.is_fresh:  # a service may use the wrong value only now, after a retry
+            trail = replace(trail, carriers=(*trail.carriers, *self.finder.find_later(run)))
+        failure = "" if run.failure is None else gate.quote(run.failure.what)
+        known = self.without_changes_in(run)
+        return replace(known, trail=trail, next_failure=self.next_failure or failure)
+
+    def without_changes_in(self, run: RunObservation) -> FlipFindings:
+        """Forget the fields that also change in a run without a flip, such as the time of day."""
+        if not self.changes:
+            return self
+        anyway = find_changes(self.finder.history.baseline.contents, run.messages)
+        changes = {spot: data for spot, data in self.changes.items() if spot not in anyway}
+        return replace(self, changes=changes)
+
+
+def examine(
+    step: Step, run: RunObservation, history: History, *, beside: Place | None = None
+) -> FlipFindings:
+    """Return the findings in a run with a flip. Raises MissedFlipError.
+
+    If the flip was aimed at a witness, `beside` is the place of the value, which stayed right.
+    """
+    receipt = run.receipt
+    flipped = None if receipt is None else _find_flipped(run.messages, step.place, receipt)
+    if receipt is None or flipped is None:
+        raise MissedFlipError("the message was not sent again")
+    place = beside or step.place
+    right = value_in_run(place.value, run.messages)
+    if not right:
+        raise MissedFlipError("the value was not sent again")
+
+    shown = wrong = ""
+    if beside is None:
+        shown, wrong = _wrong_value(step, receipt, right, run, history)
+    finder = TrailFinder(
+        history=history,
+        route=step.route,
+        place=place,
+        run=run,
+        flipped=flipped,
+        right=right,
+        wrong=wrong,
+    )
+    later = [sent for sent in run.messages if sent.at > flipped.at and not refusal_in(sent)]
+    others = [sent for sent in later if kind_of(sent) != place.kind]
+    same_hop = [sent for sent in later if kind_of(sent) == place.kind]
+    return FlipFindings(
+        run=run,
+        receipt=receipt,
+        shown=shown,
+        finder=finder,
+        trail=finder.find(),
+        signs=dict(_new_signs(finder)),
+        changes=find_changes(history.baseline.contents, others, history.clean.messages),
+        changed_states=history.changed_states(run),
+        is_superseded=any(carries(sent, right) for sent in same_hop),
+    )
+
+
+def _find_flipped(
+    messages: Sequence[CapturedMessage], place: Place, receipt: Receipt
+) -> CapturedMessage | None:
+    """Return the message that a receipt is about, if it is of the same kind as that of `place`."""
+    same_kind = [message for message in messages if kind_of(message) == place.kind]
+    if receipt.sent is not None:
+        same_kind = [message for message in same_kind if message.at <= receipt.sent] or same_kind
+    for message in reversed(same_kind):
+        at = receipt.offset - message.offset
+        if 0 <= at < len(message.data) and message.data[at] == receipt.before:
+            return message
+    # Offsets cannot tell if the message is chunked.
+    named = (receipt.message, generalise(receipt.identity or receipt.message or ""))
+    return same_kind[-1] if same_kind and named == place.kind[2:] else None
+
+
+# -- the wrong value -------------------------------------------------------------------------------
+
+
+def _wrong_value(
+    step: Step, receipt: Receipt, right: str, run: RunObservation, history: History
+) -> tuple[str, str]:
+    """Return the wrong value as it is shown, and as it is searched for. Raises MissedFlipError."""
+    place = step.place
+    was = place.in_units_of_the_value(receipt.was)
+    # The proxy chooses the bit of a decoded value, so only the receipt knows the result.
+    became = place.in_units_of_the_value(receipt.became) or step.became
+    if isinstance(right, Excerpt):
+        old = set(damaged_excerpts(right, history.clean.messages))
+        new = [
+            one for data, one in damaged_excerpts(right, run.messages).items() if data not in old
+        ]
+        return became, next(iter(new), "")
+
+    number = to_decimal(right)
+    is_the_value = was in right if number is None else to_decimal(was) == number
+    if was and not is_the_value and became != CHANGED_BYTE:
+        raise MissedFlipError("another value stood in its place")
+    is_unknown = became in (CHANGED_BYTE, DAMAGED) or place.spelling == UNKNOWN
+    if is_unknown:
+        return became, ""
+    shown = f"{became} instead of {was}" if isinstance(place.value, VaryingValue) else became
+    if receipt.before == receipt.after:  # a control
+        return shown, ""
+    is_part = bool(was) and number is None
+    return shown, right.replace(was, became, 1) if is_part else became
+
+
+# -- signs -----------------------------------------------------------------------------------------
+
+
+def _new_signs(finder: TrailFinder) -> Iterator[tuple[Sign, str]]:
+    run, history = finder.run, finder.history
+    signs = count_signs(run, finder.right, finder.wrong)
+    for sign, count in signs.counts.items():
+        usual = history.usual_signs[sign]
+        # Routine lines come any number of times. Errors are counted, because tests provoke some.
+        if count > usual and not (usual and sign.type is SignType.LOG):
+            is_repeated = usual and sign.type is SignType.REQUEST
+            yield sign, f"{signs.words[sign]} again" if is_repeated else signs.words[sign]
+
+    normalise = Normaliser(finder.right, finder.wrong)
+    usual_refusals = dict(_refusals(finder.place.sent, history.baseline.messages, normalise))
+    for sign, words in _refusals(finder.flipped, run.messages, normalise):
+        if sign not in usual_refusals:
+            yield sign, words
+    status = status_of(replies_to(finder.flipped, run.messages))
+    usual_status = status_of(replies_to(finder.place.sent, history.baseline.messages))
+    if status and usual_status and status != usual_status and finder.flipped.wire == "http1":
+        words = f"answered with HTTP {status.decode()} instead of {usual_status.decode()}"
+        if not any(map(refusal_in, replies_to(finder.flipped, run.messages))):
+            yield Sign(ends_of(finder.flipped)[1], SignType.REFUSAL, words), words
+
+    if run.failure is not None and not run.hung:
+        what = run.failure.what
+        yield Sign(TEST, SignType.FAILURE, normalise(what)), gate.quote(what)
+
+
+def _refusals(
+    request: CapturedMessage, run: Sequence[CapturedMessage], normalise: Normaliser
+) -> Iterator[tuple[Sign, str]]:
+    """Yield the errors that were sent from a request up to its answer."""
+    replies = replies_to(request, run)
+    for message in run if replies else ():
+        if request.at <= message.at <= replies[-1].at and (words := refusal_in(message)):
+            yield sign_of_reply(message, SignType.REFUSAL, normalise), words
+
+
+def sender_of(spot: Spot) -> str:
+    """Return the service that sends a field."""
+    (link, direction, _, _), _ = spot
+    caller, callee = link_ends(link)
+    return caller if direction is Direction.UP else callee

@@ -1,0 +1,89 @@
+"""What the runs so far have shown, against which a run with a flip is compared.
+
+This module does no I/O.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Mapping
+from contextlib import suppress
+
+from straybit.capture.messages import CapturedMessage
+from straybit.follow.baseline import Baseline
+from straybit.follow.model import RunObservation
+from straybit.follow.route import Kind, kind_of
+from straybit.follow.signs import Sign, count_signs
+from straybit.follow.value import carries, count_in_text, value_in_run
+from straybit.state.lines import BaselineLines
+from straybit.trial.errors import TargetError
+
+MIN_LATER_RUNS = 2
+"""A sign that baseline runs lack is routine once this many later runs without a flip have it.
+
+A single one may only have read a log line late.
+"""
+
+
+class History:
+    """The runs of the test in which `value` is followed. Begins with the baseline runs."""
+
+    def __init__(self, baseline: Baseline, value: str) -> None:
+        self.baseline = baseline
+        self._value = value
+        self.clean = baseline.observations[-1]
+        """The latest run that passed without a flip. It shows what earlier flips left behind."""
+        self.states = self.clean.states
+        """The states after the latest run."""
+        self.latest: dict[Kind, tuple[CapturedMessage, ...]] = {}
+        """For each kind of message, the messages of the latest run that had it."""
+        self.usual_signs: Counter[Sign] = Counter()
+        """The highest count of each sign in a baseline run."""
+        self._later_signs: Counter[Sign] = Counter()
+        self._constant_states = _constant_states(baseline)
+        for run in baseline.observations:
+            self.usual_signs |= self._signs_in(run)
+            self.add(run)
+
+    def add(self, run: RunObservation) -> None:
+        """Remember a run, with or without a flip."""
+        self.states = run.states
+        self.latest |= dict.fromkeys(map(kind_of, run.messages), run.messages)
+
+    def add_clean(self, run: RunObservation) -> None:
+        """Remember a run that passed without a flip."""
+        self.add(run)
+        self.clean = run
+        self._later_signs.update((self._signs_in(run) - self.usual_signs).keys())
+
+    def comes_without_flip(self, sign: Sign) -> bool:
+        """Return whether runs without a flip have begun to show a sign, too."""
+        return self._later_signs[sign] >= MIN_LATER_RUNS
+
+    def is_left_over(self, wrong: str) -> bool:
+        """Return whether a wrong value is already in the traffic or in a state."""
+        if any(count_in_text(wrong, state) for state in self.clean.states.values()):
+            return True
+        return any(carries(message, wrong) for message in self.clean.messages)
+
+    def changed_states(self, run: RunObservation) -> dict[str, bytes]:
+        """Return the new lines in states that are the same after all baseline runs."""
+        changes = {}
+        for service, lines in self._constant_states.items():
+            old = lines.lines + lines.count(self.clean.states[service])
+            if new := lines.count(run.states[service]).keys() - old.keys():
+                changes[service] = "\n".join(sorted(new)).encode()
+        return changes
+
+    def _signs_in(self, run: RunObservation) -> Counter[Sign]:
+        right = value_in_run(self._value, run.messages) or ""
+        return Counter(count_signs(run, right).counts)
+
+
+def _constant_states(baseline: Baseline) -> Mapping[str, BaselineLines]:
+    before, after = (run.states for run in baseline.observations[-2:])
+    constant = {}
+    for service, state in after.items():
+        with suppress(TargetError):  # a state that grows is only searched for the value
+            constant[service] = BaselineLines(before[service], state, is_reset=baseline.is_reset)
+    return constant

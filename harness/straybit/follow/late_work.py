@@ -1,0 +1,64 @@
+"""The work that services do after the test has ended, and how long it takes.
+
+This module does no I/O.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+
+from straybit.capture.messages import Capture, CapturedMessage
+from straybit.follow.choice import values_of
+from straybit.follow.conversation import is_hand_over
+from straybit.follow.route import Kind, kind_of
+from straybit.follow.value import carries, value_in_run
+from straybit.targets.compose.traffic import TEST, ends_of
+from straybit_faults.wire import Direction
+
+MAX_WATCHED_VALUES = 10
+"""Number of the test's values that are searched for in late messages."""
+
+DELAY_FACTOR = 1.5
+SPARE_S = 0.5
+"""A run waits `DELAY_FACTOR` times as long as late work took in baseline runs, plus this."""
+
+
+def messages_with_data(run: Sequence[CapturedMessage]) -> list[CapturedMessage]:
+    """Return the messages of a run that carry one of the test's values."""
+    capture = Capture(tuple(run))
+    values = values_of([capture, capture])[:MAX_WATCHED_VALUES]
+    return [message for message in run if any(carries(message, value) for value in values)]
+
+
+def is_work_pending(with_data: Sequence[CapturedMessage]) -> bool:
+    """Return whether data waits in a queue, or was fetched from one and has not gone on."""
+    queues = {ends_of(message)[1] for message in with_data if is_hand_over(message)}
+    if not queues:
+        return False
+    last = with_data[-1]
+    sender, receiver = ends_of(last)
+    is_delivery = last.direction is Direction.DOWN and sender in queues and receiver != TEST
+    was_fetched = any(ends_of(message)[0] in queues for message in with_data)
+    return is_delivery or not was_fetched
+
+
+def time_to_wait(value: str, runs: Iterable[Capture]) -> float:
+    """Return how long a run must wait after the test for the value to finish its route."""
+    delays = [delay for run in runs for delay in _delays(value, run.messages)]
+    if not delays:
+        return 0.0
+    return DELAY_FACTOR * max(delays) + SPARE_S
+
+
+def _delays(value: str, run: Sequence[CapturedMessage]) -> list[float]:
+    """Return how long after the test's last message each kind of message first had the value."""
+    text = value_in_run(value, run)
+    if not text:
+        return []
+    first_times: dict[Kind, float] = {}
+    for message in run:
+        if carries(message, text):
+            first_times.setdefault(kind_of(message), message.at)
+    test_times = [message.at for message in run if TEST in ends_of(message)]
+    test_end = max(test_times, default=min(first_times.values(), default=0.0))
+    return [at - test_end for at in first_times.values() if at > test_end]

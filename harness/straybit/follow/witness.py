@@ -1,0 +1,218 @@
+"""Witnesses: the checksums beside a value, whose flip tells a check from a rule of the business.
+
+A service that refuses every wrong price may only know the right one, from a list or an order.
+If it refuses the right price in the same way once the checksum is damaged, it compares the two.
+Ids and credentials are no witnesses: a damaged one is refused as well, and proves nothing.
+
+This module does no I/O.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import re
+import zlib
+from collections.abc import Iterator, Sequence
+from decimal import Decimal
+
+import google_crc32c
+import msgspec
+
+from straybit.capture.checksums import Checksums
+from straybit.capture.messages import Capture, CapturedMessage, is_setup
+from straybit.follow.aims import FieldAim, LeafAim, Sighting
+from straybit.follow.places import Place
+from straybit_faults.values import Leaf, ranked_flips
+from straybit_faults.values.flips import to_decimal
+from straybit_faults.values.places import Match, word_of
+from straybit_faults.wire import Field, FieldClass
+
+MAX_WITNESSES = 4
+MAX_WORDS = 8
+"""Number of words at each end of a text that may be a checksum."""
+MAX_HASHED_PARTS = 64
+DIGEST_SIZES = (4, 8, 16, 20, 32)
+
+_CHECK_NAME = re.compile(
+    r"crc|checksum|chksum|digest|hash|md5|sha-?\d|signature|hmac|etag|integrity"
+    r"|(?:^|[^a-z])(?:sig|mac|seal|sum|check)$",
+    re.IGNORECASE,
+)
+_NOT_A_CHECK = re.compile(
+    r"pass|secret|token|cookie|session|csrf|nonce|trace|request|idempot|key|auth"
+    r"|(?:^|[^a-z])(?:id|uuid|ref)$|(?-i:[a-z]Id)$",
+    re.IGNORECASE,
+)
+_TOKEN = re.compile(r"[0-9a-f]{6,}|[0-9A-F]{6,}|\d{5,}|[\w+/-]{6,}={1,2}|(?=.*\d)[\w+/-]{20,}")
+_LONG_DIGEST = re.compile(r"[0-9a-f]{32,128}|[\w+/-]{22}==|[\w+/-]{27}=|[\w+/-]{43}=?")
+_UUID4 = re.compile(r"[0-9a-f]{8}-?[0-9a-f]{4}-?4[0-9a-f]{3}-?[89ab][0-9a-f]{3}-?[0-9a-f]{12}")
+_SIGNATURE = re.compile(rb"signature=\"?[\w+/]{16,}", re.IGNORECASE)
+"""The signature in an Authorization header, as in AWS Signature Version 4."""
+_HEADER_TOKEN = re.compile(rb"[\w+/]{4,}")
+_WORD = re.compile(r"\w+(?:[.,-]\w+)*")
+
+
+def find_witnesses(place: Place, runs: Sequence[Capture]) -> list[Place]:
+    """Return the places of what may be a checksum of a value, the likeliest first.
+
+    They are in the value's message, or in another one that takes the same way.
+    """
+    last = runs[-1].messages
+    checksums = Checksums(_digests_of(place))
+    stream = (place.sent.link, place.sent.direction)
+    others = [
+        message
+        for message in last
+        if (message.link, message.direction) == stream
+        and message is not place.sent
+        and not is_setup(message)
+    ]
+    witnesses = [
+        *_in_leaves(place, place.sent, checksums, runs),
+        *_in_fields(place, place.sent, checksums, last),
+    ]
+    for message in sorted(others, key=lambda message: abs(message.at - place.sent.at))[:2]:
+        witnesses += _in_leaves(place, message, checksums, runs)
+        witnesses += _in_fields(place, message, checksums, last)
+    return witnesses[:MAX_WITNESSES]
+
+
+def _digests_of(place: Place) -> Iterator[bytes]:
+    """Yield the usual checksums of the value, and of the data around it."""
+    message = place.sent
+    start, stop = place.span
+    parts = [place.text.encode(), message.data[start:stop]]
+    for field in message.fields:
+        if field.at <= start < field.at + message.size_of(field):
+            data = message.data[field.at : field.at + message.size_of(field)]
+            parts += [data, data.partition(b" ")[2], data.rpartition(b" ")[0]]
+            parts += [part for size in DIGEST_SIZES for part in (data[size:], data[:-size])]
+    for part in filter(None, parts[:MAX_HASHED_PARTS]):
+        for function in (zlib.crc32, zlib.adler32, google_crc32c.value):
+            yield function(part).to_bytes(4)
+        for name in ("md5", "sha1", "sha256", "sha512"):
+            yield hashlib.new(name, part, usedforsecurity=False).digest()
+
+
+# -- in decoded values -----------------------------------------------------------------------------
+
+
+def _in_leaves(
+    place: Place, message: CapturedMessage, checksums: Checksums, runs: Sequence[Capture]
+) -> Iterator[Place]:
+    is_own = message is place.sent
+    leaves = [leaf for leaf in message.leaves if not leaf.field.startswith("header.")]
+    if is_own:
+        leaves = [leaf for leaf in leaves if leaf.row == place.row[: len(leaf.row)]]
+    like = place.aim if is_own and isinstance(place.aim, LeafAim) else LeafAim.anywhere(message)
+    for leaf in leaves:
+        for match in _words_of(message, leaf):
+            is_computed = checksums.is_checksum(message.data, match.leaf)
+            is_likely = is_computed or _is_named_a_check(match)
+            if is_likely or (is_own and _may_be_a_check(place, match, leaves)):
+                aim = like.beside(Sighting(message, match), runs[-2].messages, runs[-1].messages)
+                flips = _harmless_looking_flips(message, match.leaf)
+                yield _witness(place, message, leaf.path, aim, flips)
+
+
+def _words_of(message: CapturedMessage, leaf: Leaf) -> Iterator[Match]:
+    """Yield a leaf if it is a single word, and otherwise the words at its ends."""
+    count = len(_WORD.findall(leaf.text))
+    if leaf.type != "text" or (count <= 1 and leaf.text.isalnum()) or _TOKEN.fullmatch(leaf.text):
+        yield Match(leaf, leaf)
+        return
+    for number in range(count):
+        is_at_an_end = number < MAX_WORDS or number >= count - MAX_WORDS
+        if is_at_an_end and (word := word_of(message.data, leaf, number)):
+            yield Match(word, leaf, number)
+
+
+def _is_named_a_check(match: Match) -> bool:
+    name = match.whole.name
+    looks_like_one = match.leaf.type == "bytes" or _TOKEN.fullmatch(match.leaf.text)
+    return bool(_CHECK_NAME.search(name) and looks_like_one and not _NOT_A_CHECK.search(name))
+
+
+def _may_be_a_check(place: Place, match: Match, leaves: Sequence[Leaf]) -> bool:
+    """Return whether a value looks like a digest, or is the product of the followed one."""
+    text = match.leaf.text
+    if text == place.text or _NOT_A_CHECK.search(match.whole.name) or _UUID4.fullmatch(text):
+        return False
+    if _LONG_DIGEST.fullmatch(text):
+        return True
+    is_unnamed = match.word is not None and place.path.startswith(match.whole.path)
+    if is_unnamed and re.fullmatch(r"[0-9a-f]{8}|[0-9a-f]{16}", text):
+        return True
+    return match.word is None and _is_product(place, match.leaf, leaves)
+
+
+def _is_product(place: Place, total: Leaf, leaves: Sequence[Leaf]) -> bool:
+    """Return whether a number is the value times another one, as a total is of price and count."""
+    value, product = to_decimal(place.text), to_decimal(total.text)
+    if not value or not product or total.path == place.path:
+        return False
+    factors = (
+        to_decimal(leaf.text) or Decimal(0)
+        for leaf in leaves
+        if leaf is not total and leaf.path != place.path
+    )
+    return any(value * factor == product for factor in factors)
+
+
+def _harmless_looking_flips(message: CapturedMessage, leaf: Leaf) -> list[int]:
+    """Return two choices of a flip. One may leave a checksum that is refused for its form."""
+    flips = ranked_flips(message, leaf)
+    alphabet = set(leaf.text) | set("0123456789abcdef")
+    choices = [number for number, flip in enumerate(flips) if set(flip.became) <= alphabet]
+    choices = choices or list(range(len(flips)))
+    return list(dict.fromkeys([choices[len(choices) // 2], choices[0]])) if choices else []
+
+
+# -- in headers and binary data --------------------------------------------------------------------
+
+
+def _in_fields(
+    place: Place, message: CapturedMessage, checksums: Checksums, run: Sequence[CapturedMessage]
+) -> Iterator[Place]:
+    for field in message.fields:
+        span = _checksum_in(message, field, checksums, is_own=message is place.sent)
+        if span is None or field.number:
+            continue
+        start, stop = span
+        # Flipping the lowest bit of these characters leaves a digit, also in hexadecimal.
+        offsets = [at for at in range(start, stop) if message.data[at] in b"0123456789bcde"]
+        offsets = offsets[1:] or list(range(start, stop))
+        bits = [8 * (at - field.at) for at in (offsets[len(offsets) // 2], offsets[0])]
+        aim = FieldAim.at(message, field.name, run)
+        yield _witness(place, message, field.name, aim, list(dict.fromkeys(bits)))
+
+
+def _checksum_in(
+    message: CapturedMessage, field: Field, checksums: Checksums, *, is_own: bool
+) -> tuple[int, int] | None:
+    """Return the start and the end of a checksum in a field that has no decoded value for it."""
+    start, stop = field.at, field.at + message.size_of(field)
+    is_header = field.name.startswith(("header.", "trailer."))
+    for span in checksums.places(message.data, start, stop):
+        is_decoded = any(
+            leaf.type != "bytes" and leaf.at <= span[0] < leaf.at + leaf.length
+            for leaf in message.leaves
+        )
+        if is_header or not is_decoded:
+            return span
+    if not is_header or not is_own:
+        return None
+    if signature := _SIGNATURE.search(message.data, start, stop):
+        return signature.end() - 16, signature.end()
+    is_named = _CHECK_NAME.search(field.name) and not _NOT_A_CHECK.search(field.name)
+    tokens = [token.span() for token in _HEADER_TOKEN.finditer(message.data, start, stop)]
+    if tokens and (is_named or field.cls is FieldClass.CHECKSUM):
+        return max(tokens, key=lambda span: span[1] - span[0])
+    return None
+
+
+def _witness(
+    place: Place, message: CapturedMessage, path: str, aim: LeafAim | FieldAim, flips: list[int]
+) -> Place:
+    with_results = tuple((flip, "") for flip in flips)
+    return msgspec.structs.replace(place, sent=message, path=path, aim=aim, flips=with_results)
