@@ -25,30 +25,28 @@ pytestmark = [pytest.mark.slow, pytest.mark.timeout(400)]
 #   pytest   pytest --straybit-check
 #   command  straybit check -- CLIENT
 #   tests    straybit check --tests -- TEST
-#   follow   straybit follow --through; "test" means that only the test noticed
+#   follow   straybit follow --through; "test": only the test noticed, "unseen": no verdict
 #   trial    straybit replay --target, with a flip that turns 19.99 into 19.98
 #
 # Where the commands disagree, or are wrong:
-#   checksum       `tests` can't look into the client, so its real check is unclear. `follow` takes
-#                  the client's check of the reply for the test's own.
-#   business_rule  `follow` and `trial` give a rule the same verdict as a checksum.
+#   checksum       `tests` can't look into the client, so its real check is unclear.
+#   business_rule  `trial` gives a rule the same verdict as a checksum.
 #   silent_drop    No wrong price arrives. Only `pytest` sees that, and only in its own process.
-#                  For all others, a missing price is the same as a wrong one.
-#   hang           `follow` says that the test noticed, although it never got an answer.
+#                  `follow` has no verdict. For the others, a missing price is a wrong one.
 TABLE = """
 guard          message  pytest     command    tests      follow     trial
 no_check       request  through    through    through    test       SILENT
 no_check       reply    through    through    through    test       SILENT
 checksum       request  protected  protected  protected  noticed    DETECTED
-checksum       reply    protected  protected  unclear    test       DETECTED
-business_rule  request  unclear    unclear    unclear    noticed    DETECTED
-business_rule  reply    unclear    unclear    unclear    test       DETECTED
+checksum       reply    protected  protected  unclear    noticed    DETECTED
+business_rule  request  unclear    unclear    unclear    unseen     DETECTED
+business_rule  reply    unclear    unclear    unclear    unseen     DETECTED
 range_check    request  through    through    through    test       SILENT
 range_check    reply    through    through    through    test       SILENT
-silent_drop    request  through    through    through    test       SILENT
-silent_drop    reply    protected  through    through    test       SILENT
-hang           request  unclear    unclear    unclear    test       HANG
-hang           reply    unclear    unclear    unclear    test       HANG
+silent_drop    request  through    through    through    unseen     SILENT
+silent_drop    reply    protected  through    through    unseen     SILENT
+hang           request  unclear    unclear    unclear    unseen     HANG
+hang           reply    unclear    unclear    unclear    unseen     HANG
 quoting_log    request  through    through    through    test       SILENT
 quoting_log    reply    through    through    through    test       SILENT
 """
@@ -104,7 +102,7 @@ class Shop:
     def judge_follow(self):
         """Run `straybit follow` on the test."""
         options = ["--through=STORE_URL", "--follow=19.99", "--out=out"]
-        self._run(STRAYBIT, "follow", *options, "--", *PYTHON, "end_to_end.py")
+        self._run(STRAYBIT, "follow", *options, "--", *PYTHON, "end_to_end.py", codes=(0, 2))
         verdicts = {hop["message"]: hop["verdict"] for hop in self._read("way.json")["hops"]}
         return {"request": verdicts["PUT /price"], "reply": verdicts["GET /price"]}
 
@@ -134,8 +132,8 @@ class Shop:
         assert trial["outcome"] != "INVALID", f"INVALID: {trial['why']}"
         return trial["outcome"]
 
-    def _run(self, *command):
-        """Run a command that must reach a verdict, good (exit code 0) or bad (1)."""
+    def _run(self, *command, codes=(0, 1)):
+        """Run a command. By default, it must reach a verdict, good (exit code 0) or bad (1)."""
         result = subprocess.run(
             command,
             cwd=self.folder,
@@ -146,7 +144,7 @@ class Shop:
             check=False,
         )
         print(result.stdout)
-        assert result.returncode in (0, 1), result.stdout
+        assert result.returncode in codes, result.stdout
 
     def _read(self, name):
         return json.loads((self.folder / "out" / name).read_text())

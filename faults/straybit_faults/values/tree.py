@@ -38,6 +38,10 @@ _UNREAD = "unread: "
 _DATA_URL = re.compile(rb"data:[\w/+.;=-]{0,100};base64,")
 _WRAPPED_BASE64 = re.compile(rb"(?:[A-Za-z0-9+/]{60,76}+\r?\n)++[A-Za-z0-9+/=]*+(?:\r?\n)?")
 _PRINTABLE = re.compile(rb"[\x20-\x7e\t\r\n]+")
+_GENERATED_KEY = re.compile(
+    r"(?<![^.])(?!sha|iso|crc|utf|x509)(?:[A-Za-z_-]{0,6}\d{3,}|(?=[^.]*\d)[\da-f-]{12,})(?![^.])"
+)
+"""The name of a member in an object that maps ids to their data."""
 
 
 def values_in(wire: str, message: WholeMessage) -> Iterator[Leaf]:
@@ -220,7 +224,7 @@ class _TreeReader:
                 data=node.data[member.at : member.at + member.length],
                 at=node.at + member.at,
                 name=member.name or node.name,
-                path=f"{node.path}/{member.name}" if member.name else node.path,
+                path=_path_of(node, member),
                 former=member.name if is_released and member.name else node.former,
                 row=node.row if member.row is None else (*node.row, node.at + member.row),
                 steps=node.steps,
@@ -250,3 +254,10 @@ class _TreeReader:
             raise
         self._bytes_left -= len(content)
         return replace(node, data=content, at=0, steps=(*node.steps, step), depth=node.depth + 1)
+
+
+def _path_of(node: _Node, member: Member) -> str:
+    """Return the path of a member, with `*` for each id, so that it is the same in every run."""
+    if not member.name:
+        return node.path
+    return f"{node.path}/{_GENERATED_KEY.sub('*', member.name)}"

@@ -107,7 +107,7 @@ class ContentAim(msgspec.Struct, frozen=True):
         return {"find": base64.b64encode(self.data).decode(), "ordinal": self.ordinal, "bit": bit}
 
 
-class FieldAim(msgspec.Struct, frozen=True):
+class WholeFieldAim(msgspec.Struct, frozen=True):
     """A field in message number `ordinal` among those such as `like`."""
 
     like: CapturedMessage
@@ -115,7 +115,9 @@ class FieldAim(msgspec.Struct, frozen=True):
     ordinal: int
 
     @classmethod
-    def at(cls, message: CapturedMessage, field: str, run: Sequence[CapturedMessage]) -> FieldAim:
+    def at(
+        cls, message: CapturedMessage, field: str, run: Sequence[CapturedMessage]
+    ) -> WholeFieldAim:
         """Return the aim at a field in one of the messages of a run."""
         ordinal = sum(other.at < message.at for other in _same_stream(message, run))
         return cls(message, field, ordinal)

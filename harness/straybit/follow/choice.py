@@ -10,15 +10,24 @@ from enum import IntEnum
 
 from straybit.capture.logins import Conversations
 from straybit.capture.messages import Capture, CapturedMessage, is_setup
+from straybit.follow.conversation import replies_to
 from straybit.follow.hops import Route
-from straybit.follow.route import Kind, kind_of
+from straybit.follow.route import Kind, kind_of, receiver_of
 from straybit.follow.spelling import Excerpt
-from straybit.follow.value import VaryingValue, find_matches, kinds_with, text_of, value_in_run
+from straybit.follow.value import (
+    MIN_DISTINCTIVE_LENGTH,
+    VaryingValue,
+    find_matches,
+    kinds_with,
+    text_of,
+    value_in_run,
+)
 from straybit.quoting import gate
 from straybit.targets.compose.traffic import TEST, ends_of, link_ends
 from straybit_faults.values import Leaf
 
 MIN_VALUE_LENGTH = 2
+MIN_TOKEN_LENGTH = 16
 MAX_CANDIDATES = 100
 """Number of values whose routes are compared. Those of the best sorts are taken."""
 
@@ -83,7 +92,7 @@ def values_of(runs: Sequence[Capture]) -> list[str]:
     candidates = [
         candidate
         for candidate in _candidates(runs, [one for one in messages if TEST in ends_of(one)])
-        if _is_data(candidate, logins)
+        if _is_data(candidate, logins) and not _asks_for_credential(candidate, messages)
     ]
     sent = [candidate for candidate in candidates if ends_of(candidate.message)[0] == TEST]
     sends_data = any(candidate.sort < _Sort.ID for candidate in sent)
@@ -93,7 +102,12 @@ def values_of(runs: Sequence[Capture]) -> list[str]:
         kinds = kinds_with(candidate.value, messages)
         services = {name for link, *_ in kinds for name in link_ends(link)}
         stays = (len(kinds) < 2, candidate.sort is _Sort.ID, len(services) <= 2)
-        return *stays, candidate.sort, -len(services), -len(kinds)
+        comes_back = any(receiver_of(kind) == TEST for kind in kinds)
+        # A short constant, such as `all`, also stands in messages that have nothing to do with it.
+        is_common = not isinstance(candidate.value, VaryingValue) and (
+            len(candidate.value) < MIN_DISTINCTIVE_LENGTH
+        )
+        return *stays, candidate.sort, is_common, -len(services), not comes_back, -len(kinds)
 
     ranked = sorted(chosen[:MAX_CANDIDATES], key=rank)
     return list(dict.fromkeys(candidate.value for candidate in ranked))
@@ -159,6 +173,25 @@ def _candidates(
                 if isinstance(text, Excerpt) and text == before:  # uploads of the same size
                     varying = VaryingValue.at(text, *spot, index)
                 yield _Candidate(varying, message, leaf)
+
+
+def _asks_for_credential(candidate: _Candidate, run: Sequence[CapturedMessage]) -> bool:
+    """Return whether a value is in a request for a token, which later requests send as a header."""
+    if candidate.sort is _Sort.AMOUNT:
+        return False
+    later_logins = [
+        message.data[field.at : field.at + message.size_of(field)]
+        for message in run
+        if message.at > candidate.message.at and (field := message.field("header.authorization"))
+    ]
+    replies = replies_to(candidate.message, run) if later_logins else ()
+    tokens = [
+        leaf.text.encode(errors="replace")
+        for reply in replies
+        for leaf in reply.leaves
+        if len(leaf.text) >= MIN_TOKEN_LENGTH
+    ]
+    return any(token in login for token in tokens for login in later_logins)
 
 
 def _is_data(candidate: _Candidate, logins: Conversations) -> bool:

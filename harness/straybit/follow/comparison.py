@@ -10,7 +10,7 @@ from enum import Enum, auto
 from straybit.follow.hops import MIN_FLIPS_FOR_VERDICT, Hop, HopVerdict, Route
 
 
-class Protection(Enum):
+class HopProtection(Enum):
     """What has become of a hop that was protected."""
 
     KEPT = auto()
@@ -20,28 +20,28 @@ class Protection(Enum):
     UNTRIED = auto()
 
 
-def compare_routes(before: Route, now: Route) -> list[tuple[Hop, Protection]]:
+def compare_routes(before: Route, now: Route) -> list[tuple[Hop, HopProtection]]:
     """Return each hop that was protected `before`, and what has become of it."""
     protected = [hop for hop in before.hops if hop.verdict is HopVerdict.NOTICED]
     return [(hop, _protection_of(hop, before, now)) for hop in protected]
 
 
-def _protection_of(hop: Hop, before: Route, now: Route) -> Protection:
+def _protection_of(hop: Hop, before: Route, now: Route) -> HopProtection:
     successors = _successors(hop, before, now)
     was_tried = bool(successors) and all(successor.finished for successor in successors)
     if not now.finished and not was_tried:
-        return Protection.UNTRIED
+        return HopProtection.UNTRIED
     if not hop.field:  # version 0.3 had one hop for all fields
         successors = [one for one in successors if one.verdict is not HopVerdict.HARMLESS]
     unprotected = [one for one in successors if one.verdict is not HopVerdict.NOTICED]
     if not successors:
-        return Protection.LOST
+        return HopProtection.LOST
     if not unprotected:
-        return Protection.KEPT
+        return HopProtection.KEPT
     had_witness = bool(hop.evidence)
     if not had_witness and all(map(_refuses_every_flip, unprotected)):
-        return Protection.UNPROVEN
-    return Protection.LOST
+        return HopProtection.UNPROVEN
+    return HopProtection.LOST
 
 
 def _refuses_every_flip(hop: Hop) -> bool:

@@ -11,7 +11,7 @@ from dataclasses import dataclass, field, replace
 from straybit.capture.messages import CapturedMessage
 from straybit.capture.recording import generalise
 from straybit.follow.conversation import refusal_in, replies_to, status_of
-from straybit.follow.history import History
+from straybit.follow.history import RunHistory
 from straybit.follow.model import RunObservation, Step
 from straybit.follow.places import UNKNOWN, Place
 from straybit.follow.route import Spot, find_changes, kind_of
@@ -20,10 +20,9 @@ from straybit.follow.spelling import Excerpt
 from straybit.follow.trail import Trail, TrailFinder
 from straybit.follow.value import VaryingValue, carries, damaged_excerpts, value_in_run
 from straybit.quoting import gate
-from straybit.targets.compose.traffic import TEST, ends_of, link_ends
+from straybit.targets.compose.traffic import TEST, ends_of
 from straybit_faults.receipt import Receipt
 from straybit_faults.values.flips import CHANGED_BYTE, DAMAGED, to_decimal
-from straybit_faults.wire import Direction
 
 
 class MissedFlipError(Exception):
@@ -72,7 +71,7 @@ class FlipFindings:
 
 
 def examine(
-    step: Step, run: RunObservation, history: History, *, beside: Place | None = None
+    step: Step, run: RunObservation, history: RunHistory, *, beside: Place | None = None
 ) -> FlipFindings:
     """Return the findings in a run with a flip. Raises MissedFlipError.
 
@@ -135,7 +134,7 @@ def _find_flipped(
 
 
 def _wrong_value(
-    step: Step, receipt: Receipt, right: str, run: RunObservation, history: History
+    step: Step, receipt: Receipt, right: str, run: RunObservation, history: RunHistory
 ) -> tuple[str, str]:
     """Return the wrong value as it is shown, and as it is searched for. Raises MissedFlipError."""
     place = step.place
@@ -201,10 +200,3 @@ def _refusals(
     for message in run if replies else ():
         if request.at <= message.at <= replies[-1].at and (words := refusal_in(message)):
             yield sign_of_reply(message, SignType.REFUSAL, normalise), words
-
-
-def sender_of(spot: Spot) -> str:
-    """Return the service that sends a field."""
-    (link, direction, _, _), _ = spot
-    caller, callee = link_ends(link)
-    return caller if direction is Direction.UP else callee

@@ -25,7 +25,7 @@ A single one may only have read a log line late.
 """
 
 
-class History:
+class RunHistory:
     """The runs of the test in which `value` is followed. Begins with the baseline runs."""
 
     def __init__(self, baseline: Baseline, value: str) -> None:

@@ -19,13 +19,13 @@ from straybit.follow.advice import describe_breakdown
 from straybit.follow.baseline import Baseline
 from straybit.follow.bits import order_flips
 from straybit.follow.findings import FlipFindings, MissedFlipError, examine
-from straybit.follow.history import History
+from straybit.follow.history import RunHistory
 from straybit.follow.hops import MIN_FLIPS_FOR_VERDICT, OPEN, Hop, HopVerdict, hop_of
 from straybit.follow.model import Action, HopResult, RunObservation, Step
 from straybit.follow.places import MAX_PLACES_PER_HOP, Place
 from straybit.follow.route import Kind
 from straybit.follow.trail import Fate
-from straybit.follow.verdicts import PlaceVerdicts, Reaction, signs_of
+from straybit.follow.verdicts import PlaceVerdicts, Reaction, may_be_dropped_in_command, signs_of
 from straybit.follow.witness import find_witnesses
 from straybit.quoting import gate
 from straybit.targets.compose.traffic import TEST
@@ -48,7 +48,7 @@ Steps = Attempts[Step, RunObservation, T]
 class HopJudge:
     """Judges the hops of one value, one after another.
 
-    `on_flip` is called before each flip, with the hop and the number of its flips so far.
+    `on_flip` is called before each flip, with the place of the value.
     For `max_unprotected`, see the constant that is its default.
     """
 
@@ -59,9 +59,9 @@ class HopJudge:
         *,
         seed: int = 0,
         max_unprotected: int = MAX_UNPROTECTED_FLIPS,
-        on_flip: Callable[[Place, int], None] = lambda _place, _count: None,
+        on_flip: Callable[[Place], None] = lambda _: None,
     ) -> None:
-        self._history = History(baseline, value)
+        self._history = RunHistory(baseline, value)
         self._seed = seed
         self._max_unprotected = max_unprotected
         self._on_flip = on_flip
@@ -98,7 +98,7 @@ class HopJudge:
         flips: list[FlipFindings] = []
         misses: list[str] = []
         for bit, became in order_flips(place.flips, self._seed, self._history.is_left_over):
-            self._on_flip(place, len(flips))
+            self._on_flip(place)
             try:
                 flips.append((yield from self._flip(_with(probe, bit=bit, became=became))))
             except MissedFlipError as miss:
@@ -120,6 +120,8 @@ class HopJudge:
         hits = [verdicts.judge(flip) for flip in flips]
         unseen = misses[0] if misses else place.obstacle
         hop = hop_of(place.kind, place.value, place.spelling, hits=hits, unseen=unseen)
+        if not self._breakdown and flips and all(map(may_be_dropped_in_command, flips)):
+            hop = yield from self._unless_command_verifies(probe, hop)
         if self._breakdown and hop.verdict not in OPEN:
             hop = msgspec.structs.replace(hop.without_verdict("the test broke"), finished=False)
         return hop, flips
@@ -153,19 +155,34 @@ class HopJudge:
         # The second flip is the smallest change, which no check of the range refuses first.
         reaction = verdicts.reaction_to(refused[min(1, len(refused) - 1)])
         assert reaction is not None
+        name = yield from self._flip_witnesses(probe, lambda flip: _reacts_alike(flip, reaction))
+        return name and f"{reaction.service} reacted in the same way to a flip in {name} alone"
+
+    def _unless_command_verifies(self, probe: Probe[Step], hop: Hop) -> Steps[Hop]:
+        """Withdraw the verdict if the test may only have missed a value that a check dropped."""
+        name = yield from self._flip_witnesses(probe, lambda flip: flip.run.failure is not None)
+        if not name:
+            return hop
+        return hop.without_verdict(
+            f"the command also fails after a flip in {name}, so may verify it"
+        )
+
+    def _flip_witnesses(
+        self, probe: Probe[Step], is_wanted: Callable[[FlipFindings], bool]
+    ) -> Steps[str]:
+        """Flip the checksums beside the value. Return the first that has the wanted effect."""
         place = probe.fault.place
         for witness in find_witnesses(place, self._history.baseline.runs):
             for bit, _ in witness.flips:
-                self._on_flip(place, len(flips))
+                self._on_flip(place)
                 flip = None
                 with suppress(MissedFlipError):
                     flip = yield from self._flip(_with(probe, place=witness, bit=bit), place)
                 yield from self._restore(probe, None)
                 if self._breakdown:
                     return ""
-                if flip is not None and _reacts_alike(flip, reaction):
-                    name = gate.quote(witness.path)
-                    return f"{reaction.service} reacted in the same way to a flip in {name} alone"
+                if flip is not None and is_wanted(flip):
+                    return gate.quote(witness.path)
         return ""
 
     # -- single runs -------------------------------------------------------------------------------

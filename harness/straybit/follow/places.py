@@ -12,7 +12,14 @@ import msgspec
 from straybit.capture.logins import Conversations
 from straybit.capture.messages import Capture, CapturedMessage, is_setup
 from straybit.experiment.wire_evidence import error_in
-from straybit.follow.aims import ContentAim, FieldAim, LeafAim, RunSightings, Sighting, choose_aims
+from straybit.follow.aims import (
+    ContentAim,
+    LeafAim,
+    RunSightings,
+    Sighting,
+    WholeFieldAim,
+    choose_aims,
+)
 from straybit.follow.conversation import replies_to
 from straybit.follow.route import Kind, holds_data, kind_of
 from straybit.follow.spelling import Excerpt, Spelling, find_value, plausible_flips
@@ -59,7 +66,7 @@ class Place(msgspec.Struct, frozen=True, kw_only=True):
     sent: CapturedMessage
     path: str = ""
     spelling: str
-    aim: LeafAim | ContentAim | FieldAim
+    aim: LeafAim | ContentAim | WholeFieldAim
     flips: tuple[tuple[int, str], ...]
     scale: Decimal = Decimal(1)
     span: tuple[int, int] = (0, 0)

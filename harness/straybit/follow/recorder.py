@@ -10,7 +10,7 @@ from collections.abc import Callable
 
 import msgspec
 
-from straybit.follow.comparison import Protection, compare_routes
+from straybit.follow.comparison import HopProtection, compare_routes
 from straybit.follow.files import DETAIL_OF
 from straybit.follow.hops import OPEN, Hop, HopVerdict, Route
 from straybit.follow.model import HopResult
@@ -108,17 +108,17 @@ class BaselineRecorder(HopListener):
         )
         self._journal.write(answered)
 
-    def _record_protection(self, hop: Hop, protection: Protection) -> None:
+    def _record_protection(self, hop: Hop, protection: HopProtection) -> None:
         assert self._route is not None
         where = describe_hop(hop)
         text = f"damage is still noticed {where}"
         was_flipped = any(other.flips for other in self._route.hops)
-        if protection is Protection.UNTRIED or not was_flipped:
+        if protection is HopProtection.UNTRIED or not was_flipped:
             self._journal.write(Error(what=f"The protected hop {where} was not tried again."))
-        elif protection is Protection.LOST:
+        elif protection is HopProtection.LOST:
             detail = f"damage is no longer noticed {where}"
             self._journal.write(Expectation(text=text, met=False, detail=detail))
-        elif protection is Protection.UNPROVEN:
+        elif protection is HopProtection.UNPROVEN:
             detail = f"Every flip is still refused {where}, but no checksum was found there."
             self.warnings.append(detail)
             self._journal.write(Expectation(text=text, met=True, detail=detail))

@@ -12,6 +12,7 @@ from collections.abc import Iterable, Mapping, Sequence
 
 from straybit.capture.messages import CapturedMessage
 from straybit.capture.recording import generalise
+from straybit.targets.compose.traffic import link_ends
 from straybit_faults.wire import Direction, FieldClass
 
 Kind = tuple[str, Direction, str, str]
@@ -34,6 +35,18 @@ _IGNORED = re.compile(
 def kind_of(sent: CapturedMessage) -> Kind:
     """Return what identifies a message in other runs."""
     return sent.link, sent.direction, sent.kind, generalise(sent.identity)
+
+
+def sender_of(kind: Kind) -> str:
+    """Return the service that sends a kind of message."""
+    caller, callee = link_ends(kind[0])
+    return caller if kind[1] is Direction.UP else callee
+
+
+def receiver_of(kind: Kind) -> str:
+    """Return the service that receives a kind of message."""
+    caller, callee = link_ends(kind[0])
+    return callee if kind[1] is Direction.UP else caller
 
 
 def contents_of(messages: Iterable[CapturedMessage]) -> Contents:

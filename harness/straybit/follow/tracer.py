@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import math
 import time
+from collections import Counter
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
 
@@ -25,7 +26,7 @@ from straybit.follow.hops import Hop, Route
 from straybit.follow.judge import MAX_UNPROTECTED_FLIPS, HopJudge
 from straybit.follow.late_work import time_to_wait
 from straybit.follow.model import HopResult, Step
-from straybit.follow.places import Place
+from straybit.follow.places import HopKey, Place
 from straybit.follow.planner import HopPlanner
 from straybit.follow.value import VaryingValue
 from straybit.targets.compose.links import ComposeLink
@@ -118,10 +119,13 @@ class ValueTracer:
         if not self.baseline.hosts_application:
             self._driver.rerun.linger_s = time_to_wait(value, self.baseline.runs)
 
-        def show_progress(place: Place, flips: int) -> None:
+        flips: Counter[HopKey] = Counter()
+
+        def show_progress(place: Place) -> None:
+            flips[place.key] += 1
             number, count = planner.position_of(place.key)
             ends = f"{place.sender} -> {place.receiver}"
-            listener.progressed(f"hop {number} of {count}, {ends}: flip {flips + 1}")
+            listener.progressed(f"hop {number} of {count}, {ends}: flip {flips[place.key]}")
 
         judge = HopJudge(
             self.baseline,

@@ -25,11 +25,12 @@ from straybit.follow.conversation import (
     target_of,
     verb_of,
 )
-from straybit.follow.history import History
+from straybit.follow.history import RunHistory
 from straybit.follow.model import RunObservation
 from straybit.follow.places import UNKNOWN, HopKey, Place
 from straybit.follow.route import Kind, kind_of
 from straybit.follow.value import (
+    MIN_DISTINCTIVE_LENGTH,
     VaryingValue,
     carries,
     count_in_text,
@@ -39,9 +40,6 @@ from straybit.follow.value import (
 from straybit.targets.compose.traffic import TEST, ends_of
 from straybit_faults.values.layers import is_compression
 from straybit_faults.wire import Direction
-
-MIN_DISTINCTIVE_LENGTH = 5
-"""Outside the usual route, a shorter value may be there by coincidence."""
 
 
 class Fate(Enum):
@@ -124,7 +122,7 @@ class TrailFinder:
     The value is `right` in this run, and became `wrong`. That is empty if it is not known.
     """
 
-    history: History
+    history: RunHistory
     route: Sequence[Place]
     place: Place
     run: RunObservation

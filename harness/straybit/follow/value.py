@@ -21,6 +21,8 @@ from straybit_faults.values.places import CENTS, Match, find_equal, part_of
 
 MAX_TEXT_LENGTH = 200
 """A longer value is recognised by an excerpt."""
+MIN_DISTINCTIVE_LENGTH = 5
+"""A shorter value may stand in a message by coincidence."""
 MAX_ANCHORS = 1_000
 """Number of places in one value at which a damaged excerpt is searched for."""
 

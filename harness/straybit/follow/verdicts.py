@@ -26,10 +26,10 @@ from dataclasses import dataclass
 
 from straybit.follow.conversation import is_lasting_write, target_of
 from straybit.follow.doubts import doubt_about_harmless
-from straybit.follow.findings import FlipFindings, sender_of
+from straybit.follow.findings import FlipFindings
 from straybit.follow.hops import LOGGED_BUT_USED, NO_COMPLAINT, FlipVerdict, HopVerdict
 from straybit.follow.places import UNKNOWN, Place
-from straybit.follow.route import Spot, kind_of
+from straybit.follow.route import Spot, kind_of, sender_of
 from straybit.follow.signs import Normaliser, Sign, SignType
 from straybit.follow.trail import Carrier, Fate
 from straybit.quoting import gate
@@ -150,7 +150,7 @@ class PlaceVerdicts:
             kind, field = spot
             if kind not in carried and not self._leads_to(spot, check, flip):
                 name = f"{field.strip()} in {kind[3]}"
-                yield f"{sender_of(spot)} sent another {name} for each wrong value"
+                yield f"{sender_of(spot[0])} sent another {name} for each wrong value"
                 carried.add(kind)
 
     @staticmethod
@@ -158,7 +158,7 @@ class PlaceVerdicts:
         """Return whether a changed field only takes an unreadable value to its check."""
         if check is None or flip.finder.place.spelling != UNKNOWN:
             return False
-        return sender_of(spot) != check.service and check.service in link_ends(spot[0][0])
+        return sender_of(spot[0]) != check.service and check.service in link_ends(spot[0][0])
 
     def _hole(self, flip: FlipFindings, ends: Sequence[str]) -> FlipVerdict:
         evidence = list(dict.fromkeys(ends))
@@ -188,7 +188,7 @@ def signs_of(flip: FlipFindings) -> dict[Sign, str]:
             text = data.decode(errors="replace")
             if SERVICE_LOGS.words.search(text):
                 text = Normaliser()(text)
-            sign = Sign(sender_of(spot), SignType.CHANGE, f"{spot} {text}")
+            sign = Sign(sender_of(spot[0]), SignType.CHANGE, f"{spot} {text}")
             signs[sign] = f"sent another {field.strip()} in {identity}"
     return signs
 
@@ -284,6 +284,14 @@ def _may_be_a_check(flip: FlipFindings) -> bool:
     if flip.receipt.refused_by:
         return _CANNOT_UNPACK.search(failure.what) is not None
     return failure.notices and names_a_check(failure.what)
+
+
+def may_be_dropped_in_command(flip: FlipFindings) -> bool:
+    """Return whether the test failed without showing that it got the wrong value itself."""
+    is_hosted = flip.finder.history.baseline.hosts_application
+    went_to_command = all(carrier.receiver == TEST for carrier in flip.trail.carriers)
+    is_comparison = flip.run.failure is not None and not flip.run.failure.notices
+    return is_hosted and went_to_command and is_comparison and not _names_value(flip)
 
 
 def _doubt_about_the_test(flip: FlipFindings, reaction: Reaction | None) -> str:

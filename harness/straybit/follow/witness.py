@@ -20,7 +20,7 @@ import msgspec
 
 from straybit.capture.checksums import Checksums
 from straybit.capture.messages import Capture, CapturedMessage, is_setup
-from straybit.follow.aims import FieldAim, LeafAim, Sighting
+from straybit.follow.aims import LeafAim, Sighting, WholeFieldAim
 from straybit.follow.places import Place
 from straybit_faults.values import Leaf, ranked_flips
 from straybit_faults.values.flips import to_decimal
@@ -183,7 +183,7 @@ def _in_fields(
         offsets = [at for at in range(start, stop) if message.data[at] in b"0123456789bcde"]
         offsets = offsets[1:] or list(range(start, stop))
         bits = [8 * (at - field.at) for at in (offsets[len(offsets) // 2], offsets[0])]
-        aim = FieldAim.at(message, field.name, run)
+        aim = WholeFieldAim.at(message, field.name, run)
         yield _witness(place, message, field.name, aim, list(dict.fromkeys(bits)))
 
 
@@ -212,7 +212,11 @@ def _checksum_in(
 
 
 def _witness(
-    place: Place, message: CapturedMessage, path: str, aim: LeafAim | FieldAim, flips: list[int]
+    place: Place,
+    message: CapturedMessage,
+    path: str,
+    aim: LeafAim | WholeFieldAim,
+    flips: list[int],
 ) -> Place:
     with_results = tuple((flip, "") for flip in flips)
     return msgspec.structs.replace(place, sent=message, path=path, aim=aim, flips=with_results)

@@ -375,9 +375,9 @@ def test_finished_hops_are_reported_when_a_run_breaks_off(shop, tmp_path, then, 
         done = run("--baseline", str(baseline), script=BREAKS_ON_THE_SECOND_HOP, how=how, THEN=then)
     assert (done.returncode, reason in done.stderr) == (code, True), done.stderr
     assert "nobody noticed 99.99" in done.stdout
-    assert "no verdict: the run ended early" in done.stdout
+    assert "Not every hop was tried." in done.stdout
     result = json.loads((tmp_path / "out" / "result.json").read_text())
-    assert (result["verdict"], len(result["trials"])) == ("no-verdict", 1)
+    assert (result["verdict"], result["trials"][0]["outcome"]) == ("no-verdict", "SILENT")
     assert reason in result["reasons"][0]
     assert json.loads(baseline.read_text())["hops"] == []
 

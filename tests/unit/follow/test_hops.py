@@ -9,7 +9,7 @@ import pytest
 
 from straybit.follow.advice import advise
 from straybit.follow.bits import choose_flips, order_flips
-from straybit.follow.comparison import Protection, compare_routes
+from straybit.follow.comparison import HopProtection, compare_routes
 from straybit.follow.hops import (
     Hop,
     HopVerdict,
@@ -86,12 +86,16 @@ def test_the_first_line_is_the_answer(verdicts, answer):
 
 
 def lost_protection(before, now):
-    return [hop for hop, kept in compare_routes(before, now) if kept is Protection.LOST]
+    return [hop for hop, kept in compare_routes(before, now) if kept is HopProtection.LOST]
 
 
 @pytest.mark.parametrize(
     ("evidence", "noticed", "protection"),
-    [((), 9, Protection.UNPROVEN), ((), 8, Protection.LOST), (("a witness",), 9, Protection.LOST)],
+    [
+        ((), 9, HopProtection.UNPROVEN),
+        ((), 8, HopProtection.LOST),
+        (("a witness",), 9, HopProtection.LOST),
+    ],
 )
 def test_only_an_old_baseline_passes_without_a_witness(evidence, noticed, protection):
     """Version 0.3 stored no evidence. Its hop must still refuse every flip."""

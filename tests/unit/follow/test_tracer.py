@@ -287,3 +287,29 @@ def test_a_message_that_has_the_value_twice_has_two_hops():
         ("body/body/price", "base64"),
         ("body/label", "text"),
     ]
+
+
+def test_the_request_for_a_token_has_no_value_to_follow():
+    """It is a login, although it has no password and its answer names no token."""
+
+    def play(network):
+        token = b"%040d" % next(network.ids)
+        network.request("test:web", b'{"scopes": ["everything"]}', b"/grants")
+        network.post("web:db", b"everything")
+        network.reply("test:web", b'{"sha1": "%s"}' % token)
+        head = b"POST /notes HTTP/1.1\r\nAuthorization: %s\r\nContent-Length: 5\r\n\r\n" % token
+        network.send("test:web", head + b"ferns")
+
+    assert recorded(play).values() == ["ferns"]
+
+
+def test_an_id_as_the_name_of_a_member_does_not_hide_its_value():
+    def play(network):
+        price = network.post("test:web", b"19.99")
+        network.get("test:web", b'{"b%d": %s}' % (next(network.ids), price))
+
+    hops = recorded(play).follow("19.99")
+    assert [(hop.field, hop.verdict) for hop in hops] == [
+        ("body", "unnoticed"),
+        ("body/*", "unnoticed"),
+    ]

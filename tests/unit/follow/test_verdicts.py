@@ -381,7 +381,7 @@ def test_a_routine_line_that_quotes_the_value_is_no_complaint(line):
     [
         (Failure(what="RuntimeError: checksum mismatch", notices=True), "noticed"),
         (Failure(what="RuntimeError: unknown price", notices=True), "unseen"),
-        (Failure(what="AssertionError: the crc differs"), "test"),
+        (Failure(what="AssertionError: got None"), "unseen"),
     ],
 )
 def test_an_application_inside_the_command_may_notice(failure, verdict):
@@ -390,6 +390,14 @@ def test_an_application_inside_the_command_may_notice(failure, verdict):
         return None if is_intact else failure
 
     assert verdicts(play) == [f"store test {verdict}"]
+
+
+def test_a_checksum_that_the_command_ignores_does_not_excuse_the_test():
+    def play(network):
+        price, _ = opened(network.get("test:store", sealed(PRICE)))
+        return None if price == PRICE else Failure(what="AssertionError")
+
+    assert verdicts(play) == ["store test test"]
 
 
 # -- harmless --------------------------------------------------------------------------------------
