@@ -1,0 +1,2 @@
+conda --no-deps gitea=1.25.5
+debs git

@@ -1,0 +1,1 @@
+wheels 'ihatemoney[database]==7.2.1' gunicorn

@@ -1,0 +1,1 @@
+wheels pretix==2026.8.0 gunicorn
