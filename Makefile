@@ -123,7 +123,7 @@ clean: ## remove everything that these targets created
 	rm -rf $(VENV) $(LOWEST) $(OUT) build .mypy_cache .ruff_cache .pytest_cache .hypothesis
 
 ### More tests
-.PHONY: unit test-lowest test-proofs mutants mutants-sample controls conformance commands clients systems browser s3-clients proxy-long storage-long fuzz
+.PHONY: unit test-lowest test-proofs mutants mutants-sample controls conformance commands clients applications systems browser s3-clients proxy-long storage-long fuzz
 unit: $(VENV)/.ready ## run the quick tests in UNIT
 	$(PYTEST) $(SPREAD) $(UNIT) -m 'not slow and not proof and $(HERE)' $(PYTEST_ARGS)
 
@@ -155,6 +155,9 @@ commands: $(VENV)/.dev $(S3_READY) $(MONGOD) ## run commands, and clients of dat
 
 clients: $(VENV)/.dev client-programs ## flip a random amount between real servers and their usual clients in four languages; needs the programs in .ci/run
 	STRAYBIT_DRIVERS=$(DRIVERS) STRAYBIT_MONGOD=$(MONGOD) $(PYTEST) tests/clients $(PYTEST_ARGS)
+
+applications: $(VENV)/.dev ## follow a value through five real applications; APPLICATIONS chooses; run it as `.ci/engine make applications`
+	STRAYBIT_APPLICATIONS='$(APPLICATIONS)' $(PYTEST) tests/applications $(PYTEST_ARGS)
 
 systems: $(VENV)/.dev ## repeat the main findings in etcd, NATS, PostgreSQL, Valkey and S3, with straybit and by hand; needs the programs in .ci/run
 	$(PYTEST) $(SPREAD) tests/systems $(PYTEST_ARGS)

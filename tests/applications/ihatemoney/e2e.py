@@ -24,15 +24,15 @@ for name in ("Ada", "Bob"):
 with sync_playwright() as playwright:
     chromium = shutil.which("chromium")
     browser = playwright.chromium.launch(executable_path=chromium, args=["--disable-gpu"])
-    page = browser.new_page()
+    page = browser.new_page(reduced_motion="reduce")
     page.set_default_timeout(15_000)
 
-    page.goto(f"{SITE}/{project}/add")
+    page.goto(f"{SITE}/{project}/")
     page.fill("#password", PASSWORD)
     page.press("#password", "Enter")
-    page.wait_for_url(f"**/{project}/**")
 
-    page.goto(f"{SITE}/{project}/add")
+    page.wait_for_url(f"**/{project}/")
+    page.click("#new-bill a")
     page.fill("#what", "Groceries")
     page.select_option("#payer", label="Ada")
     page.fill("#amount", amount)
