@@ -156,7 +156,9 @@ class HopJudge:
         reaction = verdicts.reaction_to(refused[min(1, len(refused) - 1)])
         assert reaction is not None
         name = yield from self._flip_witnesses(probe, lambda flip: _reacts_alike(flip, reaction))
-        return name and f"{reaction.service} reacted in the same way to a flip in {name} alone"
+        if not name:
+            return ""
+        return f"{reaction.service} reacted alike to the right value with a damaged check ({name})"
 
     def _unless_command_verifies(self, probe: Probe[Step], hop: Hop) -> Steps[Hop]:
         """Withdraw the verdict if the test may only have missed a value that a check dropped."""

@@ -75,7 +75,7 @@ def test_a_worker_that_refuses_a_wrong_checksum_protects_the_hops_before_it():
     assert hops[0].evidence == (
         'worker reacted to 99.99: "checksum mismatch"',
         "SET invoice from worker to db did not have the value",
-        "worker reacted in the same way to a flip in value alone",
+        "worker reacted alike to the right value with a damaged check (value)",
     )
 
 
@@ -262,7 +262,7 @@ def test_checksums_signatures_and_totals_are_witnesses(name, function):
         lambda got: got[name] == function(got["price"]),
     )
     assert hop.verdict == "noticed"
-    assert hop.evidence[-1] == f"api reacted in the same way to a flip in body/{name} alone"
+    assert hop.evidence[-1].endswith(f"with a damaged check (body/{name})")
 
 
 @pytest.mark.parametrize(
