@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from decimal import Decimal
@@ -30,6 +31,11 @@ MIN_FLOAT_CHANGE = Decimal("0.004")
 MAX_SHOWN = 200
 SHOWN_AROUND = 20
 """A text of more than `MAX_SHOWN` characters is cut to this many on each side of the change."""
+
+GROUPED_NUMBER = re.compile(
+    r"(?<![\d.,])(?:\d{1,3}(?:,\d{3}){1,4}\.|\d{1,3}(?:\.\d{3}){1,4},)\d{1,2}(?![.,]?\d)", re.ASCII
+)
+"""An amount with separators between its thousands: 1,299.99 or 1.299,99."""
 
 CHANGED_BYTE = "a changed byte"
 DAMAGED = "damaged data"
@@ -136,6 +142,8 @@ def leaf_at(wire: str, message: WholeMessage, field: str, field_bit: int) -> Lea
 
 def to_decimal(text: str) -> Decimal | None:
     """Return the number that a text stands for, or None."""
+    if GROUPED_NUMBER.fullmatch(text):
+        text = text.replace("," if text.rfind(".") > text.rfind(",") else ".", "")
     return Decimal(text.replace(",", ".")) if NUMBER.fullmatch(text) else None
 
 

@@ -13,7 +13,7 @@ from zlib import crc32
 import msgspec
 
 from straybit_faults.about import Value, WholeMessage
-from straybit_faults.values.flips import to_decimal
+from straybit_faults.values.flips import GROUPED_NUMBER, to_decimal
 from straybit_faults.values.leaf import Leaf
 from straybit_faults.values.scalars import SCALARS
 from straybit_faults.values.text import ESCAPES, escaped_offset
@@ -114,9 +114,9 @@ def _find_words(text: str, value: str, number: Decimal | None) -> Iterator[tuple
             whole_words = rf"(?<!\w){re.escape(value)}(?!\w)"
             yield from (match.span() for match in re.finditer(whole_words, text))
         return
-    if str(int(abs(number))) not in text:
+    if str(int(abs(number)))[-3:] not in text:
         return
-    for pattern in (_DECIMAL_IN_TEXT, _INTEGER_IN_TEXT):
+    for pattern in (GROUPED_NUMBER, _DECIMAL_IN_TEXT, _INTEGER_IN_TEXT):
         for match in pattern.finditer(text):
             if to_decimal(match[0]) == number:
                 yield match.span()

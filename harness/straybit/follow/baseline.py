@@ -19,6 +19,7 @@ from straybit.follow.model import RunObservation
 from straybit.follow.route import Contents, Kind, common_contents, contents_of, kind_of
 from straybit.quoting import gate
 from straybit.targets.compose.errors import FailingTestError
+from straybit.targets.compose.links import ComposeLink
 from straybit.targets.compose.traffic import TEST, ends_of
 
 IDLE_S = 1.0
@@ -38,12 +39,14 @@ class Baseline:
     `idle` has the messages that services send while no test runs. They are not flipped.
     `is_reset` says whether the data is reset before each run.
     `hosts_application` means that the application runs inside the test's command.
+    `unproxied` has the links without a proxy.
     """
 
     observations: tuple[RunObservation, ...]
     idle: tuple[CapturedMessage, ...] = ()
     is_reset: bool = False
     hosts_application: bool = False
+    unproxied: tuple[ComposeLink, ...] = ()
 
     @property
     def runs(self) -> tuple[Capture, ...]:
@@ -54,6 +57,11 @@ class Baseline:
     def messages(self) -> tuple[CapturedMessage, ...]:
         """The messages of the last run."""
         return self.observations[-1].messages
+
+    @cached_property
+    def kinds(self) -> frozenset[Kind]:
+        """The kinds of messages in any run."""
+        return frozenset(kind_of(message) for run in self.runs for message in run.messages)
 
     @cached_property
     def contents(self) -> Contents:

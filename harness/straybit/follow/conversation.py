@@ -9,6 +9,7 @@ import re
 from collections.abc import Iterator, Sequence
 
 from straybit.capture.messages import CapturedMessage, is_setup
+from straybit.capture.recording import generalise
 from straybit.capture.unread import UNKNOWN_WIRE
 from straybit.experiment.wire_evidence import error_in
 from straybit_faults.wire import Direction
@@ -23,7 +24,13 @@ _READS = re.compile(
 _HAND_OVERS = re.compile(r"[lr]pushx?|s?publish|xadd|notify", re.IGNORECASE)
 """Commands that give a value to another client of the database."""
 
+_DEAD_LETTERS = re.compile(
+    r"dead|dlq|dlx|reject|fail|error|invalid|quarantin|poison|corrupt|damaged|\bbad|parked", re.I
+)
+
 _ERROR_MEMBER = re.compile(r"errors?(?:\..*)?", re.IGNORECASE)
+_RESULT_MEMBER = re.compile(r"id|data\..*")
+"""An error beside one of these only warns, or is data itself."""
 _STATUS_MEMBER = re.compile(r"status|result", re.IGNORECASE)
 _FAILED_STATUS = re.compile(r"error|fail\w*|reject\w*|refused|invalid", re.IGNORECASE)
 _NOT_OK = re.compile(rb'\{(?:[^{\[]*,)?\s*"(?:ok|success)"\s*:\s*false')
@@ -37,6 +44,11 @@ def verb_of(message: CapturedMessage) -> str:
 def target_of(message: CapturedMessage) -> str:
     """Return the table or the key that a message is about."""
     return message.identity.rpartition(" ")[2]
+
+
+def has_same_target(one: CapturedMessage, other: CapturedMessage) -> bool:
+    """Return whether two messages are about the same table, or the same kind of key."""
+    return generalise(f"_ {target_of(one)}") == generalise(f"_ {target_of(other)}")
 
 
 def is_lookup(message: CapturedMessage) -> bool:
@@ -59,6 +71,11 @@ def is_hand_over(message: CapturedMessage) -> bool:
 def is_lasting_write(message: CapturedMessage) -> bool:
     """Return whether a request stores data in a database, where it stays after it was read."""
     return is_to_database(message) and not is_lookup(message) and not is_hand_over(message)
+
+
+def is_dead_letter(message: CapturedMessage) -> bool:
+    """Return whether the name of a request says that it puts damaged data aside."""
+    return message.direction is Direction.UP and _DEAD_LETTERS.search(message.identity) is not None
 
 
 def replies_to(request: CapturedMessage, run: Sequence[CapturedMessage]) -> list[CapturedMessage]:
@@ -111,9 +128,11 @@ def _has_error_in_body(message: CapturedMessage) -> bool:
     """Return whether an HTTP reply reports an error despite its status, as GraphQL does."""
     if message.direction is Direction.UP or message.wire not in ("http1", "http2"):
         return False
-    for leaf in message.leaves:
-        if leaf.path.count("/") != 1:  # it is no member of the body itself
-            continue
+    members = [leaf for leaf in message.leaves if leaf.path.count("/") == 1]
+    has_result = any(_RESULT_MEMBER.fullmatch(leaf.name) for leaf in members)
+    if has_result or message.data.startswith((b"HTTP/1.1 201", b"HTTP/1.0 201")):
+        return False
+    for leaf in members:
         if _ERROR_MEMBER.fullmatch(leaf.name) and leaf.text not in ("", "0"):
             return True
         if _STATUS_MEMBER.fullmatch(leaf.name) and _FAILED_STATUS.fullmatch(leaf.text):
@@ -123,7 +142,7 @@ def _has_error_in_body(message: CapturedMessage) -> bool:
 
 
 def status_of(replies: Sequence[CapturedMessage]) -> bytes:
-    """Return what is the same in all answers with one meaning, such as an HTTP status.
+    """Return what is the same in all answers with one meaning, such as the class of an HTTP status.
 
     In an unknown protocol, that is the answer without its digits.
     """
@@ -133,6 +152,4 @@ def status_of(replies: Sequence[CapturedMessage]) -> bytes:
     if final.wire == UNKNOWN_WIRE:
         return re.sub(rb"\d+", b"0", b"".join(reply.data for reply in replies))
     status = final.field("status") if final.wire == "http1" else None
-    if status is None:
-        return b""
-    return final.data[status.at : status.at + final.size_of(status)]
+    return b"" if status is None else final.data[status.at : status.at + 1]

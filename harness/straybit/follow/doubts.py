@@ -1,26 +1,34 @@
-"""Reasons why a flip has no verdict, although no service refused it.
+"""Reasons to withhold a good verdict from a flip whose wrong value reached no end.
 
 This module does no I/O.
 """
 
 from __future__ import annotations
 
-import re
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
+from itertools import chain
 
-from straybit.follow.conversation import is_lasting_write, is_lookup, is_to_database
+from straybit.capture.unread import UNKNOWN_WIRE
+from straybit.follow.conversation import is_lasting_write, is_lookup, is_to_database, verb_of
 from straybit.follow.findings import FlipFindings
-from straybit.follow.route import kind_of
+from straybit.follow.route import kind_of, sender_of
+from straybit.follow.shapes import Trait
 from straybit.follow.signs import SignType
-from straybit.follow.trail import Fate
-from straybit.targets.compose.traffic import ends_of, link_ends
-from straybit_faults.values.flips import to_decimal
+from straybit.follow.trail import Carrier, Fate
+from straybit.follow.value import MIN_DISTINCTIVE_LENGTH
+from straybit.targets.compose.traffic import TEST, ends_of
+from straybit_faults.values import about_wire
+from straybit_faults.wire import Direction
 
-_COMPUTED_AMOUNT = re.compile(r"total|sum|amount|balance|tax|gross|net|cost", re.IGNORECASE)
+
+def doubt_about_check(flip: FlipFindings, checker: str, way: Collection[Carrier]) -> str:
+    """Return why a wrong value that took the `way` to `checker` may have got past it, or ""."""
+    doubts = chain(_side_ways(flip, checker, way), _leaks(flip, among_requests=True))
+    return next(doubts, "")
 
 
 def doubt_about_harmless(flip: FlipFindings) -> str:
-    """Return why a flip that reached no end may have had an effect, or an empty string."""
+    """Return why a flip may have had an effect, or an empty string."""
     return next(_doubts(flip), "")
 
 
@@ -34,6 +42,8 @@ def _doubts(flip: FlipFindings) -> Iterator[str]:
     yield from _missing_proofs(flip)
     if not flip.receipt.control:
         yield from _blind_spots(flip)
+        yield from _leaks(flip, among_requests=False)
+        yield from _deviations(flip)
 
 
 def _routine_complaints(flip: FlipFindings) -> Iterator[str]:
@@ -56,6 +66,7 @@ def _missing_proofs(flip: FlipFindings) -> Iterator[str]:
             yield "the right value was missing afterwards, and the wrong one cannot be recognised"
         if not trail.is_fresh:
             yield "the right value was missing afterwards, and the wrong one is a leftover"
+        yield from _strays(flip)
         yield f"{trail.holders[-1]} dropped it without a word"
     if flip.run.failure is not None:
         yield "the test failed, but the wrong value was not seen further on"
@@ -63,45 +74,84 @@ def _missing_proofs(flip: FlipFindings) -> Iterator[str]:
         yield f"the next run failed: {flip.next_failure}"
 
 
+def _strays(flip: FlipFindings) -> Iterator[str]:
+    for carrier in flip.trail.carriers:
+        if carrier.place is None:
+            yield f"the wrong value left its usual route, in {carrier.message.identity}"
+
+
 def _blind_spots(flip: FlipFindings) -> Iterator[str]:
-    """Yield the places to which the wrong value may have gone unseen."""
+    """Yield the reasons why the right value in later messages does not prove enough."""
     trail, finder = flip.trail, flip.finder
-    if any(is_lasting_write(carrier.message) for carrier in trail.carriers):
-        yield "the wrong value was written, and later replaced or rolled back"
-    for holder in trail.holders:
+    for carrier in trail.carriers:
+        if is_lasting_write(carrier.message):
+            yield "the wrong value was written, and later replaced or rolled back"
+        if verb_of(carrier.message).upper() in ("XADD", "LRANGE"):
+            yield f"the wrong value stays in {carrier.message.identity}"
+    yield from _strays(flip)
+    for carrier in trail.carriers:
+        holder = carrier.receiver
         if trail.fate_at(holder) is Fate.UNKNOWN:
             yield f"the route ends at {holder}, and nothing shows what it does with the value"
+        elif trail.fate_at(holder) is Fate.RIGHT and not finder.was_replaced(carrier, trail):
+            yield f"{holder} later sent the right value, but may have kept the wrong one"
     if not trail.is_fresh:
         yield "the wrong values are left over from earlier flips; add a `reset`"
-    if flip.run.gaps:
-        yield f"{flip.run.gaps[0]} had connections before it had a proxy"
-    for unread in finder.history.baseline.unread:
-        caller, callee = link_ends(unread.link)
-        if caller in trail.holders:
-            yield f"the wrong value may be in unread traffic from {caller} to {callee}"
-    carrying = {kind_of(carrier.message) for carrier in trail.carriers}
-    if flip.changed_states or any(kind not in carrying for kind, _ in flip.changes):
-        yield "the right value went on, but other data changed"
     if flip.is_superseded and finder.place.is_last:
         yield "a later message on this hop replaced the flipped one"
-    for name in _varying_amounts(flip):
-        yield f"{name} differs in each run, and may be computed from the value"
 
 
-def _varying_amounts(flip: FlipFindings) -> Iterator[str]:
-    """Yield the names of the amounts that a holder sent on, and that no run can be compared in."""
-    finder = flip.finder
-    right = to_decimal(finder.right)
-    if right is None:
-        return
-    constant_spots = finder.history.baseline.contents
-    usual_keys = {place.key for place in finder.route}
-    for message in finder.run.messages:
-        if message.at <= finder.flipped.at or ends_of(message)[0] not in flip.trail.holders:
+def _deviations(flip: FlipFindings) -> Iterator[str]:
+    """Yield the ways in which the services went on differently than without a flip."""
+    carrying = {kind_of(carrier.message) for carrier in flip.trail.carriers}
+    for kind, field in flip.changes:
+        if kind not in carrying:
+            yield f"the right value went on, but {field.strip()} in {kind[3]} changed"
+    for service in flip.changed_states:
+        yield f"the right value went on, but the state of {service} changed"
+    for trait in (*flip.new_traits, *flip.lost_traits):
+        yield f"the right value went on, but {_describe(trait)} differed"
+
+
+def _describe(trait: Trait) -> str:
+    message = trait.kind[3]
+    return f"{trait.name} in {message}" if trait.name else message
+
+
+def _leaks(flip: FlipFindings, *, among_requests: bool) -> Iterator[str]:
+    """Yield the places to which the wrong value may have gone in a form that is not recognised."""
+    finder, holders = flip.finder, flip.trail.holders
+    if flip.run.gaps:
+        yield f"{flip.run.gaps[0]} had connections before it had a proxy"
+    for link in finder.history.baseline.unproxied:
+        if link.caller in holders:
+            yield f"{link.caller} may have sent it to {link.callee}, where no proxy is"
+    for trait in flip.new_traits:
+        is_watched = trait.kind[1] is Direction.UP or not among_requests
+        if trait.amount is not None and is_watched and sender_of(trait.kind) != TEST:
+            yield f"{_describe(trait)} may be computed from the wrong value"
+    for service in flip.states_with_new_amounts:
+        yield f"the state of {service} has an amount that may be computed from the wrong value"
+
+    carrying = [carrier.message for carrier in flip.trail.carriers]
+    route_kinds = {place.kind for place in finder.route}
+    folded = finder.wrong.casefold() if len(finder.wrong) >= MIN_DISTINCTIVE_LENGTH else ""
+    for message in flip.run.messages:
+        sender, receiver = ends_of(message)
+        is_request = message.direction is Direction.UP and message.at > finder.flipped.at
+        if not is_request or sender not in holders or any(message is one for one in carrying):
             continue
-        kind = kind_of(message)
-        for leaf in message.leaves:
-            is_amount = leaf.type == "number" and _COMPUTED_AMOUNT.search(leaf.name)
-            is_known = (kind, leaf.path) in usual_keys or (kind, f"{leaf.path} ") in constant_spots
-            if is_amount and not is_known and to_decimal(leaf.text) != right:
-                yield leaf.name
+        is_dark = message.kind in about_wire(message.wire).opaque or message.wire == UNKNOWN_WIRE
+        is_dark |= not message.is_complete or any(leaf.unread for leaf in message.leaves)
+        if is_dark and kind_of(message) not in route_kinds:
+            yield f"the wrong value may be in unread traffic from {sender} to {receiver}"
+        if folded and any(folded in leaf.text.casefold() for leaf in message.leaves):
+            yield f"{message.identity} has the wrong value in another spelling"
+
+
+def _side_ways(flip: FlipFindings, checker: str, way: Collection[Carrier]) -> Iterator[str]:
+    """Yield the requests that took the wrong value somewhere else than to its check."""
+    for carrier in flip.trail.carriers:
+        is_request = carrier.message.direction is Direction.UP
+        if is_request and carrier not in way and not carrier.is_put_aside_by(checker):
+            yield f"the wrong value also went to {carrier.receiver}, in {carrier.message.identity}"

@@ -14,11 +14,18 @@ from straybit.follow.conversation import refusal_in, replies_to, status_of
 from straybit.follow.history import RunHistory
 from straybit.follow.model import RunObservation, Step
 from straybit.follow.places import UNKNOWN, Place
-from straybit.follow.route import Spot, find_changes, kind_of
+from straybit.follow.route import Spot, find_changes, kind_of, receiver_of, sender_of
+from straybit.follow.shapes import Trait, amounts_in, traits_of
 from straybit.follow.signs import Normaliser, Sign, SignType, count_signs, sign_of_reply
 from straybit.follow.spelling import Excerpt
-from straybit.follow.trail import Trail, TrailFinder
-from straybit.follow.value import VaryingValue, carries, damaged_excerpts, value_in_run
+from straybit.follow.trail import Fate, Trail, TrailFinder
+from straybit.follow.value import (
+    VaryingValue,
+    carries,
+    count_in_text,
+    damaged_excerpts,
+    value_in_run,
+)
 from straybit.quoting import gate
 from straybit.targets.compose.traffic import TEST, ends_of
 from straybit_faults.receipt import Receipt
@@ -37,6 +44,7 @@ class FlipFindings:
     `signs` has the signs that baseline runs lack, each with the words to quote.
     `changes` has the new content of fields that are otherwise constant,
     and `changed_states` that of such states.
+    `new_traits` and `lost_traits` say how the messages of the value's holders changed their shape.
     `is_superseded` means that a later message on the same hop had the right value.
     `next_failure` says why the next run failed without a flip, if it did.
     """
@@ -49,17 +57,30 @@ class FlipFindings:
     signs: dict[Sign, str]
     changes: dict[Spot, bytes]
     changed_states: dict[str, bytes] = field(default_factory=dict)
+    new_traits: tuple[Trait, ...] = ()
+    lost_traits: tuple[Trait, ...] = ()
+    states_with_new_amounts: tuple[str, ...] = ()
     is_superseded: bool = False
     next_failure: str = ""
 
     def with_next_run(self, run: RunObservation) -> FlipFindings:
         """Add what a later run without a flip showed. Call this before the history learns of it."""
-        trail = self.trail
-        if trail.is_fresh:  # a service may use the wrong value only now, after a retry
-            trail = replace(trail, carriers=(*trail.carriers, *self.finder.find_later(run)))
         failure = "" if run.failure is None else gate.quote(run.failure.what)
-        known = self.without_changes_in(run)
-        return replace(known, trail=trail, next_failure=self.next_failure or failure)
+        known = self.with_late_uses(run, run.messages).without_changes_in(run)
+        return replace(known, next_failure=self.next_failure or failure)
+
+    def with_late_uses(
+        self, run: RunObservation, messages: Sequence[CapturedMessage]
+    ) -> FlipFindings:
+        """Add where the wrong value turned up in a later run, as it may after a retry."""
+        trail, wrong = self.trail, self.finder.wrong
+        if not trail.is_fresh:
+            return self
+        carriers = (*trail.carriers, *self.finder.find_later(run, messages))
+        states = {
+            name: Fate.WRONG for name, text in run.states.items() if count_in_text(wrong, text)
+        }
+        return replace(self, trail=replace(trail, carriers=carriers, states=trail.states | states))
 
     def without_changes_in(self, run: RunObservation) -> FlipFindings:
         """Forget the fields that also change in a run without a flip, such as the time of day."""
@@ -101,12 +122,19 @@ def examine(
     later = [sent for sent in run.messages if sent.at > flipped.at and not refusal_in(sent)]
     others = [sent for sent in later if kind_of(sent) != place.kind]
     same_hop = [sent for sent in later if kind_of(sent) == place.kind]
+    history.learn_amount(right)
+    history.learn_amount(wrong)
+    trail = finder.find()
+    new_traits, lost_traits = _changed_traits(finder, trail.holders)
     return FlipFindings(
         run=run,
         receipt=receipt,
         shown=shown,
         finder=finder,
-        trail=finder.find(),
+        trail=trail,
+        new_traits=new_traits,
+        lost_traits=lost_traits,
+        states_with_new_amounts=tuple(_states_with_new_amounts(finder)),
         signs=dict(_new_signs(finder)),
         changes=find_changes(history.baseline.contents, others, history.clean.messages),
         changed_states=history.changed_states(run),
@@ -162,6 +190,37 @@ def _wrong_value(
     return shown, right.replace(was, became, 1) if is_part else became
 
 
+# -- shapes ----------------------------------------------------------------------------------------
+
+
+def _changed_traits(
+    finder: TrailFinder, holders: Sequence[str]
+) -> tuple[tuple[Trait, ...], tuple[Trait, ...]]:
+    """Return the traits that only this run has, and those that only this run lacks."""
+    history, messages = finder.history, finder.run.messages
+    is_number = to_decimal(finder.right) is not None
+
+    def matters(trait: Trait) -> bool:
+        is_other_amount = is_number and trait.amount not in history.known_amounts
+        is_downstream = sender_of(trait.kind) in holders or receiver_of(trait.kind) == TEST
+        return is_downstream and (trait.amount is None or is_other_amount)
+
+    later = traits_of(message for message in messages if message.at > finder.flipped.at)
+    new = filter(matters, later - history.allowed_traits)
+    lost = filter(matters, history.required_traits - traits_of(messages))
+    return tuple(sorted(new, key=str)), tuple(sorted(lost, key=str))
+
+
+def _states_with_new_amounts(finder: TrailFinder) -> Iterator[str]:
+    history = finder.history
+    if to_decimal(finder.right) is None:
+        return
+    for service, state in finder.run.states.items():
+        old = amounts_in(history.states[service]) | amounts_in(history.clean.states[service])
+        if amounts_in(state) - old - history.known_amounts:
+            yield service
+
+
 # -- signs -----------------------------------------------------------------------------------------
 
 
@@ -183,9 +242,9 @@ def _new_signs(finder: TrailFinder) -> Iterator[tuple[Sign, str]]:
     status = status_of(replies_to(finder.flipped, run.messages))
     usual_status = status_of(replies_to(finder.place.sent, history.baseline.messages))
     if status and usual_status and status != usual_status and finder.flipped.wire == "http1":
-        words = f"answered with HTTP {status.decode()} instead of {usual_status.decode()}"
+        words = f"answered with HTTP {status.decode()}xx instead of {usual_status.decode()}xx"
         if not any(map(refusal_in, replies_to(finder.flipped, run.messages))):
-            yield Sign(ends_of(finder.flipped)[1], SignType.REFUSAL, words), words
+            yield Sign(ends_of(finder.flipped)[1], SignType.CHANGE, words), words
 
     if run.failure is not None and not run.hung:
         what = run.failure.what

@@ -8,15 +8,19 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Mapping
 from contextlib import suppress
+from decimal import Decimal
 
 from straybit.capture.messages import CapturedMessage
 from straybit.follow.baseline import Baseline
 from straybit.follow.model import RunObservation
 from straybit.follow.route import Kind, kind_of
+from straybit.follow.shapes import traits_of
 from straybit.follow.signs import Sign, count_signs
 from straybit.follow.value import carries, count_in_text, value_in_run
 from straybit.state.lines import BaselineLines
 from straybit.trial.errors import TargetError
+from straybit_faults.values.flips import to_decimal
+from straybit_faults.values.places import CENTS
 
 MIN_LATER_RUNS = 2
 """A sign that baseline runs lack is routine once this many later runs without a flip have it.
@@ -41,6 +45,13 @@ class RunHistory:
         """The highest count of each sign in a baseline run."""
         self._later_signs: Counter[Sign] = Counter()
         self._constant_states = _constant_states(baseline)
+        self.known_amounts: set[Decimal] = set()
+        """What the value has been in any run, rightly or after a flip."""
+        traits = [traits_of(run.messages) for run in baseline.runs]
+        self.allowed_traits = traits_of(baseline.idle).union(*traits)
+        """The traits that any run without a flip had."""
+        self.required_traits = set.intersection(*traits[1:])
+        """The traits that all of them had, except perhaps the first."""
         for run in baseline.observations:
             self.usual_signs |= self._signs_in(run)
             self.add(run)
@@ -48,12 +59,21 @@ class RunHistory:
     def add(self, run: RunObservation) -> None:
         """Remember a run, with or without a flip."""
         self.states = run.states
+        self.learn_amount(value_in_run(self._value, run.messages) or "")
         self.latest |= dict.fromkeys(map(kind_of, run.messages), run.messages)
+
+    def learn_amount(self, text: str) -> None:
+        """Remember a right or wrong value, if it is a number, also in cents."""
+        if (amount := to_decimal(text)) is not None:
+            self.known_amounts |= {amount, amount * CENTS, amount / CENTS}
 
     def add_clean(self, run: RunObservation) -> None:
         """Remember a run that passed without a flip."""
         self.add(run)
         self.clean = run
+        traits = traits_of(run.messages)
+        self.allowed_traits |= traits
+        self.required_traits &= traits
         self._later_signs.update((self._signs_in(run) - self.usual_signs).keys())
 
     def comes_without_flip(self, sign: Sign) -> bool:

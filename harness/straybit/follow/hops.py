@@ -45,6 +45,7 @@ class FlipVerdict(msgspec.Struct, frozen=True, kw_only=True):
     """The result of one flip.
 
     `now` is the corrupted value. `by` is the service that reacted, and `words` is its complaint.
+    `is_refused` means that it stopped the wrong value, for whatever reason.
     """
 
     now: str
@@ -53,6 +54,7 @@ class FlipVerdict(msgspec.Struct, frozen=True, kw_only=True):
     evidence: tuple[str, ...] = ()
     by: str = ""
     words: str = ""
+    is_refused: bool = False
     receipt: Receipt | None = None
 
 
@@ -167,7 +169,7 @@ def hop_of(
         hop,
         became=example.now,
         verdict=verdict,
-        noticed=sum(bool(hit.by) and hit.verdict not in OPEN for hit in hits),
+        noticed=sum(hit.is_refused for hit in hits),
         noticed_by=example.reason if verdict is HopVerdict.UNSEEN else noticed_by,
         reason=example.reason,
         evidence=example.evidence[:MAX_EVIDENCE_LINES],

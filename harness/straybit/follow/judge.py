@@ -24,6 +24,7 @@ from straybit.follow.hops import MIN_FLIPS_FOR_VERDICT, OPEN, Hop, HopVerdict, h
 from straybit.follow.model import Action, HopResult, RunObservation, Step
 from straybit.follow.places import MAX_PLACES_PER_HOP, Place
 from straybit.follow.route import Kind
+from straybit.follow.signs import SignType
 from straybit.follow.trail import Fate
 from straybit.follow.verdicts import PlaceVerdicts, Reaction, may_be_dropped_in_command, signs_of
 from straybit.follow.witness import find_witnesses
@@ -38,6 +39,7 @@ ATTEMPTS_PER_FLIP = 2
 """A flip misses if the messages come in another order, so it gets a second chance."""
 
 _WORST_FIRST = (*OPEN, HopVerdict.UNSEEN, HopVerdict.NOTICED, HopVerdict.HARMLESS)
+_GOOD = (HopVerdict.NOTICED, HopVerdict.HARMLESS)
 _ANY_WITNESS = "a witness"
 
 T = TypeVar("T")
@@ -67,6 +69,8 @@ class HopJudge:
         self._on_flip = on_flip
         self._is_clean = True
         """Whether a run has passed without a flip since the last flip."""
+        self._runs: list[RunObservation] = []
+        """The runs for the current place."""
         self._breakdown = ""
         self._changes: dict[Kind, tuple[bytes, bytes]] = {}
 
@@ -85,7 +89,7 @@ class HopJudge:
             if hop.verdict in OPEN or self._breakdown:
                 break
         worst = min(hops, key=lambda hop: _WORST_FIRST.index(hop.verdict))
-        if worst.verdict is HopVerdict.HARMLESS and places[0].copies > MAX_PLACES_PER_HOP:
+        if worst.verdict in _GOOD and places[0].copies > MAX_PLACES_PER_HOP:
             reason = f"only {MAX_PLACES_PER_HOP} of {places[0].copies} copies were tried"
             worst = worst.without_verdict(reason)
         return HopResult(key, worst, tuple(receipts), dict(self._changes), self._breakdown)
@@ -111,7 +115,8 @@ class HopJudge:
         if not self._is_clean and not self._breakdown:
             yield from self._restore(probe, None)
 
-        flips = [flip.without_changes_in(self._history.clean) for flip in flips]
+        flips = [self._with_hindsight(flip) for flip in flips]
+        self._runs.clear()
         witness = ""
         if not self._breakdown:
             witness = yield from self._find_witness(probe, flips)
@@ -125,6 +130,18 @@ class HopJudge:
         if self._breakdown and hop.verdict not in OPEN:
             hop = msgspec.structs.replace(hop.without_verdict("the test broke"), finished=False)
         return hop, flips
+
+    def _with_hindsight(self, flip: FlipFindings) -> FlipFindings:
+        """Add what all later runs for this place have shown about a flip."""
+        if not any(carrier.end for carrier in flip.trail.carriers):
+            for run in self._runs[self._runs.index(flip.run) + 1 :]:
+                is_repetition = (
+                    run.receipt is not None and run.receipt.became == flip.receipt.became
+                )
+                if not is_repetition:
+                    requests = [sent for sent in run.messages if sent.direction is Direction.UP]
+                    flip = flip.with_late_uses(run, requests)
+        return flip.without_changes_in(self._history.clean)
 
     def _is_settled(self, flips: Sequence[FlipFindings]) -> bool:
         """Return whether more flips would not change the verdict. A refusal needs them all."""
@@ -155,14 +172,19 @@ class HopJudge:
         # The second flip is the smallest change, which no check of the range refuses first.
         reaction = verdicts.reaction_to(refused[min(1, len(refused) - 1)])
         assert reaction is not None
-        name = yield from self._flip_witnesses(probe, lambda flip: _reacts_alike(flip, reaction))
+        words = " ".join([reaction.words, *(sign.text for sign in reaction.signs)])
+        name = yield from self._flip_witnesses(
+            probe, lambda flip: _reacts_alike(flip, reaction), words=words
+        )
         if not name:
             return ""
         return f"{reaction.service} reacted alike to the right value with a damaged check ({name})"
 
     def _unless_command_verifies(self, probe: Probe[Step], hop: Hop) -> Steps[Hop]:
         """Withdraw the verdict if the test may only have missed a value that a check dropped."""
-        name = yield from self._flip_witnesses(probe, lambda flip: flip.run.failure is not None)
+        name = yield from self._flip_witnesses(
+            probe, lambda flip: flip.run.failure is not None, words=""
+        )
         if not name:
             return hop
         return hop.without_verdict(
@@ -170,11 +192,14 @@ class HopJudge:
         )
 
     def _flip_witnesses(
-        self, probe: Probe[Step], is_wanted: Callable[[FlipFindings], bool]
+        self, probe: Probe[Step], is_wanted: Callable[[FlipFindings], bool], *, words: str
     ) -> Steps[str]:
-        """Flip the checksums beside the value. Return the first that has the wanted effect."""
+        """Flip the checksums beside the value. Return the first that has the wanted effect.
+
+        For `words`, see `find_witnesses`.
+        """
         place = probe.fault.place
-        for witness in find_witnesses(place, self._history.baseline.runs):
+        for witness in find_witnesses(place, self._history.baseline.runs, words):
             for bit, _ in witness.flips:
                 self._on_flip(place)
                 flip = None
@@ -193,6 +218,7 @@ class HopJudge:
         """Run the test with a flip. Raises MissedFlipError."""
         for attempt in range(1, ATTEMPTS_PER_FLIP + 1):
             run = yield probe
+            self._runs.append(run)
             self._is_clean = False
             try:
                 return examine(probe.fault, run, self._history, beside=beside)
@@ -209,6 +235,7 @@ class HopJudge:
         """Run the test without a flip until it passes. Add what that shows to the latest flip."""
         for action in (Action.RUN, Action.RESTORE):
             run = yield _with(probe, action=action)
+            self._runs.append(run)
             if flip is not None:
                 flip = flip.with_next_run(run)
             if run.failure is None:
@@ -232,7 +259,10 @@ def _needs_clean_run(flips: Sequence[FlipFindings]) -> bool:
 def _reacts_alike(witness: FlipFindings, reaction: Reaction) -> bool:
     """Return whether a service treated a damaged checksum as it treats a wrong value."""
     signs = signs_of(witness)
-    if not reaction.signs <= signs.keys():
+    complaints = {
+        sign for sign in signs if sign.service == reaction.service and sign.type <= SignType.REFUSAL
+    }
+    if not complaints <= reaction.signs <= signs.keys():
         return False
     if reaction.service == TEST:
         return True

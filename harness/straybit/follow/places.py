@@ -20,11 +20,12 @@ from straybit.follow.aims import (
     WholeFieldAim,
     choose_aims,
 )
-from straybit.follow.conversation import replies_to
+from straybit.follow.conversation import is_lookup, replies_to, verb_of
 from straybit.follow.route import Kind, holds_data, kind_of
 from straybit.follow.spelling import Excerpt, Spelling, find_value, plausible_flips
 from straybit.follow.value import (
     VaryingValue,
+    carries,
     find_matches,
     find_outside_leaves,
     kinds_with,
@@ -37,6 +38,7 @@ from straybit_faults.values.flips import to_decimal
 from straybit_faults.values.places import Match
 from straybit_faults.values.scalars import SCALARS
 from straybit_faults.values.text import ESCAPES
+from straybit_faults.wire import Direction
 
 MAX_PLACES_PER_HOP = 3
 MAX_HOPS_PER_KIND = 6
@@ -316,6 +318,26 @@ def _content_aim(
         if (earlier.link, earlier.direction) == (sent.link, sent.direction):
             ordinal += len(list(places_of(data, earlier.data)))
     return ContentAim(data, ordinal)
+
+
+def find_first_writes(value: str, runs: Sequence[Capture]) -> list[Kind]:
+    """Return the kinds of writes that have the value in an earlier run, but not in the last.
+
+    An example is a record that is only written if it has changed.
+    """
+    last = kinds_with(value, runs[-1].messages)
+    usual = {(link, verb.partition(" ")[0]) for link, _, _, verb in last if "*" in verb}
+    kinds = []
+    for run in runs[:-1]:
+        text = value_in_run(value, run.messages)
+        for sent in run.messages if text else ():
+            assert text is not None
+            is_write = sent.direction is Direction.UP and not is_lookup(sent) and not is_setup(sent)
+            # A generated name without a digit makes a message look like another kind.
+            is_known = kind_of(sent) in last or (sent.link, verb_of(sent)) in usual
+            if is_write and not is_known and carries(sent, text):
+                kinds.append(kind_of(sent))
+    return list(dict.fromkeys(kinds))
 
 
 def find_encrypted(

@@ -16,7 +16,14 @@ from straybit.follow.errors import TraceError
 from straybit.follow.excerpt import mark_value
 from straybit.follow.hops import Hop, hop_of
 from straybit.follow.model import HopResult, Step
-from straybit.follow.places import HopKey, Place, find_encrypted, find_places, place_of_change
+from straybit.follow.places import (
+    HopKey,
+    Place,
+    find_encrypted,
+    find_first_writes,
+    find_places,
+    place_of_change,
+)
 from straybit.follow.route import kind_of
 from straybit.follow.text import describe_unread
 from straybit.quoting import gate
@@ -31,7 +38,7 @@ MAX_HOPS = 40
 class HopPlanner:
     """Yields a probe for each path in each kind of message that carries a value.
 
-    `bypasses` are links without a proxy. `only` is the id of the single hop to try, if any.
+    `only` is the id of the single hop to try, if any.
     For `by_path`, see `find_places`. Raises TraceError if no message has the value.
     """
 
@@ -40,13 +47,11 @@ class HopPlanner:
         value: str,
         baseline: Baseline,
         *,
-        bypasses: Sequence[ComposeLink] = (),
         only: str | None = None,
         by_path: bool = True,
     ) -> None:
         self._value = value
         self._baseline = baseline
-        self._bypasses = bypasses
         self._only = only
         self._places: list[Place] = []
         self._first_places: dict[HopKey, Place] = {}
@@ -118,8 +123,12 @@ class HopPlanner:
         timed.sort(key=lambda entry: entry[0])
 
         hops = [hop for _, hop in timed]
+        for kind in find_first_writes(self._value, self._baseline.runs):
+            hops.append(hop_of(kind, self._value, unseen="it is not sent in every run"))
         receivers = {hop.receiver for hop in hops}
-        hops += [self._bypass(link) for link in self._bypasses if link.caller in receivers]
+        hops += [
+            self._bypass(link) for link in self._baseline.unproxied if link.caller in receivers
+        ]
         return [_quoted(hop) for hop in hops]
 
     def _add(self, place: Place) -> None:

@@ -12,6 +12,7 @@ import time
 from collections import Counter
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
+from dataclasses import replace
 
 from straybit.backends.containers.containers import service_of
 from straybit.experiment.loop import ExperimentLimits, run_experiment
@@ -113,9 +114,8 @@ class ValueTracer:
         No flip begins after `time_s`. `only` is the id of the single hop to report a verdict on.
         """
         listener = listener or HopListener()
-        planner = HopPlanner(
-            value, self.baseline, bypasses=self.bypasses, only=only, by_path=self._by_path
-        )
+        self.baseline = replace(self.baseline, unproxied=tuple(self.bypasses))
+        planner = HopPlanner(value, self.baseline, only=only, by_path=self._by_path)
         if not self.baseline.hosts_application:
             self._driver.rerun.linger_s = time_to_wait(value, self.baseline.runs)
 

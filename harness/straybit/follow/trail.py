@@ -9,12 +9,15 @@ from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from enum import Enum, auto
+from functools import cached_property
 
 from straybit.capture.messages import CapturedMessage, is_setup
 from straybit.capture.recording import generalise
 from straybit.experiment.wire_evidence import error_in
 from straybit.follow.aims import LeafAim
 from straybit.follow.conversation import (
+    has_same_target,
+    is_dead_letter,
     is_lasting_write,
     is_lookup,
     is_rolled_back,
@@ -22,11 +25,11 @@ from straybit.follow.conversation import (
     refusal_in,
     replies_to,
     status_of,
-    target_of,
     verb_of,
 )
 from straybit.follow.history import RunHistory
 from straybit.follow.model import RunObservation
+from straybit.follow.onward import OnwardPlaces
 from straybit.follow.places import UNKNOWN, HopKey, Place
 from straybit.follow.route import Kind, kind_of
 from straybit.follow.value import (
@@ -77,6 +80,10 @@ class Carrier:
     def receiver(self) -> str:
         """The service that received the message."""
         return ends_of(self.message)[1]
+
+    def is_put_aside_by(self, service: str) -> bool:
+        """Return whether a service sent this message to a place for damaged data."""
+        return self.sender == service and self.place is None and is_dead_letter(self.message)
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -159,10 +166,23 @@ class TrailFinder:
             is_fresh=is_fresh,
         )
 
-    def find_later(self, later_run: RunObservation) -> list[Carrier]:
-        """Return the messages that had the wrong value in a later run. It must be fresh."""
-        found = self._with_wrong_value(later_run.messages, later_run, is_fresh=True)
-        return list(self._carriers(found, (), later_run))
+    def find_later(self, run: RunObservation, messages: Sequence[CapturedMessage]) -> list[Carrier]:
+        """Return those messages of a later run that had the wrong value. It must be fresh."""
+        found = self._with_wrong_value(messages, run, is_fresh=True)
+        return list(self._carriers(found, (), run))
+
+    def was_replaced(self, carrier: Carrier, trail: Trail) -> bool:
+        """Return whether its receiver answered this very message with the right value."""
+        if carrier.place is None:
+            return False
+        if trail.states.get(carrier.receiver) is Fate.RIGHT:
+            return True
+        consequences = {place.key for place in self._onward.caused_by(carrier.place)}
+        return any(place.key in consequences for place in trail.right)
+
+    @cached_property
+    def _onward(self) -> OnwardPlaces:
+        return OnwardPlaces(self.route, self.history.baseline.messages)
 
     def _is_downstream(self, place: Place) -> bool:
         is_later = place.sent.at > self.place.sent.at and place.key != self.place.key
@@ -229,7 +249,8 @@ class TrailFinder:
     ) -> Iterator[Carrier]:
         for key, message, is_packed in found:
             place = self._place_with(key)
-            is_distinctive = len(self.wrong) >= MIN_DISTINCTIVE_LENGTH
+            is_new_kind = key[0] not in self.history.baseline.kinds
+            is_distinctive = len(self.wrong) >= MIN_DISTINCTIVE_LENGTH or is_new_kind
             if place is not None or (is_distinctive and not refusal_in(message)):
                 yield self._carrier(message, place, is_packed, right, run)
 
@@ -269,7 +290,8 @@ class TrailFinder:
             return f"{receiver} acknowledged the write" if replies and is_kept else ""
 
         is_query = is_to_database(message) and is_lookup(message)
-        if not is_query and place is not None and self._goes_on(place):
+        is_echoed = bool(self.wrong) and any(carries(reply, self.wrong) for reply in replies)
+        if not is_query and place is not None and self._goes_on(place, is_echoed=is_echoed):
             return ""
         if message is not self.flipped:
             return f"{receiver} got it"
@@ -279,26 +301,14 @@ class TrailFinder:
         is_stored = is_acknowledged and not is_lookup(message)
         return f"{receiver} acknowledged the write" if is_stored else ""
 
-    def _goes_on(self, place: Place) -> bool:
+    def _goes_on(self, place: Place, *, is_echoed: bool) -> bool:
         """Return whether baseline runs show what the receiver does with the value in this place."""
-        receiver = place.receiver
-        baseline = self.history.baseline
-        if count_in_text(place.text, baseline.observations[-1].states.get(receiver, "")):
+        state = self.history.baseline.observations[-1].states.get(place.receiver, "")
+        if count_in_text(place.text, state):
             return True
-        onward = [
-            other.sent.at
-            for other in self.route
-            if other.sender == receiver and other.sent.at > place.sent.at
-        ]
-        other_requests = (
-            other.receiver == receiver and other.sent.direction is Direction.UP
-            for other in self.route
-            if other.kind != place.kind
-        )
-        replies = replies_to(place.sent, baseline.messages)
-        if replies and not is_to_database(place.sent) and any(other_requests):
-            # What the service sends after its answer may come from one of the other requests.
-            return any(at <= replies[-1].at for at in onward)
+        onward = self._onward.after(place)
+        if is_echoed:  # a service that only confirms the wrong value has kept it
+            onward = [other for other in onward if other.receiver != place.sender]
         return bool(onward)
 
     # -- the right value ---------------------------------------------------------------------------
@@ -339,7 +349,7 @@ def _is_overwritten(write: CapturedMessage, right: Iterable[Place]) -> bool:
     return any(
         is_lasting_write(place.sent)
         and place.sent.link == write.link
-        and generalise(f"_ {target_of(place.sent)}") == generalise(f"_ {target_of(write)}")
+        and has_same_target(place.sent, write)
         and verb_of(place.sent).upper() == "UPDATE"
         and place.kind != kind_of(write)
         for place in right

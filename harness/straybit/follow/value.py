@@ -26,7 +26,7 @@ MIN_DISTINCTIVE_LENGTH = 5
 MAX_ANCHORS = 1_000
 """Number of places in one value at which a damaged excerpt is searched for."""
 
-_NUMBER_IN_TEXT = re.compile(r"(?<![\w.])-?\d+(?:\.\d+)?(?!\w|\.\d)")
+_NUMBER_IN_TEXT = re.compile(r"(?<![\d.])-?\d+\.\d+(?!\.?\d)|(?<![\w.])-?\d+(?!\w|\.\d)")
 
 
 class VaryingValue(str):

@@ -24,8 +24,10 @@ from collections import Counter, defaultdict
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 
-from straybit.follow.conversation import is_lasting_write, target_of
-from straybit.follow.doubts import doubt_about_harmless
+import msgspec
+
+from straybit.follow.conversation import has_same_target, is_to_database
+from straybit.follow.doubts import doubt_about_check, doubt_about_harmless
 from straybit.follow.findings import FlipFindings
 from straybit.follow.hops import LOGGED_BUT_USED, NO_COMPLAINT, FlipVerdict, HopVerdict
 from straybit.follow.places import UNKNOWN, Place
@@ -114,14 +116,15 @@ class PlaceVerdicts:
         if ends and not _doubt_about_the_test(flip, reaction):
             return self._hole(flip, ends)
         if check is not None:
+            way = _way_to(check.service, flip.trail.carriers)
+            if doubt := doubt_about_check(flip, check.service, way):
+                reason = f'{check.service} reacted ("{check.words}"), but {doubt}'
+                return _verdict(flip, HopVerdict.UNSEEN, reason, _describe_reaction(flip, check))
             evidence = (*_describe_reaction(flip, check), witness)
             return _verdict(flip, HopVerdict.NOTICED, check.words, evidence, by=check.service)
 
-        is_repaired = reaction is not None and reaction.fate is Fate.RIGHT
-        if reaction is not None and (reaction.is_refusal or not is_repaired):
-            reason = _describe_refusal(flip, reaction)
-            evidence = _describe_reaction(flip, reaction)
-            return _verdict(flip, HopVerdict.UNSEEN, reason, evidence, by=reaction.service)
+        if reaction is not None:
+            return _unproven(flip, reaction)
         if doubt := _doubt_about_the_test(flip, reaction) or doubt_about_harmless(flip):
             return _verdict(flip, HopVerdict.UNSEEN, doubt, ())
         return _harmless(flip)
@@ -130,10 +133,13 @@ class PlaceVerdicts:
         """Describe each end that the wrong value reached, apart from its way to `check`."""
         trail = flip.trail
         on_the_way = set() if check is None else _way_to(check.service, trail.carriers)
-        # Where the usual route breaks off, other messages may only put the damage aside.
-        is_route_broken = bool(trail.missing) or (check is not None and check.is_refusal)
+        is_route_broken = bool(trail.missing) or check is not None
+        carrying_kinds = {place.kind for place in flip.finder.route}
         for carrier in trail.carriers:
-            is_aside = carrier.place is None and is_route_broken
+            # A service that leaves the usual route may only put the damage aside, or report it.
+            is_unusual = carrier.place is None and kind_of(carrier.message) not in carrying_kinds
+            is_last_word = carrier.sender == trail.holders[-1] or carrier.receiver == TEST
+            is_aside = is_unusual and is_route_broken and is_last_word
             is_unopened = bool(flip.receipt.refused_by) and carrier.is_packed
             is_unpacked_by_test = carrier.receiver == TEST and _names_value(flip)
             if not carrier.end or is_aside or carrier in on_the_way or flip.receipt.control:
@@ -209,6 +215,7 @@ def _verdict(
         evidence=tuple(evidence),
         by=by,
         words=words or reason,
+        is_refused=verdict is HopVerdict.NOTICED,
         receipt=flip.receipt,
     )
 
@@ -227,16 +234,29 @@ def _describe_place(place: Place) -> str:
 def _way_to(service: str, carriers: Sequence[Carrier]) -> set[Carrier]:
     """Return the messages that only took the wrong value to a service."""
     way = {one for one in carriers if one.receiver == service and not _is_accepted(one)}
+    way -= {one for one in way if _is_echo(one, carriers)}
     for carrier in reversed(carriers):
-        onward = [other for other in way if other.sender == carrier.receiver]
+        onward = [other.message for other in way if other.sender == carrier.receiver]
         if not onward or carrier.sender == service:
             continue
-        writes = [one for one in carriers if one.receiver == carrier.receiver and one.end]
-        is_read = any(target_of(other.message) == target_of(carrier.message) for other in onward)
-        # Of several writes to one database, those that the service does not read stay wrong.
-        if is_read or len(writes) <= 1 or not is_lasting_write(carrier.message):
+        arrivals = [one for one in carriers if one.receiver == carrier.receiver]
+        if is_to_database(carrier.message) and len(arrivals) > 1:
+            # Of several writes to one database, those that the service does not read stay wrong.
+            is_on_the_way = any(has_same_target(read, carrier.message) for read in onward)
+        else:
+            is_on_the_way = carrier is arrivals[0]
+        if is_on_the_way:
             way.add(carrier)
     return way
+
+
+def _is_echo(reply: Carrier, carriers: Sequence[Carrier]) -> bool:
+    """Return whether a message answers a request that had the wrong value itself."""
+    name = (reply.message.link, reply.message.identity)
+    return reply.message.direction is Direction.DOWN and any(
+        one.message.direction is Direction.UP and (one.message.link, one.message.identity) == name
+        for one in carriers
+    )
 
 
 def _is_accepted(carrier: Carrier) -> bool:
@@ -258,13 +278,22 @@ def _describe_reaction(flip: FlipFindings, reaction: Reaction) -> tuple[str, ...
     return tuple(lines)
 
 
-def _describe_refusal(flip: FlipFindings, reaction: Reaction) -> str:
+def _unproven(flip: FlipFindings, reaction: Reaction) -> FlipVerdict:
+    """Return the verdict on a reaction that has no witness, or that may not stop the value."""
     service, words = reaction.service, reaction.words
+    is_refused = reaction.stops_the_value and reaction.is_refusal
     if service == TEST and flip.run.failure is not None:
-        return f'the command failed ("{words}"), which may be a check or the test itself'
-    if reaction.stops_the_value:
-        return f'{service} refused it ("{words}"), perhaps by a rule of the business'
-    return f'{service} complained ("{words}"), but may still use the value; add a `state`'
+        reason = f'the command failed ("{words}"), which may be a check or the test itself'
+    elif is_refused:
+        reason = f'{service} refused it ("{words}"), perhaps by a rule of the business'
+    elif reaction.stops_the_value:
+        reason = f'{service} reacted ("{words}"), and went on with the right value'
+    else:
+        reason = f'{service} complained ("{words}"), but may still use the value; add a `state`'
+    way = _way_to(service, flip.trail.carriers)
+    verdict = _verdict(flip, HopVerdict.UNSEEN, reason, _describe_reaction(flip, reaction))
+    is_refused = is_refused and not doubt_about_check(flip, service, way)
+    return msgspec.structs.replace(verdict, by=service, is_refused=is_refused)
 
 
 # -- the test's command ----------------------------------------------------------------------------

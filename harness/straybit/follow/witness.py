@@ -3,6 +3,8 @@
 A service that refuses every wrong price may only know the right one, from a list or an order.
 If it refuses the right price in the same way once the checksum is damaged, it compares the two.
 Ids and credentials are no witnesses: a damaged one is refused as well, and proves nothing.
+A hash that cannot be computed from the value may be an id as well, such as that of a revision.
+It is only a witness if its name is that of a checksum or signature, or if the refusal names one.
 
 This module does no I/O.
 """
@@ -13,6 +15,7 @@ import hashlib
 import re
 import zlib
 from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
 from decimal import Decimal
 
 import google_crc32c
@@ -25,19 +28,25 @@ from straybit.follow.places import Place
 from straybit_faults.values import Leaf, ranked_flips
 from straybit_faults.values.flips import to_decimal
 from straybit_faults.values.places import Match, word_of
-from straybit_faults.wire import Field, FieldClass
+from straybit_faults.wire import Field
 
 MAX_WITNESSES = 4
+MAX_MESSAGES = 3
 MAX_WORDS = 8
 """Number of words at each end of a text that may be a checksum."""
 MAX_HASHED_PARTS = 64
 DIGEST_SIZES = (4, 8, 16, 20, 32)
 
 _CHECK_NAME = re.compile(
-    r"crc|checksum|chksum|digest|hash|md5|sha-?\d|signature|hmac|etag|integrity"
-    r"|(?:^|[^a-z])(?:sig|mac|seal|sum|check)$",
+    r"crc|checksum|chksum|signature|hmac|(?:^|[^a-z])(?:sig|mac|seal|sum)$", re.IGNORECASE
+)
+_HASH_NAME = re.compile(r"digest|hash|md5|sha-?\d|etag|integrity|check$", re.IGNORECASE)
+_ABOUT_A_CHECK = re.compile(
+    r"crc|checksum|signature|hmac|\bmac\b|digest|md5|sha-?\d|integrity|corrupt|tamper|damaged"
+    r"|hash (?:mismatch|does|differs)|(?:wrong|bad) hash|HTTP 40[13]",
     re.IGNORECASE,
 )
+_ABOUT_A_TOTAL = re.compile(r"total|\bsum\b|add up", re.IGNORECASE)
 _NOT_A_CHECK = re.compile(
     r"pass|secret|token|cookie|session|csrf|nonce|trace|request|idempot|key|auth"
     r"|(?:^|[^a-z])(?:id|uuid|ref)$|(?-i:[a-z]Id)$",
@@ -52,28 +61,44 @@ _HEADER_TOKEN = re.compile(rb"[\w+/]{4,}")
 _WORD = re.compile(r"\w+(?:[.,-]\w+)*")
 
 
-def find_witnesses(place: Place, runs: Sequence[Capture]) -> list[Place]:
+@dataclass(frozen=True)
+class _Search:
+    """The search for the witnesses of a `place`. `words` are those of the service's refusal."""
+
+    place: Place
+    runs: Sequence[Capture]
+    checksums: Checksums
+    words: str
+
+    @property
+    def names_a_check(self) -> bool:
+        return _ABOUT_A_CHECK.search(self.words) is not None
+
+    def is_named_a_check(self, name: str, message: CapturedMessage) -> bool:
+        if _NOT_A_CHECK.search(name):
+            return False
+        if self.names_a_check:
+            return bool(_CHECK_NAME.search(name) or _HASH_NAME.search(name))
+        return message is self.place.sent and _CHECK_NAME.search(name) is not None
+
+
+def find_witnesses(place: Place, runs: Sequence[Capture], words: str) -> list[Place]:
     """Return the places of what may be a checksum of a value, the likeliest first.
 
     They are in the value's message, or in another one that takes the same way.
+    `words` are those with which a service refused the wrong value.
     """
-    last = runs[-1].messages
-    checksums = Checksums(_digests_of(place))
+    search = _Search(place, runs, Checksums(_digests_of(place)), words)
     stream = (place.sent.link, place.sent.direction)
-    others = [
+    same_way = [
         message
-        for message in last
-        if (message.link, message.direction) == stream
-        and message is not place.sent
-        and not is_setup(message)
+        for message in runs[-1].messages
+        if (message.link, message.direction) == stream and not is_setup(message)
     ]
-    witnesses = [
-        *_in_leaves(place, place.sent, checksums, runs),
-        *_in_fields(place, place.sent, checksums, last),
-    ]
-    for message in sorted(others, key=lambda message: abs(message.at - place.sent.at))[:2]:
-        witnesses += _in_leaves(place, message, checksums, runs)
-        witnesses += _in_fields(place, message, checksums, last)
+    same_way.sort(key=lambda sent: (sent is not place.sent, abs(sent.at - place.sent.at)))
+    witnesses: list[Place] = []
+    for message in same_way[:MAX_MESSAGES]:
+        witnesses += [*_in_leaves(search, message), *_in_fields(search, message)]
     return witnesses[:MAX_WITNESSES]
 
 
@@ -97,9 +122,8 @@ def _digests_of(place: Place) -> Iterator[bytes]:
 # -- in decoded values -----------------------------------------------------------------------------
 
 
-def _in_leaves(
-    place: Place, message: CapturedMessage, checksums: Checksums, runs: Sequence[Capture]
-) -> Iterator[Place]:
+def _in_leaves(search: _Search, message: CapturedMessage) -> Iterator[Place]:
+    place, runs = search.place, search.runs
     is_own = message is place.sent
     leaves = [leaf for leaf in message.leaves if not leaf.field.startswith("header.")]
     if is_own:
@@ -107,9 +131,10 @@ def _in_leaves(
     like = place.aim if is_own and isinstance(place.aim, LeafAim) else LeafAim.anywhere(message)
     for leaf in leaves:
         for match in _words_of(message, leaf):
-            is_computed = checksums.is_checksum(message.data, match.leaf)
-            is_likely = is_computed or _is_named_a_check(match)
-            if is_likely or (is_own and _may_be_a_check(place, match, leaves)):
+            is_computed = search.checksums.is_checksum(message.data, match.leaf)
+            is_token = match.leaf.type == "bytes" or _TOKEN.fullmatch(match.leaf.text)
+            is_named = is_token and search.is_named_a_check(leaf.name, message)
+            if is_computed or is_named or (is_own and _may_be_a_check(search, match, leaves)):
                 aim = like.beside(Sighting(message, match), runs[-2].messages, runs[-1].messages)
                 flips = _harmless_looking_flips(message, match.leaf)
                 yield _witness(place, message, leaf.path, aim, flips)
@@ -127,23 +152,17 @@ def _words_of(message: CapturedMessage, leaf: Leaf) -> Iterator[Match]:
             yield Match(word, leaf, number)
 
 
-def _is_named_a_check(match: Match) -> bool:
-    name = match.whole.name
-    looks_like_one = match.leaf.type == "bytes" or _TOKEN.fullmatch(match.leaf.text)
-    return bool(_CHECK_NAME.search(name) and looks_like_one and not _NOT_A_CHECK.search(name))
-
-
-def _may_be_a_check(place: Place, match: Match, leaves: Sequence[Leaf]) -> bool:
-    """Return whether a value looks like a digest, or is the product of the followed one."""
-    text = match.leaf.text
+def _may_be_a_check(search: _Search, match: Match, leaves: Sequence[Leaf]) -> bool:
+    """Return whether the refusal names a check or a total, and a value looks like one."""
+    place, text = search.place, match.leaf.text
     if text == place.text or _NOT_A_CHECK.search(match.whole.name) or _UUID4.fullmatch(text):
         return False
-    if _LONG_DIGEST.fullmatch(text):
-        return True
     is_unnamed = match.word is not None and place.path.startswith(match.whole.path)
-    if is_unnamed and re.fullmatch(r"[0-9a-f]{8}|[0-9a-f]{16}", text):
+    is_short_digest = is_unnamed and re.fullmatch(r"[0-9a-f]{8}|[0-9a-f]{16}", text)
+    if search.names_a_check and (is_short_digest or _LONG_DIGEST.fullmatch(text)):
         return True
-    return match.word is None and _is_product(place, match.leaf, leaves)
+    names_a_total = _ABOUT_A_TOTAL.search(search.words) is not None
+    return names_a_total and match.word is None and _is_product(place, match.leaf, leaves)
 
 
 def _is_product(place: Place, total: Leaf, leaves: Sequence[Leaf]) -> bool:
@@ -171,11 +190,9 @@ def _harmless_looking_flips(message: CapturedMessage, leaf: Leaf) -> list[int]:
 # -- in headers and binary data --------------------------------------------------------------------
 
 
-def _in_fields(
-    place: Place, message: CapturedMessage, checksums: Checksums, run: Sequence[CapturedMessage]
-) -> Iterator[Place]:
+def _in_fields(search: _Search, message: CapturedMessage) -> Iterator[Place]:
     for field in message.fields:
-        span = _checksum_in(message, field, checksums, is_own=message is place.sent)
+        span = _checksum_in(search, message, field)
         if span is None or field.number:
             continue
         start, stop = span
@@ -183,30 +200,27 @@ def _in_fields(
         offsets = [at for at in range(start, stop) if message.data[at] in b"0123456789bcde"]
         offsets = offsets[1:] or list(range(start, stop))
         bits = [8 * (at - field.at) for at in (offsets[len(offsets) // 2], offsets[0])]
-        aim = WholeFieldAim.at(message, field.name, run)
-        yield _witness(place, message, field.name, aim, list(dict.fromkeys(bits)))
+        aim = WholeFieldAim.at(message, field.name, search.runs[-1].messages)
+        yield _witness(search.place, message, field.name, aim, list(dict.fromkeys(bits)))
 
 
-def _checksum_in(
-    message: CapturedMessage, field: Field, checksums: Checksums, *, is_own: bool
-) -> tuple[int, int] | None:
+def _checksum_in(search: _Search, message: CapturedMessage, field: Field) -> tuple[int, int] | None:
     """Return the start and the end of a checksum in a field that has no decoded value for it."""
     start, stop = field.at, field.at + message.size_of(field)
     is_header = field.name.startswith(("header.", "trailer."))
-    for span in checksums.places(message.data, start, stop):
+    for span in search.checksums.places(message.data, start, stop):
         is_decoded = any(
             leaf.type != "bytes" and leaf.at <= span[0] < leaf.at + leaf.length
             for leaf in message.leaves
         )
         if is_header or not is_decoded:
             return span
-    if not is_header or not is_own:
+    if not is_header or message is not search.place.sent:
         return None
     if signature := _SIGNATURE.search(message.data, start, stop):
         return signature.end() - 16, signature.end()
-    is_named = _CHECK_NAME.search(field.name) and not _NOT_A_CHECK.search(field.name)
     tokens = [token.span() for token in _HEADER_TOKEN.finditer(message.data, start, stop)]
-    if tokens and (is_named or field.cls is FieldClass.CHECKSUM):
+    if tokens and search.is_named_a_check(field.name, message):
         return max(tokens, key=lambda span: span[1] - span[0])
     return None
 

@@ -64,8 +64,9 @@ def test_a_gap_only_voids_what_rests_on_unseen_traffic():
     """The wrong value may have left through the gap, so no hop is harmless. Holes still count."""
 
     def play(network):
-        network.post("test:web", b"19.99")
+        network.request("test:web", b"19.99")
         network.post("web:store", b"insert into invoice values (%d, 19.99)" % next(network.ids))
+        network.reply("test:web")
 
     services = Services()
     assert verdicts(play, services) == ["test web harmless", "web store unnoticed"]

@@ -230,12 +230,12 @@ def test_a_checksum_protects_a_value_through_a_database(has_copy, verdict):
 # -- witnesses -------------------------------------------------------------------------------------
 
 
-def request_hop(order, is_accepted):
+def request_hop(order, is_accepted, error=b""):
     """Return the hop of an order to an API that answers 422 unless it accepts it."""
 
     def play(network):
         got = json.loads(network.request("test:api", json.dumps(order()).encode()))
-        network.reply("test:api", status=201 if is_accepted(got) else 422)
+        network.reply("test:api", *((b"", 201) if is_accepted(got) else (error, 422)))
 
     (hop,) = recorded(play).follow("19.99")
     return hop
@@ -260,6 +260,7 @@ def test_checksums_signatures_and_totals_are_witnesses(name, function):
     hop = request_hop(
         lambda: {"price": "19.99", "count": 3, name: function("19.99")},
         lambda got: got[name] == function(got["price"]),
+        {"proof": b"bad signature", "total": b"wrong total"}.get(name, b""),
     )
     assert hop.verdict == "noticed"
     assert hop.evidence[-1].endswith(f"with a damaged check (body/{name})")
@@ -272,6 +273,9 @@ def test_checksums_signatures_and_totals_are_witnesses(name, function):
         {"sku": "a1b2c3d4"},
         {"order_id": "d41d8cd98f00b204e9800998ecf8427e"},
         {"cart": "6fa459ea0e8a4ca4894edb77e160355e"},
+        {"revision": "da39a3ee5e6b4b0d3255bfef95601890afd80709"},
+        {"etag": "d41d8cd98f00b204e9800998ecf8427e"},
+        {"count": 3, "total": "59.97"},
         {"password": "5f4dcc3b5aa765d61d8327deb882cf99"},
     ],
 )
