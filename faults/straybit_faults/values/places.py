@@ -21,6 +21,9 @@ from straybit_faults.values.tree import decode, leaves_of, values_in
 from straybit_faults.wire import FieldClass
 
 CENTS = 100
+FLOAT_ERROR = Decimal("1e-7")
+MAX_FLOAT_ERROR = Decimal("0.001")
+"""A number is still the same after it was rounded to a float of 32 bits, unless cents change."""
 PART_BYTES = 16
 """Size of the part of a long value at which a flip can be aimed."""
 
@@ -51,7 +54,8 @@ class Match(NamedTuple):
     """A place of a value: all of `whole`, or the part `leaf` of its text.
 
     `word` is the number of words before such a part, and `start` the number of bytes before
-    a part of a long value. `scale` is 100 if the place has cents, and 0.01 if the value has.
+    a part of a long value. `scale` is 100 if the place has cents, 0.01 if the value has,
+    and -1 if the place has the opposite sign.
     """
 
     leaf: Leaf
@@ -77,7 +81,7 @@ def find_equal(data: bytes, leaves: Iterable[Leaf], value: str) -> list[Match]:
                 matches.append(Match(leaf, leaf, scale=scale))
         elif leaf.type == "text":
             matches += _matches_in_text(data, leaf, list(_find_words(leaf.text, value, number)))
-    certain = [one for one in matches if one.scale == 1 or _MINOR_UNIT.search(one.leaf.name)]
+    certain = [one for one in matches if abs(one.scale) == 1 or _MINOR_UNIT.search(one.leaf.name)]
     return certain or matches
 
 
@@ -94,8 +98,12 @@ def _scale_between(number: Decimal | None, text: str) -> Decimal | None:
     other = to_decimal(text)
     if number is None or other is None:
         return None
-    if other == number:
+    is_fraction = number != number.to_integral_value()
+    is_rounded = abs(other - number) < abs(number) * FLOAT_ERROR < MAX_FLOAT_ERROR
+    if other == number or (is_fraction and is_rounded):
         return Decimal(1)
+    if is_fraction and other == -number:
+        return Decimal(-1)
     if _has_fraction(number) and not _has_fraction(other) and other == number * CENTS:
         return Decimal(CENTS)
     if _has_fraction(other) and not _has_fraction(number) and number == other * CENTS:

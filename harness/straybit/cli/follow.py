@@ -273,14 +273,14 @@ def _open_subject(options: FollowOptions) -> AbstractContextManager[ValueTracer]
 
 
 def _write_files(folder: Path, baseline: Path | None) -> RunResult:
-    """Write the reports. If way.json is the baseline, replace it only after a complete run."""
+    """Write the reports. If way.json is the baseline, replace it only after a run that passed."""
     route_file = folder / ROUTE_FILE
     if not _is_same_file(route_file, baseline):
         return rewrite(folder)
     saved = route_file.read_bytes()
     result = rewrite(folder)
     route = load_route(folder)
-    if route is None or not route.finished or not route.has_verdict:
+    if route is None or not route.finished or result.verdict is not Verdict.MET:
         route_file.write_bytes(saved)
     return result
 

@@ -135,6 +135,9 @@ def _describe_failed_suite(baseline: BaselineOutput, output: Output) -> Failure:
     if test is not None:
         what = f"{test.name} failed" if test.name else _describe_exit(output)
         return Failure(what=_with_reason(what, test.why), notices=not test.compared)
+    exception = exception_in(output.errors)
+    if is_comparison(exception):  # a check that has only warned did not end the run
+        return Failure(what=_with_reason(_describe_exit(output), gate.mask(exception)))
     failed_check = _find_failed_check(baseline, output)
     complaint = failed_check or _find_complaint(baseline, output)
     reason = _reason_to_quote(complaint, output, is_failed_check=bool(failed_check))

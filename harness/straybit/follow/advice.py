@@ -38,7 +38,9 @@ def advise(hops: Sequence[Hop]) -> list[str]:
         if sort == LOGGED_BUT_USED:
             sentences.append(f"Reject the data instead of only logging its damage. {closes}")
         elif sort:
-            first, last = _name(stretch[0].sender), _name(stretch[-1].receiver)
+            receivers = [hop.receiver for hop in stretch]
+            first = _name(stretch[0].sender)
+            last = _name(TEST if TEST in receivers else receivers[-1])
             where = "there again" if first == last else f"in {last}"
             sentences.append(
                 f"Compute a checksum in {first}, keep it with the value, "

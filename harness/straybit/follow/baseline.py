@@ -14,7 +14,7 @@ from straybit.capture.unread import Unread, unread_in
 from straybit.experiment.runner import BASELINE_RUNS
 from straybit.follow.driver import FollowDriver
 from straybit.follow.errors import TraceError
-from straybit.follow.late_work import is_work_pending, messages_with_data
+from straybit.follow.late_work import is_work_pending, messages_with, watched_values
 from straybit.follow.model import RunObservation
 from straybit.follow.route import Contents, Kind, common_contents, contents_of, kind_of
 from straybit.quoting import gate
@@ -86,15 +86,20 @@ def record_baseline(
         services.forget_finished()
 
     observations: list[RunObservation] = []
+    first = None
     for _ in range(BASELINE_RUNS):
         run = driver.observe()
         if run.failure is not None:
             raise FailingTestError(gate.quote(run.failure.what))
         # Without containers, only the command's own links are seen, and they end with it.
-        if services is not None and observations:
-            run = _await_usual_work(driver, run, observations[0], late_s)
-        elif services is not None:
-            run = _await_any_work(driver, run, late_s)
+        if services is not None:
+            watch = _Watch(run)
+            if first is None:
+                _await_any_work(driver, watch, late_s)
+                first = watch
+            else:
+                _await_usual_work(driver, watch, first, late_s)
+            run = watch.run
         observations.append(run)
     if not any(run.messages for run in observations):
         raise TraceError("No message passed through a proxy. Use a test that calls the services.")
@@ -106,47 +111,51 @@ def record_baseline(
     )
 
 
-def _await_any_work(driver: FollowDriver, run: RunObservation, late_s: float) -> RunObservation:
+def _await_any_work(driver: FollowDriver, watch: _Watch, late_s: float) -> None:
     """Watch the application until the test's data has stopped reaching new kinds of messages."""
     quiet_waits = 0
     for _ in range(MAX_LATE_STEPS):
-        known = _kinds_with_data(run)
-        run = _extend(driver, run, late_s)
-        quiet_waits = quiet_waits + 1 if _kinds_with_data(run) <= known else 0
-        is_pending = is_work_pending(messages_with_data(run.messages))
-        if quiet_waits >= (PENDING_FACTOR if is_pending else 1):
+        known = watch.kinds
+        watch.extend(driver, late_s)
+        quiet_waits = quiet_waits + 1 if watch.kinds <= known else 0
+        if quiet_waits >= (PENDING_FACTOR if is_work_pending(watch.with_data) else 1):
             break
-    return run
 
 
-def _await_usual_work(
-    driver: FollowDriver, run: RunObservation, first: RunObservation, late_s: float
-) -> RunObservation:
+def _await_usual_work(driver: FollowDriver, watch: _Watch, first: _Watch, late_s: float) -> None:
     """Watch the application until the data has taken the same steps as in the first run.
 
     A step that only the first run takes, such as filling a cache, costs the whole wait.
     """
-    steps = [sent for sent in messages_with_data(first.messages) if TEST not in ends_of(sent)]
+    steps = [sent for sent in first.with_data if TEST not in ends_of(sent)]
     if not steps:
-        return run
+        return
     expected = set(map(kind_of, steps))
     limit_s = steps[-1].at - steps[0].at + late_s
     for _ in range(CHECKS_PER_WAIT):
-        if expected <= _kinds_with_data(run):
+        if expected <= watch.kinds:
             break
-        run = _extend(driver, run, limit_s / CHECKS_PER_WAIT)
-    return run
+        watch.extend(driver, limit_s / CHECKS_PER_WAIT)
 
 
-def _kinds_with_data(run: RunObservation) -> set[Kind]:
-    return set(map(kind_of, messages_with_data(run.messages)))
+class _Watch:
+    """A baseline run that may still grow. `with_data` has its messages with the test's values."""
 
+    def __init__(self, run: RunObservation) -> None:
+        self.run = run
+        self._values = watched_values(run.capture)
+        self.with_data = messages_with(self._values, run.messages)
 
-def _extend(driver: FollowDriver, run: RunObservation, duration_s: float) -> RunObservation:
-    """Return a run with the messages of the next `duration_s` seconds, and the states then."""
-    messages = run.messages + _listen(driver, duration_s)
-    capture = msgspec.structs.replace(run.capture, messages=messages)
-    return replace(run, capture=capture, states=driver.read_states())
+    @property
+    def kinds(self) -> set[Kind]:
+        return set(map(kind_of, self.with_data))
+
+    def extend(self, driver: FollowDriver, duration_s: float) -> None:
+        """Add the messages of the next `duration_s` seconds, and read the states again."""
+        late = _listen(driver, duration_s)
+        self.with_data += messages_with(self._values, late)
+        capture = msgspec.structs.replace(self.run.capture, messages=self.run.messages + late)
+        self.run = replace(self.run, capture=capture, states=driver.read_states())
 
 
 def _listen(driver: FollowDriver, duration_s: float) -> tuple[CapturedMessage, ...]:

@@ -58,4 +58,5 @@ def _successors(hop: Hop, before: Route, now: Route) -> list[Hop]:
     old_messages = {other.message for other in before.hops if other.ends == hop.ends}
     renamed = [other for other in parallel if other.message not in old_messages]
     same_field = [other for other in same if hop.field and other.field == hop.field]
-    return same_field or same or renamed
+    same_request = [other for other in same_field if hop.during and other.during == hop.during]
+    return same_request or same_field or same or renamed

@@ -12,7 +12,11 @@ from straybit.capture.messages import CapturedMessage, is_setup
 from straybit.capture.recording import generalise
 from straybit.capture.unread import UNKNOWN_WIRE
 from straybit.experiment.wire_evidence import error_in
+from straybit.targets.compose.traffic import link_ends
 from straybit_faults.wire import Direction
+
+MAX_OPEN_REQUESTS = 8
+"""Number of requests that a service is assumed to answer at the same time."""
 
 _DATABASES = frozenset({"postgres", "mysql", "mongodb", "resp", "memcached"})
 
@@ -21,9 +25,11 @@ _READS = re.compile(
     r"|[hm]?gets?|h?scan|hmget|hgetall|hexists|z(?:rev)?range\w*|zscore",
     re.IGNORECASE,
 )
+_REMOVALS = re.compile(r"[lsz]rem|[hx]?del|unlink|xack", re.IGNORECASE)
 _HAND_OVERS = re.compile(r"[lr]pushx?|s?publish|xadd|notify", re.IGNORECASE)
 """Commands that give a value to another client of the database."""
 
+_PAGE_ASSET = re.compile(r"GET [^?]*\.(?:m?js|css|woff2?|ttf|otf|eot|(?:js|css)\.map)(?:\?|$)")
 _DEAD_LETTERS = re.compile(
     r"dead|dlq|dlx|reject|fail|error|invalid|quarantin|poison|corrupt|damaged|\bbad|parked", re.I
 )
@@ -56,6 +62,11 @@ def is_lookup(message: CapturedMessage) -> bool:
     return message.direction is Direction.UP and _READS.fullmatch(verb_of(message)) is not None
 
 
+def is_removal(message: CapturedMessage) -> bool:
+    """Return whether a request names data only to remove it, as a consumer does with a job."""
+    return is_to_database(message) and _REMOVALS.fullmatch(verb_of(message)) is not None
+
+
 def is_to_database(message: CapturedMessage) -> bool:
     """Return whether a message is a request to a database."""
     return message.direction is Direction.UP and message.wire in _DATABASES
@@ -70,7 +81,13 @@ def is_hand_over(message: CapturedMessage) -> bool:
 
 def is_lasting_write(message: CapturedMessage) -> bool:
     """Return whether a request stores data in a database, where it stays after it was read."""
-    return is_to_database(message) and not is_lookup(message) and not is_hand_over(message)
+    is_passing = is_lookup(message) or is_hand_over(message) or is_removal(message)
+    return is_to_database(message) and not is_passing
+
+
+def is_page_asset(message: CapturedMessage) -> bool:
+    """Return whether a message asks for a script, a style sheet or a font, or delivers one."""
+    return _PAGE_ASSET.match(message.identity) is not None
 
 
 def is_dead_letter(message: CapturedMessage) -> bool:
@@ -101,15 +118,36 @@ def _later_on_connection(
             yield message
 
 
+def request_behind(message: CapturedMessage, run: Sequence[CapturedMessage]) -> str:
+    """Return the request that the caller of a message's link was answering then, or ""."""
+    caller, _ = link_ends(message.link)
+    requests = [
+        request
+        for request in run
+        if request.direction is Direction.UP
+        and request.at < message.at
+        and link_ends(request.link)[1] == caller
+    ]
+    for request in reversed(requests[-MAX_OPEN_REQUESTS:]):
+        if any(reply.at > message.at for reply in replies_to(request, run)):
+            return generalise(request.identity)
+    return ""
+
+
 def is_rolled_back(request: CapturedMessage, run: Sequence[CapturedMessage]) -> bool:
     """Return whether the transaction of a request was undone, or could not be committed."""
     for message in _later_on_connection(request, run):
         verb = verb_of(message).upper()
-        if message.direction is Direction.UP and verb == "ROLLBACK":
+        if message.direction is Direction.UP and verb == "ROLLBACK" and not _is_partial(message):
             return True
         if message.direction is Direction.UP and verb == "COMMIT":
             return any(map(error_in, replies_to(message, run)))
     return False
+
+
+def _is_partial(rollback: CapturedMessage) -> bool:
+    """Return whether a rollback only goes back to a savepoint."""
+    return re.search(rb"(?i)rollback\s+(?:work\s+)?to\b", rollback.data) is not None
 
 
 def refusal_in(message: CapturedMessage) -> str:

@@ -9,7 +9,13 @@ from collections.abc import Collection, Iterator
 from itertools import chain
 
 from straybit.capture.unread import UNKNOWN_WIRE
-from straybit.follow.conversation import is_lasting_write, is_lookup, is_to_database, verb_of
+from straybit.follow.conversation import (
+    is_lasting_write,
+    is_lookup,
+    is_removal,
+    is_to_database,
+    verb_of,
+)
 from straybit.follow.findings import FlipFindings
 from straybit.follow.route import kind_of, sender_of
 from straybit.follow.shapes import Trait
@@ -59,7 +65,7 @@ def _routine_complaints(flip: FlipFindings) -> Iterator[str]:
 def _missing_proofs(flip: FlipFindings) -> Iterator[str]:
     """Yield the ways in which the run differed from one in which the right value went on."""
     trail, message = flip.trail, flip.finder.flipped
-    if is_to_database(message) and is_lookup(message):
+    if is_removal(message) or (is_to_database(message) and is_lookup(message)):
         yield "the value only selects data here"
     if trail.missing or Fate.STOPPED in trail.states.values():
         if not flip.finder.wrong:
@@ -138,7 +144,8 @@ def _leaks(flip: FlipFindings, *, among_requests: bool) -> Iterator[str]:
     folded = finder.wrong.casefold() if len(finder.wrong) >= MIN_DISTINCTIVE_LENGTH else ""
     for message in flip.run.messages:
         sender, receiver = ends_of(message)
-        is_request = message.direction is Direction.UP and message.at > finder.flipped.at
+        is_later = message.at > finder.flipped.at
+        is_request = message.direction is Direction.UP and is_later and not is_removal(message)
         if not is_request or sender not in holders or any(message is one for one in carrying):
             continue
         is_dark = message.kind in about_wire(message.wire).opaque or message.wire == UNKNOWN_WIRE

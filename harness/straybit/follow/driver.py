@@ -5,10 +5,13 @@ from __future__ import annotations
 import math
 import time
 
+import msgspec
+
 from straybit.capture.messages import Capture, CapturedMessage
 from straybit.experiment.model import Probe
 from straybit.experiment.rerun import RerunDriver
 from straybit.experiment.runner import OutOfTimeError, Runner
+from straybit.follow.conversation import is_page_asset
 from straybit.follow.model import Action, RunObservation, Step
 from straybit.follow.places import Place
 from straybit.follow.route import Kind, kind_of
@@ -38,6 +41,9 @@ class FollowNetwork:
     def exchange(self, since: float = 0.0) -> Capture:
         """Return all traffic since the last call. The driver drains the links before each run."""
         capture = self._traffic.exchange()
+        # A browser loads megabytes of these in each run, and they have every word and number.
+        messages = tuple(message for message in capture.messages if not is_page_asset(message))
+        capture = msgspec.structs.replace(capture, messages=messages)
         self._latest |= dict.fromkeys(map(kind_of, capture.messages), capture.messages)
         return capture
 

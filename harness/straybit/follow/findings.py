@@ -10,7 +10,7 @@ from dataclasses import dataclass, field, replace
 
 from straybit.capture.messages import CapturedMessage
 from straybit.capture.recording import generalise
-from straybit.follow.conversation import refusal_in, replies_to, status_of
+from straybit.follow.conversation import is_removal, refusal_in, replies_to, status_of
 from straybit.follow.history import RunHistory
 from straybit.follow.model import RunObservation, Step
 from straybit.follow.places import UNKNOWN, Place
@@ -120,7 +120,7 @@ def examine(
         wrong=wrong,
     )
     later = [sent for sent in run.messages if sent.at > flipped.at and not refusal_in(sent)]
-    others = [sent for sent in later if kind_of(sent) != place.kind]
+    others = [sent for sent in later if kind_of(sent) != place.kind and not is_removal(sent)]
     same_hop = [sent for sent in later if kind_of(sent) == place.kind]
     history.learn_amount(right)
     history.learn_amount(wrong)
@@ -183,11 +183,13 @@ def _wrong_value(
     is_unknown = became in (CHANGED_BYTE, DAMAGED) or place.spelling == UNKNOWN
     if is_unknown:
         return became, ""
-    shown = f"{became} instead of {was}" if isinstance(place.value, VaryingValue) else became
-    if receipt.before == receipt.after:  # a control
-        return shown, ""
     is_part = bool(was) and number is None
-    return shown, right.replace(was, became, 1) if is_part else became
+    wrong = right.replace(was, became, 1) if is_part else became
+    shown = became
+    if isinstance(place.value, VaryingValue):
+        shown = f"{wrong} instead of {right if is_part else was}"
+    is_control = receipt.before == receipt.after
+    return shown, "" if is_control else wrong
 
 
 # -- shapes ----------------------------------------------------------------------------------------

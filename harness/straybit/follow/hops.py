@@ -74,6 +74,7 @@ class Hop(msgspec.Struct, frozen=True, kw_only=True):
     `reason` explains the verdict, and `evidence` lists what was seen after one of the flips.
     `noticed_by` has the service and its complaint, or the reason for having no verdict.
     `field` is the path of the value in the message, if it is known, and `spelling` its encoding.
+    `during` names the request that caused the message, if another one causes the same.
     `finished` is False if the run ended before the hop had all its flips.
     `excerpt` shows the value in its message.
     `repeat` is the command that repeats the hop, by passing its `id` to `--repeat`.
@@ -94,6 +95,7 @@ class Hop(msgspec.Struct, frozen=True, kw_only=True):
     finished: bool = True
     id: str = ""
     field: str = ""
+    during: str = ""
     reason: str = ""
     evidence: tuple[str, ...] = ()
     excerpt: MarkedText | None = None

@@ -76,8 +76,8 @@ class HopJudge:
 
     def __call__(self, probe: Probe[Step]) -> Steps[HopResult]:
         """Return the worst verdict on the places of the value on the probe's hop."""
-        key = probe.fault.place.key
-        places = [place for place in probe.fault.route if place.key == key]
+        key = probe.fault.place.hop
+        places = [place for place in probe.fault.route if place.hop == key]
         hops: list[Hop] = []
         receipts: list[Receipt] = []
         for place in places:

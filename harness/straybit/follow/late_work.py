@@ -23,10 +23,13 @@ SPARE_S = 0.5
 """A run waits `DELAY_FACTOR` times as long as late work took in baseline runs, plus this."""
 
 
-def messages_with_data(run: Sequence[CapturedMessage]) -> list[CapturedMessage]:
-    """Return the messages of a run that carry one of the test's values."""
-    capture = Capture(tuple(run))
-    values = values_of([capture, capture])[:MAX_WATCHED_VALUES]
+def watched_values(run: Capture) -> list[str]:
+    """Return the best of the test's values, as they are in this run."""
+    return values_of([run, run])[:MAX_WATCHED_VALUES]
+
+
+def messages_with(values: Sequence[str], run: Sequence[CapturedMessage]) -> list[CapturedMessage]:
+    """Return the messages of a run that carry one of the values."""
     return [message for message in run if any(carries(message, value) for value in values)]
 
 

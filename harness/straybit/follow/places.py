@@ -20,7 +20,7 @@ from straybit.follow.aims import (
     WholeFieldAim,
     choose_aims,
 )
-from straybit.follow.conversation import is_lookup, replies_to, verb_of
+from straybit.follow.conversation import is_lookup, replies_to, request_behind, verb_of
 from straybit.follow.route import Kind, holds_data, kind_of
 from straybit.follow.spelling import Excerpt, Spelling, find_value, plausible_flips
 from straybit.follow.value import (
@@ -47,8 +47,11 @@ MAX_HOPS_PER_KIND = 6
 UNKNOWN = "in another form"
 """The name of the spelling of a value that cannot be read, such as an encrypted one."""
 
-HopKey = tuple[Kind, str]
+PlaceKey = tuple[Kind, str]
 """A kind of message, and the value's path in it. The path is empty if it is unknown."""
+
+HopKey = tuple[Kind, str, str]
+"""The same, and `Place.during`."""
 
 
 class Place(msgspec.Struct, frozen=True, kw_only=True):
@@ -59,6 +62,7 @@ class Place(msgspec.Struct, frozen=True, kw_only=True):
     `spelling` names the encoding. `scale` is as in `Match`.
     `span` has the start and the end of the bytes that hold the value, and `row` its list item.
     `copies` is the number of places on this hop, of which only the first few are tried.
+    `during` names the request that caused the message, if different requests cause such messages.
     `is_last` means that no later message on this hop has the value.
     `is_regular` is false if a run may lack this place for reasons other than a flip.
     """
@@ -75,6 +79,7 @@ class Place(msgspec.Struct, frozen=True, kw_only=True):
     row: tuple[int, ...] = ()
     copies: int = 1
     is_last: bool = True
+    during: str = ""
     is_regular: bool = True
     obstacle: str = "no flip leaves a plausible value"
 
@@ -84,9 +89,14 @@ class Place(msgspec.Struct, frozen=True, kw_only=True):
         return kind_of(self.sent)
 
     @property
-    def key(self) -> HopKey:
-        """Identifies the hop."""
+    def key(self) -> PlaceKey:
+        """Identifies the places with this path in other runs."""
         return self.kind, self.path
+
+    @property
+    def hop(self) -> HopKey:
+        """Identifies the hop."""
+        return self.kind, self.path, self.during
 
     @property
     def sender(self) -> str:
@@ -103,7 +113,8 @@ class Place(msgspec.Struct, frozen=True, kw_only=True):
         number = to_decimal(text)
         if number is None or self.scale == 1:
             return text
-        return str(number.scaleb(-self.scale.adjusted()))
+        unsigned = number.scaleb(-self.scale.adjusted())
+        return str(-unsigned if self.scale < 0 else unsigned)
 
 
 def find_places(
@@ -130,8 +141,8 @@ def find_places(
     others = [sent for sent in wanted if kind_of(sent) not in with_leaves]
     places += _places_by_spelling(value, text, messages, others, by_path=by_path)
     # Sort the hops by time, but keep the most important place of each hop first.
-    times = {place.key: place.sent.at for place in reversed(places)}
-    places.sort(key=lambda place: times[place.key])
+    times = {place.hop: place.sent.at for place in reversed(places)}
+    places.sort(key=lambda place: times[place.hop])
 
     logins = Conversations(runs)
     is_amount = to_decimal(text) is not None and not text.isdigit()
@@ -170,20 +181,34 @@ def _places_in_leaves(
         if is_coincidence:
             continue
         hops_of_kind[key[0]] += 1
-        aims = list(
-            choose_aims(
-                RunSightings(earlier_messages, earlier.get(key, ())),
-                RunSightings(runs[-1].messages, _unless_refused(sightings, runs[-1].messages)),
-                equals=text if is_constant_text else None,
-            )
+        aims = choose_aims(
+            RunSightings(earlier_messages, earlier.get(key, ())),
+            RunSightings(runs[-1].messages, _unless_refused(sightings, runs[-1].messages)),
+            equals=text if is_constant_text else None,
         )
-        for sighting, aim in aims[:MAX_PLACES_PER_HOP]:
-            place = _place_in_leaf(value, text, sighting, aim, copies=len(aims))
-            if sighting.message is not sightings[-1].message:
-                place = msgspec.structs.replace(place, is_last=False)
-            if hops_of_kind[key[0]] > MAX_HOPS_PER_KIND:
-                place = _without_flips(place, f"only {MAX_HOPS_PER_KIND} fields were tried")
-            yield place
+        for during, copies in _by_request(aims, runs[-1].messages).items():
+            for sighting, aim in copies[:MAX_PLACES_PER_HOP]:
+                place = msgspec.structs.replace(
+                    _place_in_leaf(value, text, sighting, aim),
+                    during=during,
+                    copies=len(copies),
+                    is_last=sighting.message is sightings[-1].message,
+                )
+                if hops_of_kind[key[0]] > MAX_HOPS_PER_KIND:
+                    place = _without_flips(place, f"only {MAX_HOPS_PER_KIND} fields were tried")
+                yield place
+
+
+def _by_request(
+    aims: Iterable[tuple[Sighting, LeafAim]], run: Sequence[CapturedMessage]
+) -> dict[str, list[tuple[Sighting, LeafAim]]]:
+    """Group places by the request that caused them: a table is read for more than one purpose."""
+    groups = defaultdict(list)
+    for sighting, aim in aims:
+        groups[request_behind(sighting.message, run)].append((sighting, aim))
+    if len(groups) == 1:
+        return {"": groups.popitem()[1]}
+    return groups
 
 
 def _unless_refused(
@@ -200,17 +225,15 @@ def _unless_refused(
 
 def _sightings(
     text: str | None, messages: Iterable[CapturedMessage]
-) -> dict[HopKey, list[Sighting]]:
-    sightings: dict[HopKey, list[Sighting]] = defaultdict(list)
+) -> dict[PlaceKey, list[Sighting]]:
+    sightings: dict[PlaceKey, list[Sighting]] = defaultdict(list)
     for message in messages:
         for match in find_matches(text, message) if text else ():
             sightings[kind_of(message), match.whole.path].append(Sighting(message, match))
     return sightings
 
 
-def _place_in_leaf(
-    value: str, text: str, sighting: Sighting, aim: LeafAim, *, copies: int
-) -> Place:
+def _place_in_leaf(value: str, text: str, sighting: Sighting, aim: LeafAim) -> Place:
     message, match = sighting
     flips = ranked_flips(message, match.leaf)
     # Count the small changes from the end, because another run's value has more or fewer flips.
@@ -227,7 +250,6 @@ def _place_in_leaf(
         scale=match.scale,
         span=(match.leaf.at, match.leaf.at + match.leaf.length),
         row=match.whole.row,
-        copies=copies,
     )
 
 

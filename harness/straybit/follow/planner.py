@@ -76,7 +76,7 @@ class HopPlanner:
         for key in readable:
             yield self._probe(key)
 
-        known_kinds = {kind for kind, _ in readable}
+        known_kinds = {kind for kind, _, _ in readable}
         changes = list(so_far[-1].changes.items())
         for kind, (now, was) in changes[: max(0, MAX_HOPS - len(readable))]:
             if kind in known_kinds:
@@ -85,8 +85,8 @@ class HopPlanner:
             if place is None:
                 continue
             self._add(place)
-            yield self._probe(place.key)
-            if self._ids[place.key] == self._only:
+            yield self._probe(place.hop)
+            if self._ids[place.hop] == self._only:
                 return
         if self._only is not None:
             raise TraceError(
@@ -114,7 +114,11 @@ class HopPlanner:
                 hop = hop_of(place.kind, self._value, place.spelling, unseen=why_untried)
                 hop = msgspec.structs.replace(hop, finished=False)
             hop = msgspec.structs.replace(
-                hop, id=self._ids[key], field=gate.quote(place.path), excerpt=mark_value(place)
+                hop,
+                id=self._ids[key],
+                field=gate.quote(place.path),
+                during=gate.quote(place.during),
+                excerpt=mark_value(place),
             )
             timed.append((place.sent.at, hop))
         for message in find_encrypted(self._baseline.messages, self._places):
@@ -133,9 +137,9 @@ class HopPlanner:
 
     def _add(self, place: Place) -> None:
         self._places.append(place)
-        if place.key not in self._first_places:
-            self._first_places[place.key] = place
-            self._ids[place.key] = self._new_id(place)
+        if place.hop not in self._first_places:
+            self._first_places[place.hop] = place
+            self._ids[place.hop] = self._new_id(place)
 
     def _new_id(self, place: Place) -> str:
         """Return an id that is the same in the next run, even with other ports and tokens."""

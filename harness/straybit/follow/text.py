@@ -133,16 +133,22 @@ def label_of(hop: Hop, route: Route) -> str:
 
     Add the field if the message has the value twice, and the encoding unless it is plain text.
     """
-    label = hop.message
-    if len(label) > MAX_LABEL_LENGTH:
-        label = label[: MAX_LABEL_LENGTH - len("...")] + "..."
+    label = _shorten(hop.message)
     twins = [
         other for other in route.hops if (other.ends, other.message) == (hop.ends, hop.message)
     ]
     details = [hop.field] if any(other.field != hop.field for other in twins) else []
+    if hop.during:
+        details.append(f"for {_shorten(hop.during)}")
     if hop.spelling not in ("text", ""):
         details.append(hop.spelling)
     return f"{label} ({', '.join(details)})" if details else label
+
+
+def _shorten(message: str) -> str:
+    if len(message) <= MAX_LABEL_LENGTH:
+        return message
+    return message[: MAX_LABEL_LENGTH - len("...")] + "..."
 
 
 def describe_hop(hop: Hop) -> str:

@@ -122,10 +122,10 @@ class ValueTracer:
         flips: Counter[HopKey] = Counter()
 
         def show_progress(place: Place) -> None:
-            flips[place.key] += 1
-            number, count = planner.position_of(place.key)
+            flips[place.hop] += 1
+            number, count = planner.position_of(place.hop)
             ends = f"{place.sender} -> {place.receiver}"
-            listener.progressed(f"hop {number} of {count}, {ends}: flip {flips[place.key]}")
+            listener.progressed(f"hop {number} of {count}, {ends}: flip {flips[place.hop]}")
 
         judge = HopJudge(
             self.baseline,

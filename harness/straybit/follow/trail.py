@@ -20,6 +20,7 @@ from straybit.follow.conversation import (
     is_dead_letter,
     is_lasting_write,
     is_lookup,
+    is_removal,
     is_rolled_back,
     is_to_database,
     refusal_in,
@@ -30,7 +31,7 @@ from straybit.follow.conversation import (
 from straybit.follow.history import RunHistory
 from straybit.follow.model import RunObservation
 from straybit.follow.onward import OnwardPlaces
-from straybit.follow.places import UNKNOWN, HopKey, Place
+from straybit.follow.places import UNKNOWN, Place, PlaceKey
 from straybit.follow.route import Kind, kind_of
 from straybit.follow.value import (
     MIN_DISTINCTIVE_LENGTH,
@@ -186,20 +187,20 @@ class TrailFinder:
 
     def _is_downstream(self, place: Place) -> bool:
         is_later = place.sent.at > self.place.sent.at and place.key != self.place.key
-        return is_later and place.spelling != UNKNOWN
+        return is_later and place.spelling != UNKNOWN and not is_removal(place.sent)
 
     # -- the wrong value ---------------------------------------------------------------------------
 
     def _with_wrong_value(
         self, messages: Sequence[CapturedMessage], run: RunObservation, *, is_fresh: bool
-    ) -> Iterator[tuple[HopKey, CapturedMessage, bool]]:
+    ) -> Iterator[tuple[PlaceKey, CapturedMessage, bool]]:
         """Yield the key of each place that has the wrong value, its message, and `is_packed`."""
         if not self.wrong:
             return
         found = [
             (key, message, is_packed)
             for message in messages
-            if not is_setup(message) and not error_in(message)
+            if not (is_setup(message) or error_in(message) or is_removal(message))
             for key, is_packed in dict(self._keys_in(message)).items()
         ]
         if is_fresh:
@@ -212,7 +213,7 @@ class TrailFinder:
             if now[key] > before[key]:
                 yield key, message, is_packed
 
-    def _keys_in(self, message: CapturedMessage) -> Iterator[tuple[HopKey, bool]]:
+    def _keys_in(self, message: CapturedMessage) -> Iterator[tuple[PlaceKey, bool]]:
         kind = self._kind_of(message)
         for match in find_matches(self.wrong, message):
             is_packed = any(is_compression(step.layer) for step in match.leaf.steps)
@@ -225,10 +226,10 @@ class TrailFinder:
         identity = message.identity.replace(self.wrong, self.right)
         return message.link, message.direction, message.kind, generalise(identity)
 
-    def _count_per_answer(self, messages: Iterable[CapturedMessage]) -> Counter[HopKey]:
+    def _count_per_answer(self, messages: Iterable[CapturedMessage]) -> Counter[PlaceKey]:
         """Count the places of the wrong value. Of several answers, take the fullest."""
         requests: Counter[tuple[str, int]] = Counter()
-        counts: dict[object, Counter[HopKey]] = defaultdict(Counter)
+        counts: dict[object, Counter[PlaceKey]] = defaultdict(Counter)
         for message in messages:
             connection = (message.link, message.connection)
             answer: object = (connection, requests[connection])
@@ -236,14 +237,14 @@ class TrailFinder:
                 requests[connection] += 1
                 answer = None
             counts[answer].update(key for key, _ in self._keys_in(message))
-        highest: Counter[HopKey] = Counter()
+        highest: Counter[PlaceKey] = Counter()
         for count in counts.values():
             highest |= count
         return highest
 
     def _carriers(
         self,
-        found: Iterable[tuple[HopKey, CapturedMessage, bool]],
+        found: Iterable[tuple[PlaceKey, CapturedMessage, bool]],
         right: Sequence[Place],
         run: RunObservation,
     ) -> Iterator[Carrier]:
@@ -254,7 +255,7 @@ class TrailFinder:
             if place is not None or (is_distinctive and not refusal_in(message)):
                 yield self._carrier(message, place, is_packed, right, run)
 
-    def _place_with(self, key: HopKey) -> Place | None:
+    def _place_with(self, key: PlaceKey) -> Place | None:
         """Return a place on the hop with this key; if possible, one after the flipped message."""
         places = [place for place in self.route if place.key == key]
         later = [place for place in places if place.sent.at > self.place.sent.at]
@@ -289,7 +290,7 @@ class TrailFinder:
             is_kept = not is_rolled_back(message, run) and not _is_overwritten(message, right)
             return f"{receiver} acknowledged the write" if replies and is_kept else ""
 
-        is_query = is_to_database(message) and is_lookup(message)
+        is_query = is_removal(message) or (is_to_database(message) and is_lookup(message))
         is_echoed = bool(self.wrong) and any(carries(reply, self.wrong) for reply in replies)
         if not is_query and place is not None and self._goes_on(place, is_echoed=is_echoed):
             return ""
@@ -298,7 +299,7 @@ class TrailFinder:
         # The route ends here, so only the answer to the flipped message itself can tell.
         usual_replies = replies_to(self.place.sent, self.history.baseline.messages)
         is_acknowledged = bool(replies) and status_of(replies) == status_of(usual_replies)
-        is_stored = is_acknowledged and not is_lookup(message)
+        is_stored = is_acknowledged and not is_query and not is_lookup(message)
         return f"{receiver} acknowledged the write" if is_stored else ""
 
     def _goes_on(self, place: Place, *, is_echoed: bool) -> bool:

@@ -237,7 +237,8 @@ def _way_to(service: str, carriers: Sequence[Carrier]) -> set[Carrier]:
     way -= {one for one in way if _is_echo(one, carriers)}
     for carrier in reversed(carriers):
         onward = [other.message for other in way if other.sender == carrier.receiver]
-        if not onward or carrier.sender == service:
+        has_passed_it_on = carrier.sender == service and carrier is not carriers[0]
+        if not onward or has_passed_it_on:
             continue
         arrivals = [one for one in carriers if one.receiver == carrier.receiver]
         if is_to_database(carrier.message) and len(arrivals) > 1:

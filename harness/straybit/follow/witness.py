@@ -25,6 +25,7 @@ from straybit.capture.checksums import Checksums
 from straybit.capture.messages import Capture, CapturedMessage, is_setup
 from straybit.follow.aims import LeafAim, Sighting, WholeFieldAim
 from straybit.follow.places import Place
+from straybit.follow.value import carries
 from straybit_faults.values import Leaf, ranked_flips
 from straybit_faults.values.flips import to_decimal
 from straybit_faults.values.places import Match, word_of
@@ -93,7 +94,10 @@ def find_witnesses(place: Place, runs: Sequence[Capture], words: str) -> list[Pl
     same_way = [
         message
         for message in runs[-1].messages
-        if (message.link, message.direction) == stream and not is_setup(message)
+        if (message.link, message.direction) == stream
+        and not is_setup(message)
+        # The checksum of another copy says nothing about this one.
+        and (message is place.sent or not carries(message, place.text))
     ]
     same_way.sort(key=lambda sent: (sent is not place.sent, abs(sent.at - place.sent.at)))
     witnesses: list[Place] = []
