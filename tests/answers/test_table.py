@@ -18,9 +18,6 @@ from pathlib import Path
 
 import pytest
 
-# `follow` has no option that shortens its wait for a test that hangs.
-pytestmark = [pytest.mark.slow, pytest.mark.timeout(400)]
-
 # The columns:
 #   pytest   pytest --straybit-check
 #   command  straybit check -- CLIENT
@@ -32,7 +29,8 @@ pytestmark = [pytest.mark.slow, pytest.mark.timeout(400)]
 #   checksum       `tests` can't look into the client, so its real check is unclear.
 #   business_rule  `trial` gives a rule the same verdict as a checksum.
 #   silent_drop    No wrong price arrives. Only `pytest` sees that, and only in its own process.
-#                  `follow` has no verdict. For the others, a missing price is a wrong one.
+#                  `follow` has no verdict. Nor has `tests` on the reply, because the test also
+#                  fails if only the checksum is wrong. Otherwise, a missing price is a wrong one.
 TABLE = """
 guard          message  pytest     command    tests      follow     trial
 no_check       request  through    through    through    test       SILENT
@@ -44,12 +42,16 @@ business_rule  reply    unclear    unclear    unclear    unseen     DETECTED
 range_check    request  through    through    through    test       SILENT
 range_check    reply    through    through    through    test       SILENT
 silent_drop    request  through    through    through    unseen     SILENT
-silent_drop    reply    protected  through    through    unseen     SILENT
+silent_drop    reply    protected  through    unclear    unseen     SILENT
 hang           request  unclear    unclear    unclear    unseen     HANG
 hang           reply    unclear    unclear    unclear    unseen     HANG
 quoting_log    request  through    through    through    test       SILENT
 quoting_log    reply    through    through    through    test       SILENT
 """
+
+PROTECTED = {"protected", "noticed"}
+UNPROTECTED = {"through", "test", "unnoticed"}
+NO_VERDICT = {"unclear", "unseen"}
 
 SHOP = Path(__file__).with_name("shop")
 STRAYBIT = str(Path(sys.executable).with_name("straybit"))
@@ -150,13 +152,19 @@ class Shop:
         return json.loads((self.folder / "out" / name).read_text())
 
 
+def rows():
+    """Yield the guard, the message and each command's verdict, for each row of the table."""
+    header, *lines = (line.split() for line in TABLE.strip().splitlines())
+    commands = header[2:]
+    for guard, message, *verdicts in lines:
+        yield guard, message, dict(zip(commands, verdicts, strict=True))
+
+
 def cases():
     """Return each guard and command, with the verdicts that the table has for them."""
-    header, *rows = (line.split() for line in TABLE.strip().splitlines())
-    commands = header[2:]
     expected = {}
-    for guard, message, *verdicts in rows:
-        for command, verdict in zip(commands, verdicts, strict=True):
+    for guard, message, verdicts in rows():
+        for command, verdict in verdicts.items():
             expected.setdefault((guard, command), {})[message] = verdict
     return [
         pytest.param(guard, command, verdicts, id=f"{guard}-{command}")
@@ -182,8 +190,18 @@ def shop(guard, tmp_path):
             store.kill()
 
 
+@pytest.mark.slow
+@pytest.mark.timeout(400)  # `follow` has no option that shortens its wait for a test that hangs
 @pytest.mark.parametrize(("guard", "command", "expected"), cases())
 def test_each_command_gives_the_verdicts_of_the_table(shop, command, expected):
     """No verdict on the shop changes unless the table changes with it."""
     judge = getattr(shop, f"judge_{command}")
     assert judge() == expected
+
+
+def test_the_commands_that_judge_a_test_never_contradict_each_other():
+    """If one of them calls a price protected, none says that it lets damage through."""
+    for guard, message, by_command in rows():
+        verdicts = {by_command[command] for command in ("pytest", "tests", "follow")}
+        verdicts -= NO_VERDICT
+        assert verdicts <= PROTECTED or verdicts <= UNPROTECTED, f"{guard} {message}"

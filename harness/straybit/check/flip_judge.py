@@ -23,7 +23,13 @@ from straybit.check.tracing.explain import (
     is_unread,
     may_have_used_damage,
 )
-from straybit.check.witness import WITNESSED, reaction_of, witness_of
+from straybit.check.witness import (
+    POSSIBLE_CHECK,
+    WITNESSED,
+    may_be_dropped,
+    reaction_of,
+    witness_of,
+)
 from straybit.experiment.confirm import happens_again, untainted
 from straybit.experiment.model import Attempts, Probe
 from straybit.report.values import ChangedValue, decoded_change
@@ -44,8 +50,8 @@ class FlipJudge:
         self._confirms = confirms
         self._explanations: dict[tuple[object, ...], Explanation] = {}
         """Cached explanations of earlier flips, keyed by test, value and test result."""
-        self._witnessed: dict[PlannedFlip, tuple[object, ...] | None] = {}
-        """The reaction to each witness; None if it was not delivered."""
+        self._witnessed: dict[PlannedFlip, SubjectRun] = {}
+        """The run with each witness."""
 
     def __call__(self, probe: Probe[TracedFlip]) -> Attempts[TracedFlip, SubjectRun, Repetition]:
         """See Judge."""
@@ -93,6 +99,10 @@ class FlipJudge:
         completed = self._complete_from_outside(flip, run)
         if result_of(completed.evidence) is FlipResult.NOTICED and not completed.evidence.by_check:
             return (yield from self._explain_refusal(probe, completed)), True
+        if may_be_dropped(flip, completed, changed_value(run.sent, *run.flipped_bit(flip))):
+            witnessed = yield from self._flip_witness(probe, run)
+            if witnessed is not None and witnessed.evidence.failure is not None:
+                return completed.with_evidence(possible_check=POSSIBLE_CHECK, is_wrong=False), True
         if result_of(completed.evidence) not in FINDINGS or not self._confirms:
             return completed, True
 
@@ -119,15 +129,28 @@ class FlipJudge:
         # A test may compare a checksum itself, so only its server's refusal counts.
         is_refused_by_server = flip.direction is Direction.UP and bool(run.refusals)
         is_credible = run.evidence.is_impartial or is_refused_by_server
-        witness = witness_of(flip, baseline) if is_credible else None
-        if witness is None or witness != witness_of(flip, run.sent):
+        if not is_credible:
             return run
-        if witness not in self._witnessed:
-            second = yield Probe(probe.subject, TracedFlip(witness))
-            self._witnessed[witness] = reaction_of(second) if second.evidence.delivered else None
-        if self._witnessed[witness] != reaction_of(run):
+        witnessed = yield from self._flip_witness(probe, run)
+        if witnessed is None or reaction_of(witnessed) != reaction_of(run):
             return run
         return run.with_evidence(check=WITNESSED)
+
+    def _flip_witness(
+        self, probe: Probe[TracedFlip], run: SubjectRun
+    ) -> Attempts[TracedFlip, SubjectRun, SubjectRun | None]:
+        """Return a run with the flip's witness; None if it has none, or it was not delivered."""
+        flip = probe.fault.flip
+        if run.sent is None or probe.subject not in self._driver.recordings:
+            return None
+        baseline = self._driver.locate_in_baselines(flip)[-1].message
+        witness = None if baseline is None else witness_of(flip, baseline)
+        if witness is None or witness != witness_of(flip, run.sent):
+            return None
+        if witness not in self._witnessed:
+            self._witnessed[witness] = yield Probe(probe.subject, TracedFlip(witness))
+        witnessed = self._witnessed[witness]
+        return witnessed if witnessed.evidence.delivered else None
 
     def _complete_from_outside(self, flip: PlannedFlip, run: SubjectRun) -> SubjectRun:
         recording = self._driver.recordings.get(flip.test)

@@ -30,6 +30,7 @@ class FlipEvidence(msgspec.Struct, frozen=True, kw_only=True):
     `wire` describes events on the links that no baseline run had.
     `raised` names exceptions that no baseline run raised, even if something caught them.
     `check` names the integrity check that noticed the damage.
+    `possible_check` describes a sign that a check dropped the value, which is no proof.
     `is_wrong` means that the test received the wrong value. Whatever it did then says nothing
     about the product.
     `is_impartial` means that the subject doesn't know the right values, as is true of a command.
@@ -48,6 +49,7 @@ class FlipEvidence(msgspec.Struct, frozen=True, kw_only=True):
     state_differs: bool = False
     raised: tuple[str, ...] = ()
     check: str = ""
+    possible_check: str = ""
     is_wrong: bool = False
     is_impartial: bool = False
     is_ciphertext: bool = False
@@ -65,6 +67,8 @@ class FlipEvidence(msgspec.Struct, frozen=True, kw_only=True):
         """Everything that noticed the corruption."""
         if self.check:
             return (self.check,)
+        if self.possible_check:
+            return (self.possible_check,)
         if self.is_wrong:
             return ()
         if self.failure is not None and self.failure.notices:

@@ -27,10 +27,12 @@ from straybit.capture.checksums import Checksums
 from straybit.capture.messages import CapturedMessage
 from straybit.check.observation import SubjectRun
 from straybit.experiment.wire_evidence import error_in
+from straybit.report.values import ChangedValue
 from straybit_faults.values import Leaf, plausible_bits
-from straybit_faults.wire import Field
+from straybit_faults.wire import Direction, Field
 
 WITNESSED = "a checksum that the receiver verifies"
+POSSIBLE_CHECK = "the test or a check: the test also fails if only the checksum is wrong"
 
 MAX_PARTS = 200
 """Number of values and fields of a message whose checksums are looked for."""
@@ -66,6 +68,20 @@ def reaction_of(run: SubjectRun) -> tuple[object, ...]:
         if error_in(message):
             texts += [value.text for value in islice(data_in(message), MAX_PARTS)]
     return evidence.hung, evidence.wire, [_NUMBER_OR_DIGEST.sub("0", text) for text in texts]
+
+
+def may_be_dropped(flip: PlannedFlip, run: SubjectRun, change: ChangedValue | None) -> bool:
+    """Return whether only a test noticed a flip in a reply, without quoting the wrong value."""
+    evidence = run.evidence
+    if flip.direction is not Direction.DOWN or evidence.is_impartial:
+        return False
+    if evidence.failure is None or evidence.failure.notices:
+        return False
+    if evidence.hung or evidence.wire or evidence.state_differs:
+        return False
+    wrong_value = "" if change is None else change.after
+    # A single character could be in the text by chance.
+    return len(wrong_value) <= 1 or wrong_value not in evidence.failure.what
 
 
 def _checksummed_spans(message: CapturedMessage) -> list[tuple[_Span, _Span]]:

@@ -139,3 +139,18 @@ def test_of_a_test_suite_only_the_server_can_be_a_witness(verdict):
     assert verdict("call('verify', **ORDER)", "price", is_test=True) == "protected"
     compares = "is_intact(call('order')) or sys.exit('checksum mismatch')"
     assert verdict(compares, "price", is_test=True) == "unclear"
+
+
+@pytest.mark.parametrize(
+    ("code", "expected"),
+    [
+        pytest.param("assert is_intact(order) and order['price']", "unclear", id="verified"),
+        pytest.param("assert order['price'] == ORDER['price']", "through", id="never verified"),
+        pytest.param("assert is_intact(order), order['price']", "through", id="quoted"),
+    ],
+)
+def test_a_failed_assertion_is_unclear_if_a_check_may_have_dropped_the_value(
+    verdict, code, expected
+):
+    """That takes a failure without the wrong value, and a checksum whose flip fails the test."""
+    assert verdict(f"order = call('order'); {code}", "price", is_test=True) == expected
