@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import time
+from collections import Counter
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from functools import cached_property
@@ -17,10 +18,12 @@ from straybit.follow.errors import TraceError
 from straybit.follow.late_work import is_work_pending, messages_with, watched_values
 from straybit.follow.model import RunObservation
 from straybit.follow.route import Contents, Kind, common_contents, contents_of, kind_of
+from straybit.follow.value import count_in_text
 from straybit.quoting import gate
 from straybit.targets.compose.errors import FailingTestError
 from straybit.targets.compose.links import ComposeLink
 from straybit.targets.compose.traffic import TEST, ends_of
+from straybit_faults.wire import Direction
 
 IDLE_S = 1.0
 """How long the application is watched before the test runs."""
@@ -40,6 +43,7 @@ class Baseline:
     `is_reset` says whether the data is reset before each run.
     `hosts_application` means that the application runs inside the test's command.
     `unproxied` has the links without a proxy.
+    `state_delay_s` is how long after the test its data may still arrive in a `state`.
     """
 
     observations: tuple[RunObservation, ...]
@@ -47,6 +51,7 @@ class Baseline:
     is_reset: bool = False
     hosts_application: bool = False
     unproxied: tuple[ComposeLink, ...] = ()
+    state_delay_s: float = 0.0
 
     @property
     def runs(self) -> tuple[Capture, ...]:
@@ -108,15 +113,18 @@ def record_baseline(
         idle=idle,
         is_reset=services is not None and bool(services.hints.reset),
         hosts_application=services is None,
+        state_delay_s=driver.rerun.linger_s,
     )
 
 
 def _await_any_work(driver: FollowDriver, watch: _Watch, late_s: float) -> None:
     """Watch the application until the test's data has stopped reaching new kinds of messages."""
     quiet_waits = 0
-    for _ in range(MAX_LATE_STEPS):
-        known = watch.kinds
+    for step in range(1, MAX_LATE_STEPS + 1):
+        known, in_states = watch.kinds, watch.count_in_states()
         watch.extend(driver, late_s)
+        if watch.count_in_states() > in_states and watch.kinds <= known:
+            driver.rerun.linger_s = step * late_s  # no message tells when the state changed
         quiet_waits = quiet_waits + 1 if watch.kinds <= known else 0
         if quiet_waits >= (PENDING_FACTOR if is_work_pending(watch.with_data) else 1):
             break
@@ -130,10 +138,11 @@ def _await_usual_work(driver: FollowDriver, watch: _Watch, first: _Watch, late_s
     steps = [sent for sent in first.with_data if TEST not in ends_of(sent)]
     if not steps:
         return
-    expected = set(map(kind_of, steps))
+    requests = Counter(kind_of(sent) for sent in steps if sent.direction is Direction.UP)
+    expected = requests | Counter(set(map(kind_of, steps)))
     limit_s = steps[-1].at - steps[0].at + late_s
     for _ in range(CHECKS_PER_WAIT):
-        if expected <= watch.kinds:
+        if expected <= Counter(map(kind_of, watch.with_data)):
             break
         watch.extend(driver, limit_s / CHECKS_PER_WAIT)
 
@@ -149,6 +158,11 @@ class _Watch:
     @property
     def kinds(self) -> set[Kind]:
         return set(map(kind_of, self.with_data))
+
+    def count_in_states(self) -> int:
+        """Count the places of the test's values in the states."""
+        states = self.run.states.values()
+        return sum(count_in_text(value, state) for value in self._values for state in states)
 
     def extend(self, driver: FollowDriver, duration_s: float) -> None:
         """Add the messages of the next `duration_s` seconds, and read the states again."""

@@ -11,7 +11,7 @@ from enum import IntEnum
 from straybit.capture.logins import Conversations
 from straybit.capture.messages import Capture, CapturedMessage, is_setup
 from straybit.follow.conversation import replies_to
-from straybit.follow.hops import Route
+from straybit.follow.hops import HopVerdict, Route
 from straybit.follow.route import Kind, kind_of, receiver_of
 from straybit.follow.spelling import Excerpt
 from straybit.follow.value import (
@@ -138,14 +138,18 @@ def value_like(route: Route, runs: Sequence[Capture]) -> str | None:
     """Return the value of an earlier route. If the test has changed it, return its successor."""
     messages = [message for message in runs[-1].messages if not is_setup(message)]
     value = value_called(route.value, runs)
-    if kinds_with(value, messages):
-        return value
-    spots = {(hop.ends, hop.message, hop.field) for hop in route.hops}
-    for candidate in _candidates(runs, messages):
-        message = candidate.message
-        if (ends_of(message), kind_of(message)[3], candidate.leaf.path) in spots:
-            return candidate.value
-    return None
+    protected = [hop for hop in route.hops if hop.verdict is HopVerdict.NOTICED]
+    spots = {(hop.ends, hop.message, hop.field) for hop in protected or route.hops}
+    successors = [
+        candidate.value
+        for candidate in _candidates(runs, messages)
+        if (ends_of(candidate.message), kind_of(candidate.message)[3], candidate.leaf.path) in spots
+    ]
+    if successors and value not in successors:
+        is_inside = any(value in successor for successor in successors)
+        if not is_inside or not kinds_with(value, messages):
+            return successors[0]
+    return value if kinds_with(value, messages) else None
 
 
 def _candidates(

@@ -31,7 +31,9 @@ _HAND_OVERS = re.compile(r"[lr]pushx?|s?publish|xadd|notify", re.IGNORECASE)
 
 _PAGE_ASSET = re.compile(r"GET [^?]*\.(?:m?js|css|woff2?|ttf|otf|eot|(?:js|css)\.map)(?:\?|$)")
 _DEAD_LETTERS = re.compile(
-    r"dead|dlq|dlx|reject|fail|error|invalid|quarantin|poison|corrupt|damaged|\bbad|parked", re.I
+    r"dead|dlq|dlx|reject|fail|error|invalid|quarantin|poison|corrupt|damaged|\bbad|parked"
+    r"|sentry|/envelope",
+    re.I,
 )
 
 _ERROR_MEMBER = re.compile(r"errors?(?:\..*)?", re.IGNORECASE)

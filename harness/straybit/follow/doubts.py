@@ -157,7 +157,10 @@ def _leaks(flip: FlipFindings, *, among_requests: bool) -> Iterator[str]:
 
 
 def _side_ways(flip: FlipFindings, checker: str, way: Collection[Carrier]) -> Iterator[str]:
-    """Yield the requests that took the wrong value somewhere else than to its check."""
+    """Describe the messages that took the wrong value somewhere else than to its check."""
+    arrivals = {one.message.identity for one in way if one.receiver == checker}
+    if len(arrivals) > 1:
+        yield f"it got the wrong value in {' and '.join(sorted(arrivals))}, and may use one of them"
     for carrier in flip.trail.carriers:
         is_request = carrier.message.direction is Direction.UP
         if is_request and carrier not in way and not carrier.is_put_aside_by(checker):

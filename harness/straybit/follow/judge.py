@@ -26,6 +26,7 @@ from straybit.follow.places import MAX_PLACES_PER_HOP, Place
 from straybit.follow.route import Kind
 from straybit.follow.signs import SignType
 from straybit.follow.trail import Fate
+from straybit.follow.value import count_in_text
 from straybit.follow.verdicts import PlaceVerdicts, Reaction, may_be_dropped_in_command, signs_of
 from straybit.follow.witness import find_witnesses
 from straybit.quoting import gate
@@ -109,8 +110,12 @@ class HopJudge:
                 misses.append(str(miss))
             if flips and not self._is_clean and _needs_clean_run(flips):
                 flips[-1] = yield from self._restore(probe, flips[-1])
+                if len(flips) == MIN_FLIPS_FOR_VERDICT and self._goes_on(flips):
+                    # Break the rhythm, or two replicas that take turns would share the runs
+                    # so that one of them gets all flips.
+                    yield from self._restore(probe, None)
             gives_up = len(misses) >= MIN_FLIPS_FOR_VERDICT and not flips
-            if gives_up or self._breakdown or self._is_settled(flips):
+            if gives_up or not self._goes_on(flips):
                 break
         if not self._is_clean and not self._breakdown:
             yield from self._restore(probe, None)
@@ -125,6 +130,8 @@ class HopJudge:
         hits = [verdicts.judge(flip) for flip in flips]
         unseen = misses[0] if misses else place.obstacle
         hop = hop_of(place.kind, place.value, place.spelling, hits=hits, unseen=unseen)
+        if hop.verdict is HopVerdict.NOTICED and all(map(_is_hidden_by_state, flips)):
+            hop = hop.without_verdict("a `state` already has each wrong value; add a `reset`")
         if not self._breakdown and flips and all(map(may_be_dropped_in_command, flips)):
             hop = yield from self._unless_command_verifies(probe, hop)
         if self._breakdown and hop.verdict not in OPEN:
@@ -142,6 +149,9 @@ class HopJudge:
                     requests = [sent for sent in run.messages if sent.direction is Direction.UP]
                     flip = flip.with_late_uses(run, requests)
         return flip.without_changes_in(self._history.clean)
+
+    def _goes_on(self, flips: Sequence[FlipFindings]) -> bool:
+        return not self._breakdown and not self._is_settled(flips)
 
     def _is_settled(self, flips: Sequence[FlipFindings]) -> bool:
         """Return whether more flips would not change the verdict. A refusal needs them all."""
@@ -254,6 +264,12 @@ def _needs_clean_run(flips: Sequence[FlipFindings]) -> bool:
     latest = flips[-1]
     verdict = PlaceVerdicts(flips, _ANY_WITNESS).judge(latest).verdict
     return verdict is not HopVerdict.UNNOTICED or not any(one.end for one in latest.trail.carriers)
+
+
+def _is_hidden_by_state(flip: FlipFindings) -> bool:
+    """Return whether a state would look the same if it had taken the wrong value once more."""
+    is_stored = any(count_in_text(flip.finder.wrong, state) for state in flip.run.states.values())
+    return is_stored and not flip.trail.is_fresh
 
 
 def _reacts_alike(witness: FlipFindings, reaction: Reaction) -> bool:

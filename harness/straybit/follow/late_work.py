@@ -9,8 +9,9 @@ from collections.abc import Iterable, Sequence
 
 from straybit.capture.messages import Capture, CapturedMessage
 from straybit.follow.choice import values_of
-from straybit.follow.conversation import is_hand_over
+from straybit.follow.conversation import is_hand_over, is_lasting_write, verb_of
 from straybit.follow.route import Kind, kind_of
+from straybit.follow.shapes import traits_of
 from straybit.follow.value import carries, value_in_run
 from straybit.targets.compose.traffic import TEST, ends_of
 from straybit_faults.wire import Direction
@@ -29,8 +30,19 @@ def watched_values(run: Capture) -> list[str]:
 
 
 def messages_with(values: Sequence[str], run: Sequence[CapturedMessage]) -> list[CapturedMessage]:
-    """Return the messages of a run that carry one of the values."""
-    return [message for message in run if any(carries(message, value) for value in values)]
+    """Return the messages that carry one of the values, or what may be computed from one."""
+    return [
+        message
+        for message in run
+        if _writes_an_amount(message) or any(carries(message, value) for value in values)
+    ]
+
+
+def _writes_an_amount(message: CapturedMessage) -> bool:
+    is_posted = message.direction is Direction.UP and verb_of(message) in ("POST", "PUT", "PATCH")
+    if not is_posted and not is_lasting_write(message):
+        return False
+    return any(trait.amount is not None for trait in traits_of([message]))
 
 
 def is_work_pending(with_data: Sequence[CapturedMessage]) -> bool:
@@ -45,23 +57,28 @@ def is_work_pending(with_data: Sequence[CapturedMessage]) -> bool:
     return is_delivery or not was_fetched
 
 
-def time_to_wait(value: str, runs: Iterable[Capture]) -> float:
+def time_to_wait(value: str, runs: Iterable[Capture], idle: Sequence[CapturedMessage]) -> float:
     """Return how long a run must wait after the test for the value to finish its route."""
-    delays = [delay for run in runs for delay in _delays(value, run.messages)]
+    background = set(map(kind_of, idle))
+    delays = [delay for run in runs for delay in _delays(value, run.messages, background)]
     if not delays:
         return 0.0
     return DELAY_FACTOR * max(delays) + SPARE_S
 
 
-def _delays(value: str, run: Sequence[CapturedMessage]) -> list[float]:
-    """Return how long after the test's last message each kind of message first had the value."""
+def _delays(value: str, run: Sequence[CapturedMessage], background: set[Kind]) -> list[float]:
+    """Return how long after the test's last message each later step came."""
     text = value_in_run(value, run)
     if not text:
         return []
-    first_times: dict[Kind, float] = {}
+    times: dict[Kind, float] = {}
     for message in run:
-        if carries(message, text):
-            first_times.setdefault(kind_of(message), message.at)
+        kind = kind_of(message)
+        # A service may read the same data again and again, but each request is new work.
+        is_new = kind not in times or (message.direction is Direction.UP and kind not in background)
+        is_computed = kind not in background and _writes_an_amount(message)
+        if is_new and (is_computed or carries(message, text)):
+            times[kind] = message.at
     test_times = [message.at for message in run if TEST in ends_of(message)]
-    test_end = max(test_times, default=min(first_times.values(), default=0.0))
-    return [at - test_end for at in first_times.values() if at > test_end]
+    test_end = max(test_times, default=min(times.values(), default=0.0))
+    return [at - test_end for at in times.values() if at > test_end]

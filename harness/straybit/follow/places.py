@@ -38,7 +38,6 @@ from straybit_faults.values.flips import to_decimal
 from straybit_faults.values.places import Match
 from straybit_faults.values.scalars import SCALARS
 from straybit_faults.values.text import ESCAPES
-from straybit_faults.wire import Direction
 
 MAX_PLACES_PER_HOP = 3
 MAX_HOPS_PER_KIND = 6
@@ -342,10 +341,10 @@ def _content_aim(
     return ContentAim(data, ordinal)
 
 
-def find_first_writes(value: str, runs: Sequence[Capture]) -> list[Kind]:
-    """Return the kinds of writes that have the value in an earlier run, but not in the last.
+def find_irregular(value: str, runs: Sequence[Capture]) -> list[Kind]:
+    """Return the kinds of messages that have the value in an earlier run, but not in the last.
 
-    An example is a record that is only written if it has changed.
+    Examples are a record that is only written if it has changed, and a read that fills a cache.
     """
     last = kinds_with(value, runs[-1].messages)
     usual = {(link, verb.partition(" ")[0]) for link, _, _, verb in last if "*" in verb}
@@ -354,10 +353,10 @@ def find_first_writes(value: str, runs: Sequence[Capture]) -> list[Kind]:
         text = value_in_run(value, run.messages)
         for sent in run.messages if text else ():
             assert text is not None
-            is_write = sent.direction is Direction.UP and not is_lookup(sent) and not is_setup(sent)
+            is_data = ends_of(sent)[1] != TEST and not is_lookup(sent) and not is_setup(sent)
             # A generated name without a digit makes a message look like another kind.
             is_known = kind_of(sent) in last or (sent.link, verb_of(sent)) in usual
-            if is_write and not is_known and carries(sent, text):
+            if is_data and not is_known and carries(sent, text):
                 kinds.append(kind_of(sent))
     return list(dict.fromkeys(kinds))
 

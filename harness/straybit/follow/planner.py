@@ -20,7 +20,7 @@ from straybit.follow.places import (
     HopKey,
     Place,
     find_encrypted,
-    find_first_writes,
+    find_irregular,
     find_places,
     place_of_change,
 )
@@ -127,7 +127,7 @@ class HopPlanner:
         timed.sort(key=lambda entry: entry[0])
 
         hops = [hop for _, hop in timed]
-        for kind in find_first_writes(self._value, self._baseline.runs):
+        for kind in find_irregular(self._value, self._baseline.runs):
             hops.append(hop_of(kind, self._value, unseen="it is not sent in every run"))
         receivers = {hop.receiver for hop in hops}
         hops += [

@@ -117,7 +117,8 @@ class ValueTracer:
         self.baseline = replace(self.baseline, unproxied=tuple(self.bypasses))
         planner = HopPlanner(value, self.baseline, only=only, by_path=self._by_path)
         if not self.baseline.hosts_application:
-            self._driver.rerun.linger_s = time_to_wait(value, self.baseline.runs)
+            wait_s = time_to_wait(value, self.baseline.runs, self.baseline.idle)
+            self._driver.rerun.linger_s = max(wait_s, self.baseline.state_delay_s)
 
         flips: Counter[HopKey] = Counter()
 

@@ -77,9 +77,15 @@ class PlaceVerdicts:
         self._sign_counts = Counter(sign for flip in flips for sign in signs_of(flip))
         self._contents: dict[Spot | str, set[bytes]] = defaultdict(set)
         for flip in flips:
-            for spot, data in [*flip.changes.items(), *flip.changed_states.items()]:
-                if not SERVICE_LOGS.words.search(data.decode(errors="replace")):
-                    self._contents[spot].add(data)
+            for spot, data in flip.changes.items():
+                self._add_content(spot, data)
+            for service, data in flip.changed_states.items():
+                self._add_content(service, data)
+
+    def _add_content(self, spot: Spot | str, data: bytes) -> None:
+        # The text of an error may differ with each flip, too.
+        if not SERVICE_LOGS.words.search(data.decode(errors="replace")):
+            self._contents[spot].add(data)
 
     def computed_spots(self, flip: FlipFindings) -> list[Spot]:
         """Return the fields that a flip changed, and that are computed from the value."""

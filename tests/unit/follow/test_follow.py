@@ -191,6 +191,16 @@ def test_a_baseline_passes_if_only_the_test_has_changed(shop, tmp_path, order, f
 
 
 @pytest.mark.slow
+def test_a_run_that_fails_does_not_replace_its_baseline(shop, tmp_path):
+    """Otherwise, the next run would pass."""
+    with shop(checks=True) as run:
+        protected = run("--json").stdout
+    with shop() as run:
+        assert run("--baseline", str(tmp_path / "out" / "way.json")).returncode == 1
+    assert (tmp_path / "out" / "way.json").read_text() == protected
+
+
+@pytest.mark.slow
 def test_a_baseline_without_a_protected_hop_gets_a_warning(shop, tmp_path):
     (tmp_path / "before.json").write_text('{"value": "19.99", "hops": []}')
     with shop() as run:

@@ -1,0 +1,200 @@
+"""Applications that use a wrong value although something looks right. None may get an all-clear."""
+
+import itertools
+import json
+
+import pytest
+
+from straybit.follow.comparison import HopProtection, compare_routes
+from straybit.follow.hops import Route
+
+from .fakes import Network, Services, recorded, verdicts
+from .orders import PRICE, opened, sealed, store
+
+pytestmark = pytest.mark.usefixtures("no_waits")
+
+ALL_CLEAR = ("noticed", "harmless")
+
+
+def first_verdict(play, services=None, **limits):
+    return verdicts(play, services or Services(), **limits)[0].split()[2]
+
+
+def charge(network, item, link="web:bank"):
+    """Send an order to a service that verifies it, and return whether that accepts it."""
+    _, is_intact = opened(network.request(link, item, b"/charges"))
+    network.reply(link, status=201 if is_intact else 400)
+    return is_intact
+
+
+# What the worker does with the price that it got. Afterwards, it stores the right one.
+SIDE_EFFECTS = {
+    "an echo": lambda net, price: net.reply("worker:crm", net.request("worker:crm", price), 201),
+    "a list that nobody reads": lambda net, price: net.write("worker:db", b"RPUSH", b"log", price),
+    "a missing request": lambda net, price: price == PRICE and net.post("worker:post", b"ship"),
+    "another request": lambda net, price: price != PRICE and net.post("worker:crm", b"suspend"),
+    "a flag": lambda net, price: net.post(
+        "worker:post", json.dumps({"id": next(net.ids), "free": float(price) > 50}).encode()
+    ),
+    "a running balance": lambda net, price: net.write(
+        "worker:db", b"SET", b"balance", b"%.2f" % (next(net.ids) + float(price))
+    ),
+    "a mail": lambda net, price: net.post(
+        "worker:mail", b"Order %d costs %.2f" % (next(net.ids), float(price) * 1.19)
+    ),
+    "a debit": lambda net, price: net.write("worker:db", b"SET", b"ledger", b"-" + price),
+}
+
+
+@pytest.mark.parametrize("effect", SIDE_EFFECTS)
+def test_the_right_value_further_on_does_not_make_a_side_effect_harmless(effect):
+    def play(network):
+        SIDE_EFFECTS[effect](network, network.enqueue(PRICE))
+        store(network, PRICE)
+
+    assert first_verdict(play) not in ALL_CLEAR
+
+
+@pytest.mark.parametrize("effect", ["an echo", "a list that nobody reads", "a running balance"])
+def test_a_check_does_not_protect_what_happened_before_it(effect):
+    def play(network):
+        item = network.enqueue(sealed(PRICE))
+        SIDE_EFFECTS[effect](network, opened(item)[0])
+        charge(network, item, "worker:bank")
+
+    assert first_verdict(play) not in ALL_CLEAR
+
+
+def test_a_later_answer_with_the_right_value_may_come_from_elsewhere():
+    def play(network):
+        network.post("test:api", PRICE)
+        network.get("test:api", PRICE)  # the catalogue
+
+    assert first_verdict(play) not in ALL_CLEAR
+
+
+def test_a_fallback_that_uses_the_wrong_value_is_no_dead_letter():
+    services = Services()
+
+    def play(network):
+        price, is_intact = opened(network.enqueue(sealed(PRICE)))
+        services.lines += [] if is_intact else ["checksum mismatch"]
+        network.post("worker:bank", price, b"/verified" if is_intact else b"/charges")
+
+    assert first_verdict(play, services) not in ALL_CLEAR
+
+
+@pytest.mark.parametrize(
+    ("status", "body"), [(202, b"{}"), (201, b'{"errors": [{"message": "checksum mismatch"}]}')]
+)
+def test_an_order_that_is_accepted_with_a_remark_was_not_refused(status, body):
+    def play(network):
+        _, is_intact = opened(network.request("test:api", sealed(PRICE)))
+        network.reply("test:api", *((b"{}", 201) if is_intact else (body, status)))
+
+    assert first_verdict(play) == "unnoticed"
+
+
+def test_a_copy_that_was_not_tried_withholds_protection():
+    def play(network):
+        for _ in range(3):
+            charge(network, sealed(PRICE))
+        network.post("web:bank", sealed(PRICE), b"/charges")
+
+    assert first_verdict(play) not in ALL_CLEAR
+
+
+@pytest.mark.parametrize("first_turn", [0, 1])
+def test_both_of_two_replicas_get_flips(first_turn):
+    """They take turns, and only one of them verifies."""
+    turns = itertools.count(first_turn)
+
+    def play(network):
+        if next(turns) % 2:
+            charge(network, sealed(PRICE))
+        else:
+            network.post("web:bank", sealed(PRICE), b"/charges")
+
+    assert first_verdict(play) == "unnoticed"
+
+
+def test_a_read_that_only_fills_a_cache_is_listed():
+    cache = []
+
+    def play(network):
+        cache[:] = cache or [network.get("web:pricing", PRICE)]
+        charge(network, sealed(cache[0]))
+
+    assert verdicts(play) == ["web bank noticed", "pricing web unseen"]
+
+
+@pytest.mark.parametrize("spelled", [b"$1,299.99", b"1.299,99 EUR", b"1299.98999023"])
+def test_a_formatted_or_rounded_amount_is_a_hop(spelled):
+    def play(network):
+        charge(network, sealed(b"1299.99"))
+        network.get("test:web", b'{"total": "%s"}' % spelled)
+
+    assert len(recorded(play).follow("1299.99")) == 2
+
+
+def test_a_state_that_changes_seconds_later_is_waited_for(monkeypatch):
+    services, late = Services("web"), []
+
+    def play(network):
+        item = network.request("test:web", sealed(PRICE))
+        late.append(opened(item)[0])
+        network.reply("test:web", status=201 if charge(network, item) else 400)
+
+    def sleep(seconds):
+        if seconds >= 3:
+            services.rows += late
+        late.clear()
+
+    monkeypatch.setattr("time.sleep", sleep)
+    assert first_verdict(Network(play), services, late_s=5) == "unnoticed"
+
+
+def test_one_query_is_a_hop_for_each_request_that_causes_it():
+    def play(network):
+        for target in (b"/cart", b"/list"):
+            network.request("test:web", b"", target)
+            network.reply("test:web", network.read("web:db", b"GET", b"price", PRICE))
+
+    hops = recorded(play).follow("19.99")
+    assert [(hop.message, hop.during) for hop in hops] == [
+        ("GET price", "POST /cart"),
+        ("POST /cart", ""),
+        ("GET price", "POST /list"),
+        ("POST /list", ""),
+    ]
+
+
+def test_a_service_that_verifies_its_own_write_protects_it():
+    """This guards against the opposite mistake."""
+    services = Services()
+
+    def play(network):
+        item = network.write("worker:db", b"SET", b"order", sealed(PRICE))
+        price, is_intact = opened(network.read("worker:db", b"GET", b"order", item))
+        if is_intact:
+            network.post("worker:bank", price)
+        else:
+            services.lines.append("checksum mismatch")
+
+    assert first_verdict(play, services) == "noticed"
+
+
+def test_a_baseline_follows_the_value_on_its_protected_hop():
+    """The test now orders something else, and the old price is still in the catalogue."""
+
+    def shop(price):
+        def play(network):
+            network.get("test:shop", b'[{"cost": 19.99}, {"cost": 24.99}]')
+            charge(network, sealed(price), "test:shop")
+
+        return recorded(play)
+
+    before = Route("19.99", tuple(shop(PRICE).follow("19.99")))
+    tracer = shop(b"24.99")
+    now = Route("24.99", tuple(tracer.follow(tracer.value_like(before))))
+    assert [protection for _, protection in compare_routes(before, now)] == [HopProtection.KEPT]
