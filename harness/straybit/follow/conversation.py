@@ -31,13 +31,13 @@ _HAND_OVERS = re.compile(r"[lr]pushx?|s?publish|xadd|notify", re.IGNORECASE)
 
 _PAGE_ASSET = re.compile(r"GET [^?]*\.(?:m?js|css|woff2?|ttf|otf|eot|(?:js|css)\.map)(?:\?|$)")
 _DEAD_LETTERS = re.compile(
-    r"dead|dlq|dlx|reject|fail|error|invalid|quarantin|poison|corrupt|damaged|\bbad|parked"
-    r"|sentry|/envelope",
+    r"dead(?!line)|dlq|dlx|reject|fail(?!over)|error|invalid|quarantin|poison|corrupt|damaged"
+    r"|\bbad(?!ge)|parked|sentry|/envelope",
     re.I,
 )
 
 _ERROR_MEMBER = re.compile(r"errors?(?:\..*)?", re.IGNORECASE)
-_RESULT_MEMBER = re.compile(r"id|data\..*")
+_RESULT_MEMBER = re.compile(r"(?!request|trace|correlation|error)(?:\w+_id|[a-z]+Id)|id|data\..*")
 """An error beside one of these only warns, or is data itself."""
 _STATUS_MEMBER = re.compile(r"status|result", re.IGNORECASE)
 _FAILED_STATUS = re.compile(r"error|fail\w*|reject\w*|refused|invalid", re.IGNORECASE)

@@ -29,7 +29,7 @@ from straybit_faults.wire import Direction
 
 def doubt_about_check(flip: FlipFindings, checker: str, way: Collection[Carrier]) -> str:
     """Return why a wrong value that took the `way` to `checker` may have got past it, or ""."""
-    doubts = chain(_side_ways(flip, checker, way), _leaks(flip, among_requests=True))
+    doubts = chain(_side_ways(flip, checker, way), _leaks(flip))
     return next(doubts, "")
 
 
@@ -48,7 +48,7 @@ def _doubts(flip: FlipFindings) -> Iterator[str]:
     yield from _missing_proofs(flip)
     if not flip.receipt.control:
         yield from _blind_spots(flip)
-        yield from _leaks(flip, among_requests=False)
+        yield from _leaks(flip)
         yield from _deviations(flip)
 
 
@@ -124,7 +124,7 @@ def _describe(trait: Trait) -> str:
     return f"{trait.name} in {message}" if trait.name else message
 
 
-def _leaks(flip: FlipFindings, *, among_requests: bool) -> Iterator[str]:
+def _leaks(flip: FlipFindings) -> Iterator[str]:
     """Yield the places to which the wrong value may have gone in a form that is not recognised."""
     finder, holders = flip.finder, flip.trail.holders
     if flip.run.gaps:
@@ -133,8 +133,7 @@ def _leaks(flip: FlipFindings, *, among_requests: bool) -> Iterator[str]:
         if link.caller in holders:
             yield f"{link.caller} may have sent it to {link.callee}, where no proxy is"
     for trait in flip.new_traits:
-        is_watched = trait.kind[1] is Direction.UP or not among_requests
-        if trait.amount is not None and is_watched and sender_of(trait.kind) != TEST:
+        if trait.amount is not None and sender_of(trait.kind) != TEST:
             yield f"{_describe(trait)} may be computed from the wrong value"
     for service in flip.states_with_new_amounts:
         yield f"the state of {service} has an amount that may be computed from the wrong value"
@@ -165,3 +164,8 @@ def _side_ways(flip: FlipFindings, checker: str, way: Collection[Carrier]) -> It
         is_request = carrier.message.direction is Direction.UP
         if is_request and carrier not in way and not carrier.is_put_aside_by(checker):
             yield f"the wrong value also went to {carrier.receiver}, in {carrier.message.identity}"
+        if carrier in way and is_lasting_write(carrier.message):
+            copies = sum(one.message is carrier.message for one in flip.trail.carriers)
+            read = {one.place and one.place.key for one in way if one.sender == carrier.receiver}
+            if copies > len(read):
+                yield f"{carrier.message.identity} also stored a copy that it does not read"

@@ -14,13 +14,15 @@ from decimal import Decimal
 from typing import NamedTuple
 
 from straybit.capture.messages import CapturedMessage, is_setup
-from straybit.follow.conversation import status_of
+from straybit.follow.conversation import refusal_in, status_of
 from straybit.follow.route import Kind, kind_of
 
 _FLAG = re.compile(rb'"[\w-]{1,40}"\s*:\s*(?:true|false|null)\b')
 _AMOUNT_IN_TEXT = re.compile(r"(?<![\d.:])\d{1,9}\.\d{1,4}(?!\.?\d)")
 """A number with decimal places that is no time, version or address."""
-_AMOUNT_NAME = re.compile(r"total|sum|amount|balance|tax|gross|net|cost|^value$", re.IGNORECASE)
+_AMOUNT_NAME = re.compile(
+    r"total|sum|amount|balance|tax|gross|net|cost|price|cents|revenue|credit|debit|^value$", re.I
+)
 
 
 class Trait(NamedTuple):
@@ -40,6 +42,8 @@ def _traits(message: CapturedMessage) -> Iterator[Trait]:
     kind = kind_of(message)
     status = status_of([message]) if message.wire == "http1" else b""
     yield Trait(kind, f"status {status.decode()}xx" if status else "")
+    if refusal_in(message):  # an error may quote what it has computed
+        return
     for flag in _FLAG.findall(message.data):
         yield Trait(kind, flag.decode())
     for leaf in message.leaves:

@@ -28,7 +28,7 @@ from straybit.follow.places import Place
 from straybit.follow.value import carries
 from straybit_faults.values import Leaf, ranked_flips
 from straybit_faults.values.flips import to_decimal
-from straybit_faults.values.places import Match, word_of
+from straybit_faults.values.places import Match, find_equal, word_of
 from straybit_faults.wire import Field
 
 MAX_WITNESSES = 4
@@ -44,7 +44,7 @@ _CHECK_NAME = re.compile(
 _HASH_NAME = re.compile(r"digest|hash|md5|sha-?\d|etag|integrity|check$", re.IGNORECASE)
 _ABOUT_A_CHECK = re.compile(
     r"crc|checksum|signature|hmac|\bmac\b|digest|md5|sha-?\d|integrity|corrupt|tamper|damaged"
-    r"|hash (?:mismatch|does|differs)|(?:wrong|bad) hash|HTTP 40[13]",
+    r"|hash (?:mismatch|does|differs)|(?:wrong|bad) hash|HTTP 401",
     re.IGNORECASE,
 )
 _ABOUT_A_TOTAL = re.compile(r"total|\bsum\b|add up", re.IGNORECASE)
@@ -107,7 +107,7 @@ def find_witnesses(place: Place, runs: Sequence[Capture], words: str) -> list[Pl
 
 
 def _digests_of(place: Place) -> Iterator[bytes]:
-    """Yield the usual checksums of the value, and of the data around it."""
+    """Return the usual checksums of the value, and of the data around it."""
     message = place.sent
     start, stop = place.span
     parts = [place.text.encode(), message.data[start:stop]]
@@ -116,6 +116,10 @@ def _digests_of(place: Place) -> Iterator[bytes]:
             data = message.data[field.at : field.at + message.size_of(field)]
             parts += [data, data.partition(b" ")[2], data.rpartition(b" ")[0]]
             parts += [part for size in DIGEST_SIZES for part in (data[size:], data[:-size])]
+    return _digests(parts)
+
+
+def _digests(parts: Sequence[bytes]) -> Iterator[bytes]:
     for part in filter(None, parts[:MAX_HASHED_PARTS]):
         for function in (zlib.crc32, zlib.adler32, google_crc32c.value):
             yield function(part).to_bytes(4)
@@ -133,8 +137,12 @@ def _in_leaves(search: _Search, message: CapturedMessage) -> Iterator[Place]:
     if is_own:
         leaves = [leaf for leaf in leaves if leaf.row == place.row[: len(leaf.row)]]
     like = place.aim if is_own and isinstance(place.aim, LeafAim) else LeafAim.anywhere(message)
+    others = [leaf for leaf in leaves if not find_equal(message.data, [leaf], place.text)]
+    of_others = Checksums(_digests([leaf.bytes_in(message.data) for leaf in others]))
     for leaf in leaves:
         for match in _words_of(message, leaf):
+            if of_others.is_checksum(message.data, match.leaf):  # such as that of an attachment
+                continue
             is_computed = search.checksums.is_checksum(message.data, match.leaf)
             is_token = match.leaf.type == "bytes" or _TOKEN.fullmatch(match.leaf.text)
             is_named = is_token and search.is_named_a_check(leaf.name, message)

@@ -9,7 +9,7 @@ from straybit.follow.comparison import HopProtection, compare_routes
 from straybit.follow.hops import Route
 
 from .fakes import Network, Services, recorded, verdicts
-from .orders import PRICE, opened, sealed, store
+from .orders import PRICE, crc, opened, sealed, store
 
 pytestmark = pytest.mark.usefixtures("no_waits")
 
@@ -198,3 +198,30 @@ def test_a_baseline_follows_the_value_on_its_protected_hop():
     tracer = shop(b"24.99")
     now = Route("24.99", tuple(tracer.follow(tracer.value_like(before))))
     assert [protection for _, protection in compare_routes(before, now)] == [HopProtection.KEPT]
+
+
+def test_a_bare_copy_beside_the_verified_one_withholds_protection():
+    services = Services()
+
+    def play(network):
+        item = network.post("test:web", sealed(PRICE))
+        row = json.dumps({"price": opened(item)[0].decode(), "order": item.decode()})
+        row = json.loads(network.write("web:db", b"SET", b"order", row.encode()))
+        _, is_intact = opened(network.read("worker:db", b"GET", b"order", row["order"].encode()))
+        if is_intact:
+            network.post("worker:bank", PRICE)
+        else:
+            services.lines.append("checksum mismatch")
+
+    assert first_verdict(play, services) not in ALL_CLEAR
+
+
+def test_the_checksum_of_an_attachment_is_no_witness():
+    """The API knows the price, and refuses everything in the same words."""
+
+    def play(network):
+        order = b'{"price": 19.99, "file": "a receipt", "checksum": "%s"}' % crc(b"a receipt")
+        is_same = network.request("test:api", order) == order
+        network.reply("test:api", status=201 if is_same else 400)
+
+    assert first_verdict(play) not in ALL_CLEAR
