@@ -231,6 +231,7 @@ def _follow(
                 advice = " ".join(unread) or "Choose one with --follow VALUE."
                 raise TraceError(f"No data of the test was found in its messages. {advice}")
             best, *others = values
+            say(f"Following {gate.quote(best)}.")
             tracer.follow(best, recorder, seed=options.seed, time_s=time_s, only=options.repeat)
             return others
     except ProxyError as error:
@@ -243,7 +244,7 @@ def _with_value_of(baseline: Route, tracer: ValueTracer, values: list[str]) -> l
     if value is None:
         return []
     if value != baseline.value:
-        say(f"{gate.quote(baseline.value)} is no longer sent; following {gate.quote(value)}.")
+        say(f"{gate.quote(baseline.value)} is no longer sent where it was.")
     return [value, *(other for other in values if other != value)]
 
 

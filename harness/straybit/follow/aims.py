@@ -13,7 +13,7 @@ from typing import Any, NamedTuple
 import msgspec
 
 from straybit.capture.messages import CapturedMessage
-from straybit.capture.recording import generalise
+from straybit.follow.route import general_name
 from straybit_faults.identity import matches
 from straybit_faults.values.places import Match, Rows, ValueAim
 from straybit_faults.wire import Direction
@@ -130,7 +130,7 @@ class WholeFieldAim(msgspec.Struct, frozen=True):
 def _message_attributes(like: CapturedMessage, ordinal: int) -> dict[str, Any]:
     attributes = {"wire": like.wire, "message": like.kind, "ordinal": ordinal}
     if like.identity != like.kind:
-        attributes["identity"] = generalise(like.identity)
+        attributes["identity"] = general_name(like.identity)
     return attributes
 
 
@@ -139,7 +139,7 @@ def _same_stream(
 ) -> Iterator[CapturedMessage]:
     """Yield the messages that a toxic with `_message_attributes` looks at."""
     stream = (like.link, like.direction, like.kind)
-    identity = generalise(like.identity) if like.identity != like.kind else "*"
+    identity = general_name(like.identity) if like.identity != like.kind else "*"
     for message in run:
         is_same_stream = (message.link, message.direction, message.kind) == stream
         if is_same_stream and matches(identity, message.identity):

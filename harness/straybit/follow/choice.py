@@ -202,7 +202,9 @@ def _is_data(candidate: _Candidate, logins: Conversations) -> bool:
     """Return whether a value is the application's data, and may be shown."""
     message, leaf = candidate.message, candidate.leaf
     is_outside_data = leaf.field.startswith("header.") or leaf.path == "target"
-    if is_outside_data or is_setup(message) or len(leaf.text) < MIN_VALUE_LENGTH:
+    is_choice = leaf.text.isalpha() and leaf.field == "body" and ends_of(message)[0] == TEST
+    is_too_short = len(leaf.text) < MIN_VALUE_LENGTH and not is_choice  # as in vote=b
+    if is_outside_data or is_setup(message) or is_too_short:
         return False
     is_short_binary = leaf.type == "bytes" and candidate.sort is not _Sort.UPLOAD
     if is_short_binary or not any(map(str.isalnum, leaf.text)):

@@ -12,6 +12,7 @@ from straybit.capture.messages import CapturedMessage, is_setup
 from straybit.capture.recording import generalise
 from straybit.capture.unread import UNKNOWN_WIRE
 from straybit.experiment.wire_evidence import error_in
+from straybit.follow.route import general_name
 from straybit.targets.compose.traffic import link_ends
 from straybit_faults.wire import Direction
 
@@ -132,7 +133,7 @@ def request_behind(message: CapturedMessage, run: Sequence[CapturedMessage]) -> 
     ]
     for request in reversed(requests[-MAX_OPEN_REQUESTS:]):
         if any(reply.at > message.at for reply in replies_to(request, run)):
-            return generalise(request.identity)
+            return general_name(request.identity)
     return ""
 
 

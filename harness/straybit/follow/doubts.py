@@ -24,6 +24,7 @@ from straybit.follow.trail import Carrier, Fate
 from straybit.follow.value import MIN_DISTINCTIVE_LENGTH
 from straybit.targets.compose.traffic import TEST, ends_of
 from straybit_faults.values import about_wire
+from straybit_faults.values.flips import to_decimal
 from straybit_faults.wire import Direction
 
 
@@ -140,7 +141,10 @@ def _leaks(flip: FlipFindings) -> Iterator[str]:
 
     carrying = [carrier.message for carrier in flip.trail.carriers]
     route_kinds = {place.kind for place in finder.route}
-    folded = finder.wrong.casefold() if len(finder.wrong) >= MIN_DISTINCTIVE_LENGTH else ""
+    is_distinctive_text = len(finder.wrong) >= MIN_DISTINCTIVE_LENGTH and not to_decimal(
+        finder.wrong
+    )
+    folded = _fold(finder.wrong) if is_distinctive_text else ""
     for message in flip.run.messages:
         sender, receiver = ends_of(message)
         is_later = message.at > finder.flipped.at
@@ -151,21 +155,29 @@ def _leaks(flip: FlipFindings) -> Iterator[str]:
         is_dark |= not message.is_complete or any(leaf.unread for leaf in message.leaves)
         if is_dark and kind_of(message) not in route_kinds:
             yield f"the wrong value may be in unread traffic from {sender} to {receiver}"
-        if folded and any(folded in leaf.text.casefold() for leaf in message.leaves):
+        if folded and any(folded in _fold(leaf.text) for leaf in message.leaves):
             yield f"{message.identity} has the wrong value in another spelling"
+
+
+def _fold(text: str) -> str:
+    """Return what a text has in common with its slug."""
+    return "".join(filter(str.isalnum, text.casefold()))
 
 
 def _side_ways(flip: FlipFindings, checker: str, way: Collection[Carrier]) -> Iterator[str]:
     """Describe the messages that took the wrong value somewhere else than to its check."""
-    arrivals = {one.message.identity for one in way if one.receiver == checker}
-    if len(arrivals) > 1:
-        yield f"it got the wrong value in {' and '.join(sorted(arrivals))}, and may use one of them"
+    arrivals = [one for one in way if one.receiver == checker]
+    keys = {one.place.key for one in arrivals if one.place is not None}
+    # More arrivals than usual are retries. Of several usual ones, only one may be verified.
+    usual_count = len({id(place.sent) for place in flip.finder.route if place.key in keys})
+    if min(len({id(one.message) for one in arrivals}), usual_count) > 1:
+        yield "it got the wrong value in several messages, and may verify only one of them"
     for carrier in flip.trail.carriers:
         is_request = carrier.message.direction is Direction.UP
         if is_request and carrier not in way and not carrier.is_put_aside_by(checker):
             yield f"the wrong value also went to {carrier.receiver}, in {carrier.message.identity}"
         if carrier in way and is_lasting_write(carrier.message):
-            copies = sum(one.message is carrier.message for one in flip.trail.carriers)
+            copies = sum(one.receiver == carrier.receiver for one in way)
             read = {one.place and one.place.key for one in way if one.sender == carrier.receiver}
             if copies > len(read):
                 yield f"{carrier.message.identity} also stored a copy that it does not read"

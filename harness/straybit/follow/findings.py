@@ -9,12 +9,11 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field, replace
 
 from straybit.capture.messages import CapturedMessage
-from straybit.capture.recording import generalise
 from straybit.follow.conversation import is_removal, refusal_in, replies_to, status_of
 from straybit.follow.history import RunHistory
 from straybit.follow.model import RunObservation, Step
 from straybit.follow.places import UNKNOWN, Place
-from straybit.follow.route import Spot, find_changes, kind_of, receiver_of, sender_of
+from straybit.follow.route import Spot, find_changes, general_name, kind_of, receiver_of, sender_of
 from straybit.follow.shapes import Trait, amounts_in, traits_of
 from straybit.follow.signs import Normaliser, Sign, SignType, count_signs, sign_of_reply
 from straybit.follow.spelling import Excerpt
@@ -154,7 +153,7 @@ def _find_flipped(
         if 0 <= at < len(message.data) and message.data[at] == receipt.before:
             return message
     # Offsets cannot tell if the message is chunked.
-    named = (receipt.message, generalise(receipt.identity or receipt.message or ""))
+    named = (receipt.message, general_name(receipt.identity or receipt.message or ""))
     return same_kind[-1] if same_kind and named == place.kind[2:] else None
 
 

@@ -31,10 +31,17 @@ _IGNORED = re.compile(
 )
 """Fields that say nothing about a value."""
 
+_QUERY_TOKEN = re.compile(r"(?<==)(?=[\w-]*[A-Z]{2})(?=[\w-]*[a-z])[\w-]{16,}")
+
+
+def general_name(identity: str) -> str:
+    """Return an identity with `*` for its ids, also for tokens in a query that have no digit."""
+    return generalise(_QUERY_TOKEN.sub("0", identity))
+
 
 def kind_of(sent: CapturedMessage) -> Kind:
     """Return what identifies a message in other runs."""
-    return sent.link, sent.direction, sent.kind, generalise(sent.identity)
+    return sent.link, sent.direction, sent.kind, general_name(sent.identity)
 
 
 def sender_of(kind: Kind) -> str:

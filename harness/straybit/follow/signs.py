@@ -13,9 +13,9 @@ from enum import IntEnum
 from typing import NamedTuple
 
 from straybit.capture.messages import CapturedMessage, is_setup
-from straybit.capture.recording import generalise
 from straybit.follow.conversation import refusal_in
 from straybit.follow.model import RunObservation
+from straybit.follow.route import general_name
 from straybit.quoting.complaints import Complaint
 from straybit.targets.compose.traffic import ends_of
 from straybit_faults.wire import Direction
@@ -88,7 +88,7 @@ def _signs_in(run: RunObservation, normalise: Normaliser) -> Iterator[tuple[Sign
         if refusal := refusal_in(message):
             yield sign_of_reply(message, SignType.ERROR_REPLY, normalise), refusal
         elif message.direction is Direction.UP and not is_setup(message):
-            request = f"{receiver} {message.kind} {normalise(generalise(message.identity))}"
+            request = f"{receiver} {message.kind} {normalise(general_name(message.identity))}"
             yield Sign(sender, SignType.REQUEST, request), f"sent {message.identity} to {receiver}"
 
 
@@ -100,5 +100,5 @@ def _sign_of_complaint(complaint: Complaint, normalise: Normaliser) -> Sign:
 def sign_of_reply(reply: CapturedMessage, type: SignType, normalise: Normaliser) -> Sign:
     """Return an error reply as a sign. Two errors are equal if their codes and their texts are."""
     texts = [leaf.text for leaf in reply.leaves if not leaf.field.startswith("header.")]
-    about = normalise(f"{generalise(reply.identity)} {' '.join(texts)}")
+    about = normalise(f"{general_name(reply.identity)} {' '.join(texts)}")
     return Sign(ends_of(reply)[0], type, f"{refusal_in(reply)} {about}")

@@ -12,7 +12,6 @@ from enum import Enum, auto
 from functools import cached_property
 
 from straybit.capture.messages import CapturedMessage, is_setup
-from straybit.capture.recording import generalise
 from straybit.experiment.wire_evidence import error_in
 from straybit.follow.aims import LeafAim
 from straybit.follow.conversation import (
@@ -32,7 +31,7 @@ from straybit.follow.history import RunHistory
 from straybit.follow.model import RunObservation
 from straybit.follow.onward import OnwardPlaces
 from straybit.follow.places import UNKNOWN, Place, PlaceKey
-from straybit.follow.route import Kind, kind_of
+from straybit.follow.route import Kind, general_name, kind_of
 from straybit.follow.value import (
     MIN_DISTINCTIVE_LENGTH,
     VaryingValue,
@@ -224,7 +223,7 @@ class TrailFinder:
     def _kind_of(self, message: CapturedMessage) -> Kind:
         """Return the kind that a message would have with the right value in its name."""
         identity = message.identity.replace(self.wrong, self.right)
-        return message.link, message.direction, message.kind, generalise(identity)
+        return message.link, message.direction, message.kind, general_name(identity)
 
     def _count_per_answer(self, messages: Iterable[CapturedMessage]) -> Counter[PlaceKey]:
         """Count the places of the wrong value. Of several answers, take the fullest."""

@@ -225,3 +225,18 @@ def test_the_checksum_of_an_attachment_is_no_witness():
         network.reply("test:api", status=201 if is_same else 400)
 
     assert first_verdict(play) not in ALL_CLEAR
+
+
+def test_a_service_that_reads_twice_may_verify_only_once():
+    services = Services()
+
+    def play(network):
+        item = network.write("web:db", b"SET", b"order", sealed(PRICE))
+        network.read("worker:db", b"GET", b"order", item)  # for an export to a file
+        price, is_intact = opened(network.read("worker:db", b"GET", b"order", item))
+        if is_intact:
+            network.post("worker:bank", price)
+        else:
+            services.lines.append("checksum mismatch")
+
+    assert first_verdict(play, services) not in ALL_CLEAR

@@ -15,6 +15,7 @@ from .fakes import Network, Services, recorded, verdicts
 
 pytestmark = pytest.mark.usefixtures("no_waits")
 
+LETTERS = bytes.maketrans(b"0123456789", b"ABCDEFGHIJ")
 ENCRYPTED = b"\x16\x03\x01\x00\x01\x01" + b"\x17\x03\x03\x00\x04abcd"
 """The beginning of a TLS handshake, and a record with data."""
 
@@ -314,3 +315,17 @@ def test_an_id_as_the_name_of_a_member_does_not_hide_its_value():
         ("body", "unnoticed"),
         ("body/*", "unnoticed"),
     ]
+
+
+def test_a_single_letter_is_followed_rather_than_an_option_in_a_url():
+    """The session in that URL has no digit, and is an id all the same."""
+
+    def play(network):
+        session = b"CKWOFDI_hBegkkh_" + (b"%d" % next(network.ids)).translate(LETTERS)
+        network.post("test:result", b"", b"/io?transport=polling&sid=" + session)
+        network.post("web:db", network.post("test:web", b'{"vote": "b"}'))
+
+    tracer = recorded(play)
+    assert tracer.values()[0] == "b"
+    assert [hop.verdict for hop in tracer.follow("b")] == ["unnoticed"] * 2
+    assert tracer.follow("polling")[0].message == "POST /io?transport=polling&sid=*"
