@@ -10,7 +10,8 @@ services:
     healthcheck: {test: [CMD, bash, -c, "</dev/tcp/127.0.0.1/80"], interval: 2s, retries: 60}
   jobrunner:
     <<: *mediawiki
-    command: php maintenance/runJobs.php --wait
+    # Without --type, the runner looks for new kinds of jobs only every 15 seconds.
+    command: php maintenance/runJobs.php --wait --type categoryMembershipChange
     user: www-data
     restart: always
     init: true
@@ -22,6 +23,12 @@ services:
     depends_on: {db: {condition: service_healthy}}
   db:
     image: straybit-application-mariadb
+    command:
+      - sh
+      - -ec
+      - |
+        install -d -o mysql /run/mysqld
+        exec mariadbd --user=mysql --bind-address=0.0.0.0 --skip-name-resolve --init-file=/etc/mysql/init.sql
     volumes: [./init.sql:/etc/mysql/init.sql:ro]
     healthcheck: {test: [CMD, mariadb, wiki, -e, SELECT 1], interval: 2s, retries: 60}
 volumes:
