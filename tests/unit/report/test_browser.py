@@ -18,6 +18,8 @@ from straybit.check.judge import FlipResult
 from straybit.check.report.files import write_files
 from straybit.check.result import CheckResult, Skipped
 from straybit.experiment.runner import Failure
+from straybit.follow.hops import Hop, HopVerdict, MarkedText, Route
+from straybit.follow.page import route_html
 from straybit.journal.records import (
     Alarm,
     Detection,
@@ -29,6 +31,7 @@ from straybit.journal.records import (
     Sample,
     Table,
 )
+from straybit.journal.result import RunResult
 from straybit.report.values import ChangedValue
 from straybit.report.write import write_reports
 
@@ -168,6 +171,23 @@ def test_a_report_is_accessible_and_fits(show, name, wide, phone):
         found = Axe(axe_script="null").run(page)  # the page has the script already
         assert found.violations_count == 0, f"{width} pixels, {scheme}: {found.generate_report()}"
         assert page.evaluate("document.documentElement.scrollWidth") == width
+
+
+@pytest.mark.parametrize("text", ["a long complaint " * 9, "W" * 150, "\u8acb\u6c42\u66f8" * 40])
+def test_the_picture_of_a_route_is_not_clipped_on_a_phone(show, reports, text):
+    """Long names and reasons are wrapped."""
+    ends = {"caller": text, "callee": "db", "sender": text, "receiver": "db"}
+    marked = MarkedText(text, "19.99", text)
+    hop = Hop(**ends, message=text, value="19.99", verdict=HopVerdict.UNSEEN, excerpt=marked)
+    route = Route("19.99", (hop.without_verdict(text),))
+    (reports / "route.html").write_text(route_html(route, RunResult(command="straybit follow")))
+    page = show("route.html")
+    overhang = """texts => Math.max(...texts.map(text => {
+        const box = text.getBBox(), view = text.ownerSVGElement.viewBox.baseVal;
+        return Math.max(box.x + box.width - view.width, box.y + box.height - view.height);
+    }))"""
+    assert page.locator("svg text").evaluate_all(overhang) <= 0
+    assert page.evaluate("document.documentElement.scrollWidth") == PHONE[0]
 
 
 @pytest.mark.parametrize("size", [WIDE, PHONE])

@@ -99,7 +99,8 @@ def sentence(finding: Repetition) -> str:
 
 def remedies(findings: Sequence[Repetition]) -> tuple[str, ...]:
     """Return advice on the checks that would have caught these findings."""
-    return tuple(dict.fromkeys(about_wire(finding.planned.wire).remedy for finding in findings))
+    flips = (finding.planned for finding in findings)
+    return tuple(dict.fromkeys(about_wire(flip.wire).remedy_for(flip.message) for flip in flips))
 
 
 def _describe_change(finding: Repetition) -> str:
