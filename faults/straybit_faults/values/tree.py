@@ -39,7 +39,10 @@ _DATA_URL = re.compile(rb"data:[\w/+.;=-]{0,100};base64,")
 _WRAPPED_BASE64 = re.compile(rb"(?:[A-Za-z0-9+/]{60,76}+\r?\n)++[A-Za-z0-9+/=]*+(?:\r?\n)?")
 _PRINTABLE = re.compile(rb"[\x20-\x7e\t\r\n]+")
 _GENERATED_KEY = re.compile(
-    r"(?<![^.])(?!sha|iso|crc|utf|x509)(?:[A-Za-z_-]{0,6}\d{3,}|(?=[^.]*\d)[\da-f-]{12,})(?![^.])"
+    r"(?<![^.])(?!sha|iso|crc|utf|x509)"
+    r"(?:[A-Za-z_-]{0,6}\d{3,}|(?=[^.]{0,11}\d)[\da-f-]{12,}"
+    r"|![^.]{16,}|(?=[^.]{0,60}[a-z][A-Z]+\d)[\w-]{20,})"
+    r"(?![^.])"
 )
 """The name of a member in an object that maps ids to their data."""
 

@@ -9,11 +9,16 @@ from collections.abc import Callable, Sequence
 from itertools import zip_longest
 from random import Random
 
+from straybit_faults.values.flips import to_decimal
+
 MAX_FLIPS_PER_PLACE = 12
 """A hop is protected if this many flips are noticed, or all plausible ones if there are fewer."""
 
 ALWAYS_SMALLEST = 2
 """Number of the smallest changes that are tried with every seed."""
+
+LOWEST_AT = 2
+"""The lowest number is tried after this many flips: the largest changes may all be increases."""
 
 PlausibleFlip = tuple[int, str]
 """A bit, and what the value becomes when it is flipped."""
@@ -50,6 +55,11 @@ def order_flips(
     for flip in choose_flips(plausible, seed):
         (stale if is_left_over(flip[1]) else fresh).append(flip)
     ordered = [*_from_both_ends(fresh), *_from_both_ends(stale)]
+    numbers = {flip: number for flip in fresh if (number := to_decimal(flip[1])) is not None}
+    lowest = min(numbers, key=numbers.__getitem__, default=None)
+    if lowest is not None and ordered.index(lowest) > LOWEST_AT:
+        ordered.remove(lowest)
+        ordered.insert(LOWEST_AT, lowest)
     return ordered * 2 if len(ordered) == 1 else ordered
 
 

@@ -12,7 +12,7 @@ from straybit.capture.logins import Conversations
 from straybit.capture.messages import Capture, CapturedMessage, is_setup
 from straybit.follow.conversation import replies_to
 from straybit.follow.hops import HopVerdict, Route
-from straybit.follow.route import Kind, kind_of, receiver_of
+from straybit.follow.route import Kind, kind_of, receiver_of, sender_of
 from straybit.follow.spelling import Excerpt
 from straybit.follow.value import (
     MIN_DISTINCTIVE_LENGTH,
@@ -138,6 +138,8 @@ def value_like(route: Route, runs: Sequence[Capture]) -> str | None:
     """Return the value of an earlier route. If the test has changed it, return its successor."""
     messages = [message for message in runs[-1].messages if not is_setup(message)]
     value = value_called(route.value, runs)
+    if any(sender_of(kind) == TEST for kind in kinds_with(value, messages)):
+        return value
     protected = [hop for hop in route.hops if hop.verdict is HopVerdict.NOTICED]
     spots = {(hop.ends, hop.message, hop.field) for hop in protected or route.hops}
     successors = [

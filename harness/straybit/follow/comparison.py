@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from enum import Enum, auto
 
-from straybit.follow.hops import MIN_FLIPS_FOR_VERDICT, Hop, HopVerdict, Route
+from straybit.follow.hops import MIN_FLIPS_FOR_VERDICT, OPEN, Hop, HopVerdict, Route
 
 
 class HopProtection(Enum):
@@ -24,6 +24,12 @@ def compare_routes(before: Route, now: Route) -> list[tuple[Hop, HopProtection]]
     """Return each hop that was protected `before`, and what has become of it."""
     protected = [hop for hop in before.hops if hop.verdict is HopVerdict.NOTICED]
     return [(hop, _protection_of(hop, before, now)) for hop in protected]
+
+
+def new_holes(before: Route, now: Route) -> list[Hop]:
+    """Return the open hops whose messages are new. Only a new test may have brought them up."""
+    known = {(hop.ends, hop.message) for hop in before.hops}
+    return [hop for hop in now.hops if hop.verdict in OPEN and (hop.ends, hop.message) not in known]
 
 
 def _protection_of(hop: Hop, before: Route, now: Route) -> HopProtection:
@@ -59,4 +65,6 @@ def _successors(hop: Hop, before: Route, now: Route) -> list[Hop]:
     renamed = [other for other in parallel if other.message not in old_messages]
     same_field = [other for other in same if hop.field and other.field == hop.field]
     same_request = [other for other in same_field if hop.during and other.during == hop.during]
+    if hop.during and not same_request:  # the message may have been renamed for this request only
+        return same_field + renamed
     return same_request or same_field or same or renamed

@@ -32,7 +32,7 @@ _HAND_OVERS = re.compile(r"[lr]pushx?|s?publish|xadd|notify", re.IGNORECASE)
 
 _PAGE_ASSET = re.compile(r"GET [^?]*\.(?:m?js|css|woff2?|ttf|otf|eot|(?:js|css)\.map)(?:\?|$)")
 _DEAD_LETTERS = re.compile(
-    r"dead(?!line)|dlq|dlx|reject|fail(?!over)|error|invalid|quarantin|poison|corrupt|damaged"
+    r"dead(?!line)|dlq|dlx|reject|fail(?!over|safe)|error|invalid|quarantin|poison|corrupt|damaged"
     r"|\bbad(?!ge)|parked|sentry|/envelope",
     re.I,
 )

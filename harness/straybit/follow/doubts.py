@@ -8,12 +8,16 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator
 from itertools import chain
 
+from straybit.capture.messages import is_setup
 from straybit.capture.unread import UNKNOWN_WIRE
 from straybit.follow.conversation import (
+    has_same_target,
     is_lasting_write,
     is_lookup,
     is_removal,
     is_to_database,
+    refusal_in,
+    replies_to,
     verb_of,
 )
 from straybit.follow.findings import FlipFindings
@@ -21,16 +25,23 @@ from straybit.follow.route import kind_of, sender_of
 from straybit.follow.shapes import Trait
 from straybit.follow.signs import SignType
 from straybit.follow.trail import Carrier, Fate
-from straybit.follow.value import MIN_DISTINCTIVE_LENGTH
+from straybit.follow.value import MIN_DISTINCTIVE_LENGTH, fold
 from straybit.targets.compose.traffic import TEST, ends_of
 from straybit_faults.values import about_wire
 from straybit_faults.values.flips import to_decimal
 from straybit_faults.wire import Direction
 
 
-def doubt_about_check(flip: FlipFindings, checker: str, way: Collection[Carrier]) -> str:
+def doubt_about_check(
+    flip: FlipFindings, checker: str, way: Collection[Carrier], *, is_refusal: bool
+) -> str:
     """Return why a wrong value that took the `way` to `checker` may have got past it, or ""."""
-    doubts = chain(_side_ways(flip, checker, way), _leaks(flip))
+    doubts = chain(
+        _states_after_refusal(flip) if is_refusal else _unproven_repairs(flip, checker),
+        _side_ways(flip, checker, way),
+        _uses_on_the_way(flip, checker, way),
+        _leaks(flip),
+    )
     return next(doubts, "")
 
 
@@ -72,7 +83,7 @@ def _missing_proofs(flip: FlipFindings) -> Iterator[str]:
         if not flip.finder.wrong:
             yield "the right value was missing afterwards, and the wrong one cannot be recognised"
         if not trail.is_fresh:
-            yield "the right value was missing afterwards, and the wrong one is a leftover"
+            yield "the right value was missing afterwards, and the wrong one cannot be traced"
         yield from _strays(flip)
         yield f"{trail.holders[-1]} dropped it without a word"
     if flip.run.failure is not None:
@@ -103,7 +114,7 @@ def _blind_spots(flip: FlipFindings) -> Iterator[str]:
         elif trail.fate_at(holder) is Fate.RIGHT and not finder.was_replaced(carrier, trail):
             yield f"{holder} later sent the right value, but may have kept the wrong one"
     if not trail.is_fresh:
-        yield "the wrong values are left over from earlier flips; add a `reset`"
+        yield "the wrong value is also there without a flip; a `reset` may help"
     if flip.is_superseded and finder.place.is_last:
         yield "a later message on this hop replaced the flipped one"
 
@@ -111,10 +122,10 @@ def _blind_spots(flip: FlipFindings) -> Iterator[str]:
 def _deviations(flip: FlipFindings) -> Iterator[str]:
     """Yield the ways in which the services went on differently than without a flip."""
     carrying = {kind_of(carrier.message) for carrier in flip.trail.carriers}
-    for kind, field in flip.changes:
+    for kind, field in (*flip.changes, *flip.lasting_changes):
         if kind not in carrying:
             yield f"the right value went on, but {field.strip()} in {kind[3]} changed"
-    for service in flip.changed_states:
+    for service in (*flip.changed_states, *flip.state_changes.unusual):
         yield f"the right value went on, but the state of {service} changed"
     for trait in (*flip.new_traits, *flip.lost_traits):
         yield f"the right value went on, but {_describe(trait)} differed"
@@ -136,7 +147,7 @@ def _leaks(flip: FlipFindings) -> Iterator[str]:
     for trait in flip.new_traits:
         if trait.amount is not None and sender_of(trait.kind) != TEST:
             yield f"{_describe(trait)} may be computed from the wrong value"
-    for service in flip.states_with_new_amounts:
+    for service in flip.state_changes.with_new_amounts:
         yield f"the state of {service} has an amount that may be computed from the wrong value"
 
     carrying = [carrier.message for carrier in flip.trail.carriers]
@@ -144,7 +155,7 @@ def _leaks(flip: FlipFindings) -> Iterator[str]:
     is_distinctive_text = len(finder.wrong) >= MIN_DISTINCTIVE_LENGTH and not to_decimal(
         finder.wrong
     )
-    folded = _fold(finder.wrong) if is_distinctive_text else ""
+    folded = fold(finder.wrong) if is_distinctive_text else ""
     for message in flip.run.messages:
         sender, receiver = ends_of(message)
         is_later = message.at > finder.flipped.at
@@ -155,13 +166,8 @@ def _leaks(flip: FlipFindings) -> Iterator[str]:
         is_dark |= not message.is_complete or any(leaf.unread for leaf in message.leaves)
         if is_dark and kind_of(message) not in route_kinds:
             yield f"the wrong value may be in unread traffic from {sender} to {receiver}"
-        if folded and any(folded in _fold(leaf.text) for leaf in message.leaves):
+        if folded and any(folded in fold(leaf.text) for leaf in message.leaves):
             yield f"{message.identity} has the wrong value in another spelling"
-
-
-def _fold(text: str) -> str:
-    """Return what a text has in common with its slug."""
-    return "".join(filter(str.isalnum, text.casefold()))
 
 
 def _side_ways(flip: FlipFindings, checker: str, way: Collection[Carrier]) -> Iterator[str]:
@@ -174,10 +180,56 @@ def _side_ways(flip: FlipFindings, checker: str, way: Collection[Carrier]) -> It
         yield "it got the wrong value in several messages, and may verify only one of them"
     for carrier in flip.trail.carriers:
         is_request = carrier.message.direction is Direction.UP
-        if is_request and carrier not in way and not carrier.is_put_aside_by(checker):
+        if (
+            (is_request or carrier.receiver == TEST)
+            and carrier not in way
+            and not carrier.is_put_aside_by(checker)
+        ):
             yield f"the wrong value also went to {carrier.receiver}, in {carrier.message.identity}"
         if carrier in way and is_lasting_write(carrier.message):
             copies = sum(one.receiver == carrier.receiver for one in way)
             read = {one.place and one.place.key for one in way if one.sender == carrier.receiver}
             if copies > len(read):
                 yield f"{carrier.message.identity} also stored a copy that it does not read"
+
+
+def _states_after_refusal(flip: FlipFindings) -> Iterator[str]:
+    for service in flip.state_changes.grown:
+        yield f"the state of {service} gained a line all the same"
+
+
+def _unproven_repairs(flip: FlipFindings, checker: str) -> Iterator[str]:
+    for carrier in flip.trail.carriers:
+        is_arrival = carrier.receiver == checker != TEST
+        if is_arrival and not flip.finder.was_replaced(carrier, flip.trail):
+            yield "it may have kept the wrong value"
+
+
+def _uses_on_the_way(flip: FlipFindings, checker: str, way: Collection[Carrier]) -> Iterator[str]:
+    """Describe what other holders may do with the wrong value, although the check refuses it."""
+    messages, baseline = flip.run.messages, flip.finder.history.baseline
+    arrivals = [one.message for one in way if one.receiver == checker]
+    arrived_at = min((message.at for message in arrivals), default=flip.finder.flipped.at)
+    for carrier in sorted(way, key=lambda one: one.message.at):
+        if carrier.receiver == checker:
+            continue
+        if is_to_database(carrier.message):
+            for place in flip.trail.missing:
+                is_same_data = has_same_target(place.sent, carrier.message)
+                if place.sender == carrier.receiver and is_same_data:
+                    yield f"it stays in {carrier.receiver}, where {place.receiver} reads it, too"
+            continue
+        replies = replies_to(carrier.message, messages)
+        was_asked = any(message.direction is Direction.UP for message in arrivals)
+        knew = bool(replies) and replies[-1].at > arrived_at and was_asked
+        if knew and not any(map(refusal_in, replies)):
+            yield f"{carrier.receiver} accepted {carrier.message.identity} all the same"
+
+    carrying = {kind_of(carrier.message) for carrier in flip.trail.carriers}
+    changed = {kind for kind, _ in flip.changes} - carrying
+    for message in messages:
+        is_between = flip.finder.flipped.at < message.at < arrived_at
+        is_unusual = kind_of(message) in changed or kind_of(message) not in baseline.kinds
+        is_from_holder = ends_of(message)[0] in flip.trail.holders
+        if is_between and is_unusual and is_from_holder and not is_setup(message):
+            yield f"{message.identity} had changed before that"

@@ -14,9 +14,10 @@ from straybit.follow.history import RunHistory
 from straybit.follow.model import RunObservation, Step
 from straybit.follow.places import UNKNOWN, Place
 from straybit.follow.route import Spot, find_changes, general_name, kind_of, receiver_of, sender_of
-from straybit.follow.shapes import Trait, amounts_in, traits_of
+from straybit.follow.shapes import Trait, traits_of
 from straybit.follow.signs import Normaliser, Sign, SignType, count_signs, sign_of_reply
 from straybit.follow.spelling import Excerpt
+from straybit.follow.states import StateChanges, compare_states
 from straybit.follow.trail import Fate, Trail, TrailFinder
 from straybit.follow.value import (
     VaryingValue,
@@ -43,6 +44,7 @@ class FlipFindings:
     `signs` has the signs that baseline runs lack, each with the words to quote.
     `changes` has the new content of fields that are otherwise constant,
     and `changed_states` that of such states.
+    `lasting_changes` are fields that stayed changed in the next run. They may be times or damage.
     `new_traits` and `lost_traits` say how the messages of the value's holders changed their shape.
     `is_superseded` means that a later message on the same hop had the right value.
     `next_failure` says why the next run failed without a flip, if it did.
@@ -58,7 +60,8 @@ class FlipFindings:
     changed_states: dict[str, bytes] = field(default_factory=dict)
     new_traits: tuple[Trait, ...] = ()
     lost_traits: tuple[Trait, ...] = ()
-    states_with_new_amounts: tuple[str, ...] = ()
+    state_changes: StateChanges
+    lasting_changes: tuple[Spot, ...] = ()
     is_superseded: bool = False
     next_failure: str = ""
 
@@ -87,7 +90,8 @@ class FlipFindings:
             return self
         anyway = find_changes(self.finder.history.baseline.contents, run.messages)
         changes = {spot: data for spot, data in self.changes.items() if spot not in anyway}
-        return replace(self, changes=changes)
+        lasting = (*self.lasting_changes, *(spot for spot in self.changes if spot in anyway))
+        return replace(self, changes=changes, lasting_changes=lasting)
 
 
 def examine(
@@ -133,7 +137,7 @@ def examine(
         trail=trail,
         new_traits=new_traits,
         lost_traits=lost_traits,
-        states_with_new_amounts=tuple(_states_with_new_amounts(finder)),
+        state_changes=compare_states(history, run.states, right),
         signs=dict(_new_signs(finder)),
         changes=find_changes(history.baseline.contents, others, history.clean.messages),
         changed_states=history.changed_states(run),
@@ -210,16 +214,6 @@ def _changed_traits(
     new = filter(matters, later - history.allowed_traits)
     lost = filter(matters, history.required_traits - traits_of(messages))
     return tuple(sorted(new, key=str)), tuple(sorted(lost, key=str))
-
-
-def _states_with_new_amounts(finder: TrailFinder) -> Iterator[str]:
-    history = finder.history
-    if to_decimal(finder.right) is None:
-        return
-    for service, state in finder.run.states.items():
-        old = amounts_in(history.states[service]) | amounts_in(history.clean.states[service])
-        if amounts_in(state) - old - history.known_amounts:
-            yield service
 
 
 # -- signs -----------------------------------------------------------------------------------------

@@ -65,7 +65,7 @@ class RunHistory:
     def learn_amount(self, text: str) -> None:
         """Remember a right or wrong value, if it is a number, also in cents."""
         if (amount := to_decimal(text)) is not None:
-            self.known_amounts |= {amount, amount * CENTS, amount / CENTS}
+            self.known_amounts |= {abs(amount) * scale for scale in (1, CENTS, 1 / Decimal(CENTS))}
 
     def add_clean(self, run: RunObservation) -> None:
         """Remember a run that passed without a flip."""

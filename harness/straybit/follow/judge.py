@@ -81,9 +81,12 @@ class HopJudge:
         places = [place for place in probe.fault.route if place.hop == key]
         hops: list[Hop] = []
         receipts: list[Receipt] = []
+        behind_check: list[Kind] = []
         for place in places:
             hop, flips = yield from self._judge_place(_with(probe, place=place))
             receipts += [flip.receipt for flip in flips]
+            if hop.noticed:
+                behind_check += _lost_requests_with_amounts(flips)
             # The number of polls differs between runs, so an earlier one may not come again.
             if flips or not hops or place.sent.direction is Direction.UP:
                 hops.append(hop)
@@ -93,7 +96,8 @@ class HopJudge:
         if worst.verdict in _GOOD and places[0].copies > MAX_PLACES_PER_HOP:
             reason = f"only {MAX_PLACES_PER_HOP} of {places[0].copies} copies were tried"
             worst = worst.without_verdict(reason)
-        return HopResult(key, worst, tuple(receipts), dict(self._changes), self._breakdown)
+        changes = dict(self._changes)
+        return HopResult(key, worst, tuple(receipts), changes, self._breakdown, tuple(behind_check))
 
     # -- one place ---------------------------------------------------------------------------------
 
@@ -182,7 +186,7 @@ class HopJudge:
         # The second flip is the smallest change, which no check of the range refuses first.
         reaction = verdicts.reaction_to(refused[min(1, len(refused) - 1)])
         assert reaction is not None
-        words = " ".join([reaction.words, *(sign.text for sign in reaction.signs)])
+        words = "\n".join([reaction.words, *(sign.text for sign in reaction.signs)])
         name = yield from self._flip_witnesses(
             probe, lambda flip: _reacts_alike(flip, reaction), words=words
         )
@@ -264,6 +268,11 @@ def _needs_clean_run(flips: Sequence[FlipFindings]) -> bool:
     latest = flips[-1]
     verdict = PlaceVerdicts(flips, _ANY_WITNESS).judge(latest).verdict
     return verdict is not HopVerdict.UNNOTICED or not any(one.end for one in latest.trail.carriers)
+
+
+def _lost_requests_with_amounts(flips: Sequence[FlipFindings]) -> list[Kind]:
+    lost = (trait for flip in flips for trait in flip.lost_traits if trait.amount is not None)
+    return list(dict.fromkeys(trait.kind for trait in lost if trait.kind[1] is Direction.UP))
 
 
 def _is_hidden_by_state(flip: FlipFindings) -> bool:

@@ -73,6 +73,7 @@ class HopResult:
     """The verdict on one hop, and the receipts of the flips that support it.
 
     `changes` has the changes that the flips so far have caused in other messages.
+    `behind_check` has the requests with an amount that were not sent after a flip was refused.
     `breakdown` says why the run cannot go on after this hop, if it cannot.
     """
 
@@ -81,3 +82,4 @@ class HopResult:
     receipts: tuple[Receipt, ...]
     changes: Changes
     breakdown: str = ""
+    behind_check: tuple[Kind, ...] = ()

@@ -24,10 +24,12 @@ from straybit.follow.conversation import is_lookup, replies_to, request_behind, 
 from straybit.follow.route import Kind, holds_data, kind_of
 from straybit.follow.spelling import Excerpt, Spelling, find_value, plausible_flips
 from straybit.follow.value import (
+    MAX_TEXT_LENGTH,
     VaryingValue,
     carries,
     find_matches,
     find_outside_leaves,
+    fold,
     kinds_with,
     value_in_run,
 )
@@ -39,6 +41,7 @@ from straybit_faults.values.places import Match
 from straybit_faults.values.scalars import SCALARS
 from straybit_faults.values.text import ESCAPES
 
+MIN_LOOKALIKE_LENGTH = 4
 MAX_PLACES_PER_HOP = 3
 MAX_HOPS_PER_KIND = 6
 """A hop is one path in one kind of message. Further paths are listed, but not tried."""
@@ -312,11 +315,14 @@ def place_of_change(
     """Return the place of a value that is known only because these bytes changed after a flip."""
     pairs = enumerate(zip(was, now, strict=False))
     first = next((at for at, (one, other) in pairs if one != other), 0)
-    data = was[max(0, first - 2) : first + 8]
+    start = max(0, first - 2)
+    data = was[start : first + 8]
+    # The bytes around those that changed only help to find the place.
+    changed = [at - start for at in range(first, start + len(data)) if was[at:][:1] != now[at:][:1]]
     for sent in messages:
         at = sent.data.find(data) if kind_of(sent) == kind else -1
         if at >= 0 and len(data) > 2:
-            bits = [8 * byte + bit for bit in (0, 2, 1) for byte in range(2, len(data))]
+            bits = [8 * byte + bit for bit in (0, 2, 1) for byte in changed]
             return Place(
                 value=value,
                 text=value_in_run(value, messages) or value,
@@ -359,6 +365,31 @@ def find_irregular(value: str, runs: Sequence[Capture]) -> list[Kind]:
             if is_data and not is_known and carries(sent, text):
                 kinds.append(kind_of(sent))
     return list(dict.fromkeys(kinds))
+
+
+def find_lookalikes(value: str, runs: Sequence[Capture]) -> list[Kind]:
+    """Return the kinds of messages that have the value's digits or letters in every run.
+
+    The value itself was not found there, but it may be padded, signed, or in capitals.
+    """
+    kinds_by_run = []
+    for run in runs:
+        text = value_in_run(value, run.messages) or ""
+        folded = "" if isinstance(text, Excerpt) else fold(text)
+        if len(folded) < MIN_LOOKALIKE_LENGTH:
+            return []
+        found = kinds_with(value, run.messages)
+        others = (
+            sent for sent in run.messages if kind_of(sent) not in found and not is_setup(sent)
+        )
+        kinds_by_run.append([kind_of(sent) for sent in others if _has_lookalike(sent, folded)])
+    *earlier, last = kinds_by_run
+    return [kind for kind in dict.fromkeys(last) if all(kind in kinds for kinds in earlier)]
+
+
+def _has_lookalike(message: CapturedMessage, folded: str) -> bool:
+    words = (leaf.text for leaf in message.leaves if leaf.type in ("text", "number"))
+    return any(len(text) <= MAX_TEXT_LENGTH and folded in fold(text) for text in words)
 
 
 def find_encrypted(

@@ -21,6 +21,7 @@ from straybit.follow.places import (
     Place,
     find_encrypted,
     find_irregular,
+    find_lookalikes,
     find_places,
     place_of_change,
 )
@@ -33,6 +34,10 @@ from straybit_faults.wire import Direction
 
 MAX_HOPS = 40
 """Hops that flips reveal are no longer added once a route has this many hops."""
+
+BEHIND_A_CHECK = "its amount may be computed from the value, but no flip gets that far"
+LOOKS_ALIKE = "it may have the value in a spelling that cannot be flipped"
+IRREGULAR = "it is not sent in every run"
 
 
 class HopPlanner:
@@ -58,6 +63,11 @@ class HopPlanner:
         self._ids: dict[HopKey, str] = {}
         for place in find_places(value, baseline.runs, baseline.idle, by_path=by_path):
             self._add(place)
+        self._suspects = {
+            **dict.fromkeys(find_lookalikes(value, baseline.runs), LOOKS_ALIKE),
+            **dict.fromkeys(find_irregular(value, baseline.runs), IRREGULAR),
+        }
+        """Kinds of messages that may have the value, each with the reason why it is not flipped."""
         if not self._places:
             advice = "If it differs in each run, name its member instead, as in --follow price."
             reasons = describe_unread(baseline.unread) or [advice]
@@ -127,8 +137,12 @@ class HopPlanner:
         timed.sort(key=lambda entry: entry[0])
 
         hops = [hop for _, hop in timed]
-        for kind in find_irregular(self._value, self._baseline.runs):
-            hops.append(hop_of(kind, self._value, unseen="it is not sent in every run"))
+        known_kinds = {place.kind for place in self._places}
+        behind_checks = [kind for result in results for kind in result.behind_check]
+        suspects = dict.fromkeys(behind_checks, BEHIND_A_CHECK) | self._suspects
+        for kind, reason in suspects.items():
+            if kind not in known_kinds:
+                hops.append(hop_of(kind, self._value, unseen=reason))
         receivers = {hop.receiver for hop in hops}
         hops += [
             self._bypass(link) for link in self._baseline.unproxied if link.caller in receivers

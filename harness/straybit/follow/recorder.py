@@ -10,7 +10,7 @@ from collections.abc import Callable
 
 import msgspec
 
-from straybit.follow.comparison import HopProtection, compare_routes
+from straybit.follow.comparison import HopProtection, compare_routes, new_holes
 from straybit.follow.files import DETAIL_OF
 from straybit.follow.hops import OPEN, Hop, HopVerdict, Route
 from straybit.follow.model import HopResult
@@ -93,6 +93,8 @@ class BaselineRecorder(HopListener):
             self._conclude(self._route, is_compared=bool(compared))
             for hop, protection in compared:
                 self._record_protection(hop, protection)
+            for hop in new_holes(baseline, self._route) if baseline and compared else ():
+                self.warnings.append(f"There is a new open hop {describe_hop(hop)}.")
         self._journal.write(RunEnded())
 
     def _conclude(self, route: Route, *, is_compared: bool) -> None:

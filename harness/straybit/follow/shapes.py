@@ -16,13 +16,17 @@ from typing import NamedTuple
 from straybit.capture.messages import CapturedMessage, is_setup
 from straybit.follow.conversation import refusal_in, status_of
 from straybit.follow.route import Kind, kind_of
+from straybit_faults.values.flips import to_decimal
 
 _FLAG = re.compile(rb'"[\w-]{1,40}"\s*:\s*(?:true|false|null)\b')
-_AMOUNT_IN_TEXT = re.compile(r"(?<![\d.:])\d{1,9}\.\d{1,4}(?!\.?\d)")
+_AMOUNT_IN_TEXT = re.compile(r"(?<![\d.])(?<!\d:)\d{1,9}(?:\.\d{1,4}|,\d\d)(?![.,]?\d)")
 """A number with decimal places that is no time, version or address."""
 _AMOUNT_NAME = re.compile(
     r"total|sum|amount|balance|tax|gross|net|cost|price|cents|revenue|credit|debit|^value$", re.I
 )
+
+
+_DURATION_NAME = re.compile(r"took|elapsed|duration|uptime|latency|time$|_ms$", re.IGNORECASE)
 
 
 class Trait(NamedTuple):
@@ -50,12 +54,12 @@ def _traits(message: CapturedMessage) -> Iterator[Trait]:
         if leaf.field.startswith("header."):
             continue
         yield Trait(kind, leaf.path)
-        if leaf.text.isascii() and leaf.text.isdigit() and _AMOUNT_NAME.search(leaf.name):
-            yield Trait(kind, leaf.path, Decimal(leaf.text))
-        elif leaf.type != "time":
+        if _AMOUNT_NAME.search(leaf.name) and (amount := to_decimal(leaf.text)) is not None:
+            yield Trait(kind, leaf.path, abs(amount))
+        elif leaf.type != "time" and not _DURATION_NAME.search(leaf.name):
             yield from (Trait(kind, leaf.path, amount) for amount in amounts_in(leaf.text))
 
 
 def amounts_in(text: str) -> set[Decimal]:
     """Return the numbers with decimal places in a text."""
-    return set(map(Decimal, _AMOUNT_IN_TEXT.findall(text)))
+    return {Decimal(amount.replace(",", ".")) for amount in _AMOUNT_IN_TEXT.findall(text)}

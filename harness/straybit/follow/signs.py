@@ -20,10 +20,12 @@ from straybit.quoting.complaints import Complaint
 from straybit.targets.compose.traffic import ends_of
 from straybit_faults.wire import Direction
 
-MAX_COMPARED_LENGTH = 300
+MAX_COMPARED_LENGTH = 10_000
 """Number of characters of an error's text that are compared."""
 
-_VARYING = re.compile(r"[\w+/=.-]*\d[\w+/=.-]*|[\w+/=-]{20,}|\b[a-f]{4,}\b|0(?:\s*0)+")
+_VARYING = re.compile(r"(?<![\w+/=.-])[\w+/=.-]*\d[\w+/=.-]*|\b[a-f]{4,}\b|0(?:\s*0)+")
+_RANDOM_LETTERS = re.compile(r"(?<![\w+/=-])(?=\S*[a-z][A-Z]{2})[\w+/=-]{20,}")
+_CODE_NAME = re.compile(r"code$|errno$|^type$", re.IGNORECASE)
 
 
 class SignType(IntEnum):
@@ -76,8 +78,8 @@ class Normaliser:
         """Return what a text has in common with its repetitions."""
         for value in self._values:
             text = re.sub(rf"(?<!\w){re.escape(value)}(?!\w)", "0", text)
-        without_tokens = _VARYING.sub("0", text[: 4 * MAX_COMPARED_LENGTH])
-        return _VARYING.sub("0", without_tokens)[:MAX_COMPARED_LENGTH]
+        without_tokens = _VARYING.sub("0", _RANDOM_LETTERS.sub("0", text[:MAX_COMPARED_LENGTH]))
+        return _VARYING.sub("0", without_tokens)
 
 
 def _signs_in(run: RunObservation, normalise: Normaliser) -> Iterator[tuple[Sign, str]]:
@@ -99,6 +101,10 @@ def _sign_of_complaint(complaint: Complaint, normalise: Normaliser) -> Sign:
 
 def sign_of_reply(reply: CapturedMessage, type: SignType, normalise: Normaliser) -> Sign:
     """Return an error reply as a sign. Two errors are equal if their codes and their texts are."""
-    texts = [leaf.text for leaf in reply.leaves if not leaf.field.startswith("header.")]
-    about = normalise(f"{general_name(reply.identity)} {' '.join(texts)}")
+    texts = [
+        f"{leaf.name} {leaf.text if _CODE_NAME.search(leaf.name) else normalise(leaf.text)}"
+        for leaf in reply.leaves
+        if not leaf.field.startswith("header.")
+    ]
+    about = " ".join([normalise(general_name(reply.identity)), *texts])
     return Sign(ends_of(reply)[0], type, f"{refusal_in(reply)} {about}")

@@ -92,6 +92,7 @@ class Trail:
 
     `carriers` begins with the flipped message.
     The later places of the route had the `right` value, or the wrong one, or were `missing`.
+    Of those, the `unasked` ones may only be missing because the test ended early.
     `states` has the fate of the value in each state that usually shows it, or gained the wrong one.
     `is_fresh` is false if the wrong value was in the traffic or in a state before the flip.
     """
@@ -99,6 +100,7 @@ class Trail:
     carriers: tuple[Carrier, ...]
     right: tuple[Place, ...]
     missing: tuple[Place, ...]
+    unasked: tuple[Place, ...]
     states: dict[str, Fate]
     is_fresh: bool
 
@@ -113,7 +115,7 @@ class Trail:
         fates = {self.states.get(service, Fate.UNKNOWN)}
         if any(one.place is not None and one.sender == service for one in self.carriers[1:]):
             fates.add(Fate.WRONG)
-        if any(place.sender == service for place in self.missing):
+        if any(place.sender == service and place not in self.unasked for place in self.missing):
             fates.add(Fate.STOPPED)
         if any(place.sender == service for place in self.right):
             fates.add(Fate.RIGHT)
@@ -162,6 +164,7 @@ class TrailFinder:
             carriers=tuple(carriers),
             right=tuple(right),
             missing=tuple(place for place in missing if place.is_regular),
+            unasked=tuple(place for place in missing if not self._was_due(place, carriers, later)),
             states=self._fates_in_states(),
             is_fresh=is_fresh,
         )
@@ -183,6 +186,21 @@ class TrailFinder:
     @cached_property
     def _onward(self) -> OnwardPlaces:
         return OnwardPlaces(self.route, self.history.baseline.messages)
+
+    def _was_due(
+        self, place: Place, carriers: Sequence[Carrier], later: Sequence[CapturedMessage]
+    ) -> bool:
+        """Return whether a message should have come, even if the test has ended early."""
+        if self.run.failure is None:
+            return True
+        if place.sent.direction is Direction.DOWN:
+            link, _, _, identity = place.kind
+            asked = {(sent.link, kind_of(sent)[3]) for sent in (self.flipped, *later)}
+            return (link, identity) in asked
+        # After the flip of a witness, the right value takes the way that the wrong one does.
+        arrivals = [carrier.place for carrier in carriers] if self.wrong else self.route
+        causes = (one for one in arrivals if one is not None and one.receiver == place.sender)
+        return any(place.key == due.key for one in causes for due in self._onward.caused_by(one))
 
     def _is_downstream(self, place: Place) -> bool:
         is_later = place.sent.at > self.place.sent.at and place.key != self.place.key
@@ -334,9 +352,10 @@ class TrailFinder:
             old = count_in_text(self.right, before[service]) if grows else 0
             if count_in_text(self.wrong, state) > count_in_text(self.wrong, before[service]):
                 fates[service] = Fate.WRONG
-            elif usual:
-                has_right = count_in_text(self.right, state) > old
-                fates[service] = Fate.RIGHT if has_right else Fate.STOPPED
+            elif usual and count_in_text(self.right, state) <= old:
+                fates[service] = Fate.STOPPED
+            elif grows:  # a value that is always there may be that of a catalogue
+                fates[service] = Fate.RIGHT
         return fates
 
 

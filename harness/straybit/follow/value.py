@@ -26,7 +26,8 @@ MIN_DISTINCTIVE_LENGTH = 5
 MAX_ANCHORS = 1_000
 """Number of places in one value at which a damaged excerpt is searched for."""
 
-_NUMBER_IN_TEXT = re.compile(r"(?<![\d.])-?\d+\.\d+(?!\.?\d)|(?<![\w.])-?\d+(?!\w|\.\d)")
+_NUMBER_IN_TEXT = re.compile(r"(?<![\d.])\d+\.\d+(?!\.?\d)|(?<![\w.])\d+(?!\w|\.\d)")
+_WITH_DECIMAL_COMMA = re.compile(r"(?<![\d.])\d+,\d\d(?![.\d])")
 
 
 class VaryingValue(str):
@@ -120,6 +121,11 @@ def carries(message: CapturedMessage, text: str) -> bool:
     return bool(find_matches(text, message)) or any(find_outside_leaves(text, message))
 
 
+def fold(text: str) -> str:
+    """Return what a text has in common with its slug."""
+    return "".join(filter(str.isalnum, text.casefold()))
+
+
 def count_in_text(value: str, text: str) -> int:
     """Count the places of a value in the output of a command."""
     if not value:
@@ -130,7 +136,9 @@ def count_in_text(value: str, text: str) -> int:
     number = to_decimal(value)
     if number is None:
         return len(re.findall(rf"(?<!\w){re.escape(value)}(?!\w)", text))
-    numbers = Counter(map(to_decimal, _NUMBER_IN_TEXT.findall(text)))
+    number = abs(number)  # a ledger may have it as a debit
+    texts = [*_NUMBER_IN_TEXT.findall(text), *_WITH_DECIMAL_COMMA.findall(text)]
+    numbers = Counter(map(to_decimal, texts))
     has_cents = number != number.to_integral_value()
     return numbers[number] or (numbers[number * CENTS] if has_cents else 0)
 

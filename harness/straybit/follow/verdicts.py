@@ -123,7 +123,7 @@ class PlaceVerdicts:
             return self._hole(flip, ends)
         if check is not None:
             way = _way_to(check.service, flip.trail.carriers)
-            if doubt := doubt_about_check(flip, check.service, way):
+            if doubt := doubt_about_check(flip, check.service, way, is_refusal=check.is_refusal):
                 reason = f'{check.service} reacted ("{check.words}"), but {doubt}'
                 return _verdict(flip, HopVerdict.UNSEEN, reason, _describe_reaction(flip, check))
             evidence = (*_describe_reaction(flip, check), witness)
@@ -158,12 +158,16 @@ class PlaceVerdicts:
             elif service in flip.changed_states and self._is_computed(service):
                 yield f"the state of {service} differs with each wrong value"
         carried = {kind_of(carrier.message) for carrier in trail.carriers}
+        own_spots = {(place.kind, f"{place.path} ") for place in flip.finder.route}
+        described = set()
         for spot in self.computed_spots(flip):
             kind, field = spot
-            if kind not in carried and not self._leads_to(spot, check, flip):
+            is_beside = field.endswith(" ") and spot not in own_spots and check is not None
+            is_new = kind not in described and (kind not in carried or is_beside)
+            if is_new and not self._leads_to(spot, check, flip):
                 name = f"{field.strip()} in {kind[3]}"
                 yield f"{sender_of(spot[0])} sent another {name} for each wrong value"
-                carried.add(kind)
+                described.add(kind)
 
     @staticmethod
     def _leads_to(spot: Spot, check: Reaction | None, flip: FlipFindings) -> bool:
@@ -289,18 +293,20 @@ def _unproven(flip: FlipFindings, reaction: Reaction) -> FlipVerdict:
     """Return the verdict on a reaction that has no witness, or that may not stop the value."""
     service, words = reaction.service, reaction.words
     is_refused = reaction.stops_the_value and reaction.is_refusal
+    way = _way_to(service, flip.trail.carriers)
+    doubt = doubt_about_check(flip, service, way, is_refusal=is_refused)
     if service == TEST and flip.run.failure is not None:
         reason = f'the command failed ("{words}"), which may be a check or the test itself'
+    elif is_refused and doubt:
+        reason = f'{service} refused it ("{words}"), but {doubt}'
     elif is_refused:
         reason = f'{service} refused it ("{words}"), perhaps by a rule of the business'
     elif reaction.stops_the_value:
         reason = f'{service} reacted ("{words}"), and went on with the right value'
     else:
         reason = f'{service} complained ("{words}"), but may still use the value; add a `state`'
-    way = _way_to(service, flip.trail.carriers)
     verdict = _verdict(flip, HopVerdict.UNSEEN, reason, _describe_reaction(flip, reaction))
-    is_refused = is_refused and not doubt_about_check(flip, service, way)
-    return msgspec.structs.replace(verdict, by=service, is_refused=is_refused)
+    return msgspec.structs.replace(verdict, by=service, is_refused=is_refused and not doubt)
 
 
 # -- the test's command ----------------------------------------------------------------------------

@@ -39,14 +39,18 @@ MAX_HASHED_PARTS = 64
 DIGEST_SIZES = (4, 8, 16, 20, 32)
 
 _CHECK_NAME = re.compile(
-    r"crc|checksum|chksum|signature|hmac|(?:^|[^a-z])(?:sig|mac|seal|sum)$", re.IGNORECASE
+    r"crc|checksum|chksum|signature|hmac|(?:^|[^a-z])(?:sig|sign|seal)$", re.IGNORECASE
 )
-_HASH_NAME = re.compile(r"digest|hash|md5|sha-?\d|etag|integrity|check$", re.IGNORECASE)
+_HASH_NAME = re.compile(r"digest|hash|md5|sha-?\d|etag|integrity|(?:check|mac|sum)$", re.IGNORECASE)
 _ABOUT_A_CHECK = re.compile(
-    r"crc|checksum|signature|hmac|\bmac\b|digest|md5|sha-?\d|integrity|corrupt|tamper|damaged"
-    r"|hash (?:mismatch|does|differs)|(?:wrong|bad) hash|HTTP 401",
+    r"crc|checksum|signature|hmac|\bmac\b|digest|md5|sha-?\d"
+    r"|integrity (?:check|verif)|corrupt|tamper|damaged"
+    r"|hash (?:mismatch|does|differs)|(?:wrong|bad) hash",
     re.IGNORECASE,
 )
+_CONFLICT = re.compile(r"HTTP 409|HTTP 412|with 23\d{3}|conflict|duplicate|already", re.IGNORECASE)
+"""The record of an earlier run differs from a damaged checksum as it does from a wrong value."""
+_QUOTED_DATA = re.compile(r"(?<=\w)[\s:=]+\{.*\}|(?<!\S)/\S*")
 _ABOUT_A_TOTAL = re.compile(r"total|\bsum\b|add up", re.IGNORECASE)
 _NOT_A_CHECK = re.compile(
     r"pass|secret|token|cookie|session|csrf|nonce|trace|request|idempot|key|auth"
@@ -76,7 +80,7 @@ class _Search:
         return _ABOUT_A_CHECK.search(self.words) is not None
 
     def is_named_a_check(self, name: str, message: CapturedMessage) -> bool:
-        if _NOT_A_CHECK.search(name):
+        if _NOT_A_CHECK.search(name) and "signature" not in name.lower():
             return False
         if self.names_a_check:
             return bool(_CHECK_NAME.search(name) or _HASH_NAME.search(name))
@@ -89,7 +93,9 @@ def find_witnesses(place: Place, runs: Sequence[Capture], words: str) -> list[Pl
     They are in the value's message, or in another one that takes the same way.
     `words` are those with which a service refused the wrong value.
     """
-    search = _Search(place, runs, Checksums(_digests_of(place)), words)
+    search = _Search(place, runs, Checksums(_digests_of(place)), _QUOTED_DATA.sub(" ", words))
+    if _CONFLICT.search(search.words) and not search.names_a_check:
+        return []
     stream = (place.sent.link, place.sent.direction)
     same_way = [
         message

@@ -5,6 +5,7 @@ import json
 
 import pytest
 
+from straybit.experiment.runner import Failure
 from straybit.follow.comparison import HopProtection, compare_routes
 from straybit.follow.hops import Route
 
@@ -128,7 +129,7 @@ def test_a_read_that_only_fills_a_cache_is_listed():
     assert verdicts(play) == ["web bank noticed", "pricing web unseen"]
 
 
-@pytest.mark.parametrize("spelled", [b"$1,299.99", b"1.299,99 EUR", b"1299.98999023"])
+@pytest.mark.parametrize("spelled", [b"$1,299.99", b"1.299,99 EUR", b"1299.98999023", b"-0129999"])
 def test_a_formatted_or_rounded_amount_is_a_hop(spelled):
     def play(network):
         charge(network, sealed(b"1299.99"))
@@ -240,3 +241,81 @@ def test_a_service_that_reads_twice_may_verify_only_once():
             services.lines.append("checksum mismatch")
 
     assert first_verdict(play, services) not in ALL_CLEAR
+
+
+def test_a_test_that_ends_early_does_not_turn_a_log_line_into_a_refusal():
+    """The order would have come back with the wrong price."""
+    services = Services()
+
+    def play(network):
+        price, is_intact = opened(network.request("test:worker", sealed(PRICE)))
+        services.lines += [] if is_intact else ["checksum mismatch"]
+        network.reply("test:worker", status=201 if is_intact else 202)
+        if not is_intact:
+            return Failure(what="assert 202 == 201")
+        return network.get("test:worker", price)
+
+    assert first_verdict(play, services) not in ALL_CLEAR
+
+
+def test_a_refusal_that_the_caller_ignores_protects_nothing():
+    def play(network):
+        charge(network, network.request("test:web", sealed(PRICE)), "web:validator")
+        network.reply("test:web", status=201)
+
+    assert first_verdict(play) not in ALL_CLEAR
+
+
+def test_a_conflict_with_an_earlier_order_is_no_check():
+    """The API verifies nothing. It only knows this order with other content."""
+
+    def play(network):
+        is_same = network.request("test:api", sealed(PRICE)) == sealed(PRICE)
+        network.reply("test:api", status=200 if is_same else 409)
+
+    assert first_verdict(play) == "unseen"
+
+
+def test_errors_with_different_codes_are_different_reactions():
+    """The signature only says who is calling. A price list refuses the price."""
+
+    def play(network):
+        order = json.loads(network.request("test:api", b'{"price": 19.99, "sig": "0a1b2c3d"}'))
+        code = 1022 if order["sig"] != "0a1b2c3d" else 2010 if order["price"] != 19.99 else 0
+        network.reply("test:api", b'{"code": %d}' % code, 400 if code else 201)
+
+    assert first_verdict(play) == "unseen"
+
+
+def test_a_computed_amount_behind_a_check_is_listed():
+    def play(network):
+        if charge(network, sealed(PRICE), "test:api"):
+            network.post("api:bank", b'{"gross": 23.79}')
+
+    assert verdicts(play) == ["test api noticed", "api bank unseen"]
+
+
+@pytest.mark.parametrize(
+    "row", [lambda price: b"free" if price > 50 else b"paid", lambda price: b"%d" % (price * 300)]
+)
+def test_a_state_shows_what_was_decided_or_computed(row):
+    services = Services()
+
+    def play(network):
+        price = float(network.enqueue(PRICE))
+        services.rows.append(b"%d|%s" % (next(network.ids), row(price)))
+        store(network, PRICE)
+
+    assert first_verdict(play, services) not in ALL_CLEAR
+
+
+def test_damage_that_lasts_is_not_taken_for_noise():
+    """One high price makes a gold customer for good."""
+    prices = []
+
+    def play(network):
+        prices.append(float(network.enqueue(PRICE)))
+        network.post("worker:crm", b"gold" if max(prices) > 50 else b"base")
+        store(network, PRICE)
+
+    assert first_verdict(play) not in ALL_CLEAR

@@ -9,7 +9,7 @@ import pytest
 
 from straybit.follow.advice import advise
 from straybit.follow.bits import choose_flips, order_flips
-from straybit.follow.comparison import HopProtection, compare_routes
+from straybit.follow.comparison import HopProtection, compare_routes, new_holes
 from straybit.follow.hops import (
     Hop,
     HopVerdict,
@@ -133,8 +133,8 @@ def test_a_single_word_is_quoted_in_the_headline():
 
 def test_leftovers_are_flipped_last():
     """Large and small changes alternate, so that two flips get past a check of the range."""
-    plausible = [(bit, str(bit)) for bit in range(6)]
-    ordered = order_flips(plausible, 0, lambda wrong: wrong == "0")
+    plausible = [(bit, str(9 - bit)) for bit in range(6)]
+    ordered = order_flips(plausible, 0, lambda wrong: wrong == "9")
     assert [bit for bit, _ in ordered] == [1, 5, 2, 4, 3, 0]
 
 
@@ -217,3 +217,10 @@ def test_another_seed_flips_other_bits_but_keeps_the_smallest_changes():
     assert chosen == choose_flips(plausible, 1)
     assert set(choose_flips(plausible)) != set(chosen) != set(choose_flips(plausible, 2))
     assert (len(set(chosen)), chosen[-2:]) == (12, plausible[-2:])
+
+
+def test_a_hole_in_a_new_message_is_named():
+    """It does not fail a baseline, because only the test may have changed."""
+    before = Route("19.99", (hop(NOTICED), hop(UNNOTICED, "queue", "worker")))
+    now = Route("19.99", (*before.hops, hop(message="XADD refunds")))
+    assert new_holes(before, now) == [now.hops[-1]]
