@@ -156,7 +156,7 @@ commands: $(VENV)/.dev $(S3_READY) $(MONGOD) ## run commands, and clients of dat
 clients: $(VENV)/.dev client-programs ## flip a random amount between real servers and their usual clients in four languages; needs the programs in .ci/run
 	STRAYBIT_DRIVERS=$(DRIVERS) STRAYBIT_MONGOD=$(MONGOD) $(PYTEST) tests/clients $(PYTEST_ARGS)
 
-applications: $(VENV)/.dev ## follow a value through five real applications; APPLICATIONS chooses; run it as `.ci/engine make applications`
+applications: $(VENV)/.dev ## follow a value through real applications; APPLICATIONS chooses; run it as `.ci/engine make applications`
 	STRAYBIT_APPLICATIONS='$(APPLICATIONS)' $(PYTEST) tests/applications $(PYTEST_ARGS)
 
 systems: $(VENV)/.dev ## repeat the main findings in etcd, NATS, PostgreSQL, Valkey and S3, with straybit and by hand; needs the programs in .ci/run

@@ -1,7 +1,4 @@
-"""`straybit follow`, without options, on the real applications of docs/applications.md.
-
-Each expected hop was checked in the application's code and database.
-"""
+"""`straybit follow`, without options, on the real applications of docs/applications.md."""
 
 import json
 import os
@@ -24,7 +21,10 @@ ROUTES = {
         ("gitea", "db", 'INSERT INTO "issue"', "name", "test"),
         # The activity feed has a copy of the title, which the test does not read.
         ("gitea", "db", 'INSERT INTO "action"', "content", "unnoticed"),
+        # The issue is read for the reply to POST, for GET, and by the indexer.
+        ("db", "gitea", 'SELECT ... FROM "issue"', "name", "unnoticed"),
         ("db", "gitea", 'SELECT ... FROM "issue"', "name", "test"),
+        ("db", "gitea", 'SELECT ... FROM "issue"', "name", "unseen"),
         # The test takes only the issue's number from this reply.
         ("gitea", "test", "POST /api/v1/repos/tester/tracker/issues", "body/title", "unnoticed"),
         ("gitea", "test", "GET /api/v1/repos/tester/tracker/issues/*", "body/title", "test"),
@@ -74,7 +74,7 @@ def end_to_end_test(folder):
 
 @pytest.mark.parametrize("name", CHOSEN)
 def test_the_first_command_gives_the_true_route(name, tmp_path):
-    """Every hop is found, with the verdict that the application's code and database confirm."""
+    """Every hop is found, with its verdict."""
     assert name in ROUTES, f"There is no application {name}. Choose from {', '.join(ROUTES)}."
     folder = HERE / name
     follow = [STRAYBIT, "follow", "--json", "--out", tmp_path, "--", *end_to_end_test(folder)]

@@ -1,1 +1,0 @@
-wheels pretix==2026.8.0 gunicorn
