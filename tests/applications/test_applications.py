@@ -5,6 +5,7 @@ import os
 import socket
 import subprocess
 import sys
+import tomllib
 from contextlib import contextmanager
 from pathlib import Path
 
@@ -15,30 +16,10 @@ pytestmark = [pytest.mark.fetched, pytest.mark.timeout(3600)]
 HERE = Path(__file__).parent
 STRAYBIT = str(Path(sys.executable).with_name("straybit"))
 
-ROUTES = {
-    "gitea": [
-        ("test", "gitea", "POST /api/v1/repos/tester/tracker/issues", "body/title", "test"),
-        ("gitea", "db", 'INSERT INTO "issue"', "name", "test"),
-        # The activity feed has a copy of the title, which the test does not read.
-        ("gitea", "db", 'INSERT INTO "action"', "content", "unnoticed"),
-        # The issue is read for the reply to POST, for GET, and by the indexer.
-        ("db", "gitea", 'SELECT ... FROM "issue"', "name", "unnoticed"),
-        ("db", "gitea", 'SELECT ... FROM "issue"', "name", "test"),
-        ("db", "gitea", 'SELECT ... FROM "issue"', "name", "unseen"),
-        # The test takes only the issue's number from this reply.
-        ("gitea", "test", "POST /api/v1/repos/tester/tracker/issues", "body/title", "unnoticed"),
-        ("gitea", "test", "GET /api/v1/repos/tester/tracker/issues/*", "body/title", "test"),
-    ],
-    "parse-server": [
-        ("test", "parse", "POST /parse/classes/Expense", "body/amount", "test"),
-        ("parse", "db", "insert shop.Expense", "amount", "test"),
-        ("db", "parse", "find shop.Expense", "amount", "test"),
-        ("parse", "test", "GET /parse/classes/Expense", "body/results.amount", "test"),
-    ],
-}
-"""Sender, receiver, message, field and verdict of each hop."""
+COLUMNS = ("sender", "receiver", "message", "field", "verdict")
 
-CHOSEN = os.environ.get("STRAYBIT_APPLICATIONS", "").replace(",", " ").split() or list(ROUTES)
+RECIPES = sorted(path.parent.name for path in HERE.glob("*/route.toml"))
+CHOSEN = os.environ.get("STRAYBIT_APPLICATIONS", "").replace(",", " ").split() or RECIPES
 
 
 def run(command, folder, environment):
@@ -72,18 +53,21 @@ def end_to_end_test(folder):
     return ["node", "e2e.mjs"] if (folder / "e2e.mjs").exists() else [sys.executable, "e2e.py"]
 
 
+def as_rows(hops):
+    """Return the hops sorted, since the order of concurrent ones differs from run to run."""
+    return sorted(tuple(hop[column] for column in COLUMNS) for hop in hops)
+
+
 @pytest.mark.parametrize("name", CHOSEN)
 def test_the_first_command_gives_the_true_route(name, tmp_path):
-    """Every hop is found, with its verdict."""
-    assert name in ROUTES, f"There is no application {name}. Choose from {', '.join(ROUTES)}."
+    """Every hop in the recipe's route.toml is found, with its verdict, and no other."""
+    assert name in RECIPES, f"There is no application {name}. Choose from {', '.join(RECIPES)}."
     folder = HERE / name
+    expected = tomllib.loads((folder / "route.toml").read_text())
     follow = [STRAYBIT, "follow", "--json", "--out", tmp_path, "--", *end_to_end_test(folder)]
 
     with running(folder) as environment:
         answer = json.loads(run(follow, folder, environment))
 
-    columns = ("sender", "receiver", "message", "field", "verdict")
-    hops = [tuple(hop[column] for column in columns) for hop in answer["hops"]]
     assert answer["finished"]
-    # The order of concurrent hops differs from run to run.
-    assert sorted(hops) == sorted(ROUTES[name]), f"see {tmp_path}/report.html"
+    assert as_rows(answer["hops"]) == as_rows(expected["hops"]), f"see {tmp_path}/report.html"
