@@ -39,7 +39,7 @@ CHECKS_PER_WAIT = 10
 class Baseline:
     """The recorded behaviour of the test without a flip.
 
-    `idle` has the messages that services send while no test runs. They are not flipped.
+    `idle` has the messages that services send while no test runs.
     `is_reset` says whether the data is reset before each run.
     `hosts_application` means that the application runs inside the test's command.
     `unproxied` has the links without a proxy.

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence
 from decimal import Decimal
@@ -20,28 +21,33 @@ from straybit.follow.aims import (
     WholeFieldAim,
     choose_aims,
 )
-from straybit.follow.conversation import is_lookup, replies_to, request_behind, verb_of
+from straybit.follow.conversation import is_lookup, is_to_database, replies_to, request_behind
 from straybit.follow.route import Kind, holds_data, kind_of
 from straybit.follow.spelling import Excerpt, Spelling, find_value, plausible_flips
 from straybit.follow.value import (
     MAX_TEXT_LENGTH,
     VaryingValue,
     carries,
-    find_matches,
+    find_exact_matches,
     find_outside_leaves,
     fold,
     kinds_with,
+    spellings_by_separator,
     value_in_run,
 )
 from straybit.targets.compose.traffic import TEST, ends_of
 from straybit_faults.aim import places_of
+from straybit_faults.identity import matches
 from straybit_faults.values import about_wire, ranked_flips
 from straybit_faults.values.flips import to_decimal
 from straybit_faults.values.places import Match
 from straybit_faults.values.scalars import SCALARS
 from straybit_faults.values.text import ESCAPES
+from straybit_faults.wire import Direction
 
 MIN_LOOKALIKE_LENGTH = 4
+MAX_GAP_IN_AMOUNT = 40
+"""Number of characters that may stand between the units of an amount and its fraction."""
 MAX_PLACES_PER_HOP = 3
 MAX_HOPS_PER_KIND = 6
 """A hop is one path in one kind of message. Further paths are listed, but not tried."""
@@ -62,10 +68,12 @@ class Place(msgspec.Struct, frozen=True, kw_only=True):
     `flips` has the plausible flips, each with the value that it leaves. A flip is a `choice`
     for a `LeafAim`, and a bit for other aims. If there are none, `obstacle` says why.
     `spelling` names the encoding. `scale` is as in `Match`.
+    `separator` stands for the spaces of a text.
     `span` has the start and the end of the bytes that hold the value, and `row` its list item.
     `copies` is the number of places on this hop, of which only the first few are tried.
     `during` names the request that caused the message, if different requests cause such messages.
     `is_last` means that no later message on this hop has the value.
+    `is_polled` means that the message is a row that the receiver also reads while no test runs.
     `is_regular` is false if a run may lack this place for reasons other than a flip.
     """
 
@@ -77,10 +85,12 @@ class Place(msgspec.Struct, frozen=True, kw_only=True):
     aim: LeafAim | ContentAim | WholeFieldAim
     flips: tuple[tuple[int, str], ...]
     scale: Decimal = Decimal(1)
+    separator: str = " "
     span: tuple[int, int] = (0, 0)
     row: tuple[int, ...] = ()
     copies: int = 1
     is_last: bool = True
+    is_polled: bool = False
     during: str = ""
     is_regular: bool = True
     obstacle: str = "no flip leaves a plausible value"
@@ -114,7 +124,7 @@ class Place(msgspec.Struct, frozen=True, kw_only=True):
         """Convert what stands in this place, which may be cents, to the units of the value."""
         number = to_decimal(text)
         if number is None or self.scale == 1:
-            return text
+            return text.replace(self.separator, " ")
         unsigned = number.scaleb(-self.scale.adjusted())
         return str(-unsigned if self.scale < 0 else unsigned)
 
@@ -128,7 +138,8 @@ def find_places(
 ) -> list[Place]:
     """Return the places of a value in the last of the baseline runs, the first few for each hop.
 
-    Kinds of messages that have the value although no test runs, as those of `idle`, get no flips.
+    Kinds of messages that have the value although no test runs, as those of `idle`, get no flips,
+    except in a row that the test has added or changed.
     Without `by_path`, only places that can be found by their bytes are returned.
     """
     messages = runs[-1].messages
@@ -138,7 +149,9 @@ def find_places(
     background = kinds_with(value, idle)
     wanted = [sent for sent in messages if not is_setup(sent)]
 
-    places = list(_places_in_leaves(value, text, runs, wanted)) if by_path else []
+    places: list[Place] = []
+    for separator in spellings_by_separator(text) if by_path else ():
+        places += _places_in_leaves(value, text, runs, wanted, separator=separator)
     with_leaves = {place.kind for place in places}
     others = [sent for sent in wanted if kind_of(sent) not in with_leaves]
     places += _places_by_spelling(value, text, messages, others, by_path=by_path)
@@ -149,12 +162,18 @@ def find_places(
     logins = Conversations(runs)
     is_amount = to_decimal(text) is not None and not text.isdigit()
     earlier_kinds = set(map(kind_of, runs[-2].messages))
+    polls = {kind_of(sent) for sent in idle if sent.direction is Direction.DOWN}
 
     def qualify(place: Place) -> Place:
         is_regular = place.kind in earlier_kinds and place.kind not in background
         place = msgspec.structs.replace(place, is_regular=is_regular)
         if logins.is_login(place.sent) and not is_amount:
             return _without_flips(place, "it may be part of a login")
+        if place.separator != " " and is_to_database(place.sent) and is_lookup(place.sent):
+            # A name is looked up in many tables, and a flip there can only prove a miss.
+            return _without_flips(place, "the value only selects data here")
+        if place.kind in polls and isinstance(place.aim, LeafAim) and place.aim.skips_old_rows:
+            return msgspec.structs.replace(place, is_polled=True)
         if place.kind in background:
             return _without_flips(place, "it is also sent while no test runs")
         return place
@@ -170,15 +189,22 @@ def _without_flips(place: Place, obstacle: str) -> Place:
 
 
 def _places_in_leaves(
-    value: str, text: str, runs: Sequence[Capture], wanted: Sequence[CapturedMessage]
+    value: str,
+    text: str,
+    runs: Sequence[Capture],
+    wanted: Sequence[CapturedMessage],
+    *,
+    separator: str,
 ) -> Iterator[Place]:
+    spelled = spellings_by_separator(text)[separator]
     earlier_messages = runs[-2].messages
-    earlier = _sightings(value_in_run(value, earlier_messages), earlier_messages)
+    earlier_text = value_in_run(value, earlier_messages) or ""
+    earlier = _sightings(spellings_by_separator(earlier_text).get(separator), earlier_messages)
     earlier_keys = {(kind_of(one), leaf.path) for one in earlier_messages for leaf in one.leaves}
     is_constant_text = not isinstance(value, VaryingValue | Excerpt)
 
     hops_of_kind: dict[Kind, int] = defaultdict(int)
-    for key, sightings in _sightings(text, wanted).items():
+    for key, sightings in _sightings(spelled, wanted).items():
         is_coincidence = key in earlier_keys and key not in earlier
         if is_coincidence:
             continue
@@ -186,12 +212,13 @@ def _places_in_leaves(
         aims = choose_aims(
             RunSightings(earlier_messages, earlier.get(key, ())),
             RunSightings(runs[-1].messages, _unless_refused(sightings, runs[-1].messages)),
-            equals=text if is_constant_text else None,
+            equals=spelled if is_constant_text else None,
         )
         for during, copies in _by_request(aims, runs[-1].messages).items():
             for sighting, aim in copies[:MAX_PLACES_PER_HOP]:
                 place = msgspec.structs.replace(
                     _place_in_leaf(value, text, sighting, aim),
+                    separator=separator,
                     during=during,
                     copies=len(copies),
                     is_last=sighting.message is sightings[-1].message,
@@ -230,7 +257,7 @@ def _sightings(
 ) -> dict[PlaceKey, list[Sighting]]:
     sightings: dict[PlaceKey, list[Sighting]] = defaultdict(list)
     for message in messages:
-        for match in find_matches(text, message) if text else ():
+        for match in find_exact_matches(text, message) if text else ():
             sightings[kind_of(message), match.whole.path].append(Sighting(message, match))
     return sightings
 
@@ -353,24 +380,31 @@ def find_irregular(value: str, runs: Sequence[Capture]) -> list[Kind]:
     Examples are a record that is only written if it has changed, and a read that fills a cache.
     """
     last = kinds_with(value, runs[-1].messages)
-    usual = {(link, verb.partition(" ")[0]) for link, _, _, verb in last if "*" in verb}
     kinds = []
     for run in runs[:-1]:
         text = value_in_run(value, run.messages)
         for sent in run.messages if text else ():
             assert text is not None
-            is_data = ends_of(sent)[1] != TEST and not is_lookup(sent) and not is_setup(sent)
-            # A generated name without a digit makes a message look like another kind.
-            is_known = kind_of(sent) in last or (sent.link, verb_of(sent)) in usual
+            is_query = is_to_database(sent) and is_lookup(sent)
+            is_data = ends_of(sent)[1] != TEST and not is_query and not is_setup(sent)
+            is_known = any(_is_of_kind(sent, kind) for kind in last)
             if is_data and not is_known and carries(sent, text):
                 kinds.append(kind_of(sent))
     return list(dict.fromkeys(kinds))
 
 
+def _is_of_kind(message: CapturedMessage, kind: Kind) -> bool:
+    """Return whether a message is of a kind, even if a generated name in it has no digit."""
+    link, _, _, pattern = kind
+    is_variant = message.link == link and "*" in pattern and matches(pattern, message.identity)
+    return is_variant or kind_of(message) == kind
+
+
 def find_lookalikes(value: str, runs: Sequence[Capture]) -> list[Kind]:
     """Return the kinds of messages that have the value's digits or letters in every run.
 
-    The value itself was not found there, but it may be padded, signed, or in capitals.
+    The value itself was not found there, but it may be padded, signed, split, in capitals,
+    or in a cookie.
     """
     kinds_by_run = []
     for run in runs:
@@ -382,14 +416,39 @@ def find_lookalikes(value: str, runs: Sequence[Capture]) -> list[Kind]:
         others = (
             sent for sent in run.messages if kind_of(sent) not in found and not is_setup(sent)
         )
-        kinds_by_run.append([kind_of(sent) for sent in others if _has_lookalike(sent, folded)])
+        kinds_by_run.append([kind_of(sent) for sent in others if _has_lookalike(sent, text)])
     *earlier, last = kinds_by_run
     return [kind for kind in dict.fromkeys(last) if all(kind in kinds for kinds in earlier)]
 
 
-def _has_lookalike(message: CapturedMessage, folded: str) -> bool:
+def _has_lookalike(message: CapturedMessage, value: str) -> bool:
+    folded = fold(value)
     words = (leaf.text for leaf in message.leaves if leaf.type in ("text", "number"))
-    return any(len(text) <= MAX_TEXT_LENGTH and folded in fold(text) for text in words)
+    if any(len(text) <= MAX_TEXT_LENGTH and folded in fold(text) for text in words):
+        return True
+    cookies = _text_in(message, "header.cookie") + _text_in(message, "header.set-cookie")
+    is_in_cookie = any(find_value(value, cookies))
+    return is_in_cookie or _has_split_amount(_text_in(message, "body"), value)
+
+
+def _text_in(message: CapturedMessage, name: str) -> bytes:
+    """Return the bytes of all fields with this name, one field in each line."""
+    fields = (field for field in message.fields if field.name == name)
+    return b"".join(message.data[one.at : one.at + message.size_of(one)] + b"\n" for one in fields)
+
+
+def _has_split_amount(data: bytes, value: str) -> bool:
+    """Return whether a name or a tag separates an amount's units from its fraction.
+
+    Examples are `19<sup>99</sup>`, and `"units": 19, "nanos": 990000000`.
+    """
+    amount = re.fullmatch(r"-?(\d+)\.0*([1-9]\d*?)0*", value)
+    if amount is None:
+        return False
+    units, fraction = amount.groups()
+    gap = rf"(?=\D*[a-z])\D{{2,{MAX_GAP_IN_AMOUNT}}}"
+    pattern = rf"(?<![\w.]){units}\b{gap}\b0*{fraction}0*(?![\w.])"
+    return re.search(pattern.encode(), data) is not None
 
 
 def find_encrypted(

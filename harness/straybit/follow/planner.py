@@ -77,7 +77,8 @@ class HopPlanner:
 
     def __call__(self, so_far: Sequence[HopResult]) -> Iterator[Probe[Step]]:
         """Yield probes for the hops where the value is readable, then for newly revealed hops."""
-        readable = list(self._first_places)
+        # A poll also returns what flips have left behind, which would hide the next wrong value.
+        readable = sorted(self._first_places, key=lambda key: not self._first_places[key].is_polled)
         for key in readable:
             if self._ids[key] == self._only:
                 yield self._probe(key)
@@ -107,9 +108,10 @@ class HopPlanner:
         """Return the id of a hop."""
         return self._ids[key]
 
-    def position_of(self, key: HopKey) -> tuple[int, int]:
-        """Return the number of a hop in the order of the probes, and the number of hops."""
-        return list(self._first_places).index(key) + 1, len(self._first_places)
+    def position_of(self, key: HopKey, results: Sequence[HopResult]) -> tuple[int, int]:
+        """Return the number of a hop among those that `hops` returns now, and their count."""
+        ids = [hop.id for hop in self.hops(results, "")]
+        return ids.index(self._ids[key]) + 1, len(ids)
 
     def hops(self, results: Sequence[HopResult], why_untried: str) -> list[Hop]:
         """Return all known hops in chronological order.

@@ -120,11 +120,12 @@ class ValueTracer:
             wait_s = time_to_wait(value, self.baseline.runs, self.baseline.idle)
             self._driver.rerun.linger_s = max(wait_s, self.baseline.state_delay_s)
 
+        results: list[HopResult] = []
         flips: Counter[HopKey] = Counter()
 
         def show_progress(place: Place) -> None:
             flips[place.hop] += 1
-            number, count = planner.position_of(place.hop)
+            number, count = planner.position_of(place.hop, results)
             ends = f"{place.sender} -> {place.receiver}"
             listener.progressed(f"hop {number} of {count}, {ends}: flip {flips[place.hop]}")
 
@@ -135,7 +136,6 @@ class ValueTracer:
             max_unprotected=self._max_unprotected,
             on_flip=show_progress,
         )
-        results: list[HopResult] = []
 
         def publish(why_untried: str = ENDED_EARLY, *, is_final: bool = False) -> list[Hop]:
             hops = planner.hops(results, why_untried)

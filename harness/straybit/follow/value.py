@@ -26,6 +26,9 @@ MIN_DISTINCTIVE_LENGTH = 5
 MAX_ANCHORS = 1_000
 """Number of places in one value at which a damaged excerpt is searched for."""
 
+SEPARATORS = "_-"
+"""What may stand for the spaces of a text that serves as a name, as in `Main_Page`."""
+
 _NUMBER_IN_TEXT = re.compile(r"(?<![\d.])\d+\.\d+(?!\.?\d)|(?<![\w.])\d+(?!\w|\.\d)")
 _WITH_DECIMAL_COMMA = re.compile(r"(?<![\d.])\d+,\d\d(?![.\d])")
 
@@ -68,8 +71,24 @@ def value_in_run(value: str, messages: Iterable[CapturedMessage]) -> str | None:
     return text_of(*at_path[value.index_at_path]) if value.index_at_path < len(at_path) else None
 
 
+def spellings_by_separator(value: str) -> dict[str, str]:
+    """Return a value as it is, and with each separator that may replace its spaces."""
+    spellings = {" ": value}
+    is_text = not isinstance(value, Excerpt) and any(map(str.isalpha, value))
+    for separator in SEPARATORS if is_text and " " in value else ():
+        if separator not in value:  # or the spaces could not be restored
+            spellings[separator] = value.replace(" ", separator)
+    return spellings
+
+
 def find_matches(value: str, message: CapturedMessage) -> list[Match]:
-    """Return the leaves of a message that hold a value of its run."""
+    """Return the leaves of a message that hold a value of its run, with any separator."""
+    spellings = spellings_by_separator(value).values()
+    return [match for text in spellings for match in find_exact_matches(text, message)]
+
+
+def find_exact_matches(value: str, message: CapturedMessage) -> list[Match]:
+    """Return the leaves of a message that hold a value with its own separators."""
     if not isinstance(value, Excerpt):
         return find_equal(message.data, message.leaves, value)
     matches = []
@@ -135,7 +154,8 @@ def count_in_text(value: str, text: str) -> int:
         return data.count(value.data)
     number = to_decimal(value)
     if number is None:
-        return len(re.findall(rf"(?<!\w){re.escape(value)}(?!\w)", text))
+        spellings = "|".join(map(re.escape, spellings_by_separator(value).values()))
+        return len(re.findall(rf"(?<!\w)(?:{spellings})(?!\w)", text))
     number = abs(number)  # a ledger may have it as a debit
     texts = [*_NUMBER_IN_TEXT.findall(text), *_WITH_DECIMAL_COMMA.findall(text)]
     numbers = Counter(map(to_decimal, texts))
