@@ -122,7 +122,15 @@ def _later_on_connection(
 
 
 def request_behind(message: CapturedMessage, run: Sequence[CapturedMessage]) -> str:
-    """Return the request that the caller of a message's link was answering then, or ""."""
+    """Return the name of the `open_request`, or ""."""
+    request = open_request(message, run)
+    return "" if request is None else general_name(request.identity)
+
+
+def open_request(
+    message: CapturedMessage, run: Sequence[CapturedMessage]
+) -> CapturedMessage | None:
+    """Return the request that the caller of a message's link was answering then, if any."""
     caller, _ = link_ends(message.link)
     requests = [
         request
@@ -133,8 +141,17 @@ def request_behind(message: CapturedMessage, run: Sequence[CapturedMessage]) -> 
     ]
     for request in reversed(requests[-MAX_OPEN_REQUESTS:]):
         if any(reply.at > message.at for reply in replies_to(request, run)):
-            return general_name(request.identity)
-    return ""
+            return request
+    return None
+
+
+def refused_request(
+    message: CapturedMessage, run: Sequence[CapturedMessage]
+) -> CapturedMessage | None:
+    """Return the request with which, or for which, a service got a message, if it refused that."""
+    request = message if message.direction is Direction.UP else open_request(message, run)
+    is_refused = request is not None and any(map(refusal_in, replies_to(request, run)))
+    return request if is_refused else None
 
 
 def is_rolled_back(request: CapturedMessage, run: Sequence[CapturedMessage]) -> bool:

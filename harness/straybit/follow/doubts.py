@@ -5,6 +5,7 @@ This module does no I/O.
 
 from __future__ import annotations
 
+import re
 from collections.abc import Collection, Iterator
 from itertools import chain
 
@@ -17,6 +18,7 @@ from straybit.follow.conversation import (
     is_removal,
     is_to_database,
     refusal_in,
+    refused_request,
     replies_to,
     verb_of,
 )
@@ -26,10 +28,14 @@ from straybit.follow.shapes import Trait
 from straybit.follow.signs import SignType
 from straybit.follow.trail import Carrier, Fate
 from straybit.follow.value import MIN_DISTINCTIVE_LENGTH, fold
+from straybit.quoting import gate
 from straybit.targets.compose.traffic import TEST, ends_of
 from straybit_faults.values import about_wire
 from straybit_faults.values.flips import to_decimal
 from straybit_faults.wire import Direction
+
+_OPAQUE_TEXT = re.compile(r"[0-9a-f]{24,}|(?=.*\d)[A-Za-z0-9+/]{22,}={0,2}|\$\w+\$\S{20,}")
+"""Hexadecimal digits, Base64, or a password hash."""
 
 
 def doubt_about_check(
@@ -62,6 +68,7 @@ def _doubts(flip: FlipFindings) -> Iterator[str]:
         yield from _blind_spots(flip)
         yield from _leaks(flip)
         yield from _deviations(flip)
+        yield from _opaque_writes(flip)
 
 
 def _routine_complaints(flip: FlipFindings) -> Iterator[str]:
@@ -150,12 +157,12 @@ def _leaks(flip: FlipFindings) -> Iterator[str]:
     for service in flip.state_changes.with_new_amounts:
         yield f"the state of {service} has an amount that may be computed from the wrong value"
 
+    for name in flip.odd_sums:
+        yield f"{gate.quote(name)} changed by an unusual amount"
+
     carrying = [carrier.message for carrier in flip.trail.carriers]
     route_kinds = {place.kind for place in finder.route}
-    is_distinctive_text = len(finder.wrong) >= MIN_DISTINCTIVE_LENGTH and not to_decimal(
-        finder.wrong
-    )
-    folded = fold(finder.wrong) if is_distinctive_text else ""
+    folded = _distinctive_part(finder.wrong, finder.right)
     for message in flip.run.messages:
         sender, receiver = ends_of(message)
         is_later = message.at > finder.flipped.at
@@ -170,13 +177,40 @@ def _leaks(flip: FlipFindings) -> Iterator[str]:
             yield f"{message.identity} has the wrong value in another spelling"
 
 
+def _distinctive_part(wrong: str, right: str) -> str:
+    """Return the flipped word of a text or all of it, folded, or "" if neither is distinctive."""
+    if to_decimal(wrong):
+        return ""
+    flipped_words = [word for word in wrong.split() if word not in right.split()]
+    parts = [part for part in (*flipped_words, wrong) if len(part) >= MIN_DISTINCTIVE_LENGTH]
+    return fold(parts[0]) if parts else ""
+
+
+def _opaque_writes(flip: FlipFindings) -> Iterator[str]:
+    """Yield the writes with new data that may be a hash of the wrong value, or its ciphertext."""
+    finder, messages = flip.finder, flip.run.messages
+    earlier = [*finder.history.clean.messages]
+    earlier += [message for message in messages if message.at <= finder.flipped.at]
+    known = {leaf.text for message in earlier for leaf in message.leaves}
+    for message in messages:
+        if not is_lasting_write(message) or ends_of(message)[0] not in flip.trail.holders:
+            continue
+        for leaf in message.leaves:
+            is_opaque = leaf.type == "bytes" or _OPAQUE_TEXT.fullmatch(leaf.text)
+            if is_opaque and leaf.text not in known:
+                yield f"{message.identity} stored data that may be computed from the wrong value"
+
+
 def _side_ways(flip: FlipFindings, checker: str, way: Collection[Carrier]) -> Iterator[str]:
     """Describe the messages that took the wrong value somewhere else than to its check."""
     arrivals = [one for one in way if one.receiver == checker]
     keys = {one.place.key for one in arrivals if one.place is not None}
     # More arrivals than usual are retries. Of several usual ones, only one may be verified.
     usual_count = len({id(place.sent) for place in flip.finder.route if place.key in keys})
-    if min(len({id(one.message) for one in arrivals}), usual_count) > 1:
+    count = len({id(one.message) for one in arrivals})
+    requests = [refused_request(one.message, flip.run.messages) for one in arrivals]
+    is_each_refused = all(requests) and len(set(map(id, requests))) == count
+    if min(count, usual_count) > 1 and not is_each_refused:
         yield "it got the wrong value in several messages, and may verify only one of them"
     for carrier in flip.trail.carriers:
         is_request = carrier.message.direction is Direction.UP

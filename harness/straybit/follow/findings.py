@@ -9,7 +9,13 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field, replace
 
 from straybit.capture.messages import CapturedMessage
-from straybit.follow.conversation import is_removal, refusal_in, replies_to, status_of
+from straybit.follow.conversation import (
+    is_removal,
+    refusal_in,
+    replies_to,
+    request_behind,
+    status_of,
+)
 from straybit.follow.history import RunHistory
 from straybit.follow.model import RunObservation, Step
 from straybit.follow.places import UNKNOWN, Place
@@ -30,6 +36,7 @@ from straybit.quoting import gate
 from straybit.targets.compose.traffic import TEST, ends_of
 from straybit_faults.receipt import Receipt
 from straybit_faults.values.flips import CHANGED_BYTE, DAMAGED, to_decimal
+from straybit_faults.wire import Direction
 
 
 class MissedFlipError(Exception):
@@ -46,6 +53,7 @@ class FlipFindings:
     and `changed_states` that of such states.
     `lasting_changes` are fields that stayed changed in the next run. They may be times or damage.
     `new_traits` and `lost_traits` say how the messages of the value's holders changed their shape.
+    `odd_sums` names the running sums that took an unusual step.
     `is_superseded` means that a later message on the same hop had the right value.
     `next_failure` says why the next run failed without a flip, if it did.
     """
@@ -62,6 +70,7 @@ class FlipFindings:
     lost_traits: tuple[Trait, ...] = ()
     state_changes: StateChanges
     lasting_changes: tuple[Spot, ...] = ()
+    odd_sums: tuple[str, ...] = ()
     is_superseded: bool = False
     next_failure: str = ""
 
@@ -69,7 +78,18 @@ class FlipFindings:
         """Add what a later run without a flip showed. Call this before the history learns of it."""
         failure = "" if run.failure is None else gate.quote(run.failure.what)
         known = self.with_late_uses(run, run.messages).without_changes_in(run)
-        return replace(known, next_failure=self.next_failure or failure)
+        history = self.finder.history
+        history.learn_amount(value_in_run(self.finder.place.value, run.messages) or "")
+        late_amounts = [
+            trait
+            for trait in _new_traits(self.finder, self.trail.holders, run.messages)
+            if trait.amount is not None and trait.kind[1] is Direction.UP
+        ]
+        return replace(
+            known,
+            new_traits=(*self.new_traits, *late_amounts),
+            next_failure=self.next_failure or failure,
+        )
 
     def with_late_uses(
         self, run: RunObservation, messages: Sequence[CapturedMessage]
@@ -105,6 +125,8 @@ def examine(
     flipped = None if receipt is None else _find_flipped(run.messages, step.place, receipt)
     if receipt is None or flipped is None:
         raise MissedFlipError("the message was not sent again")
+    if step.place.during and request_behind(flipped, run.messages) != step.place.during:
+        raise MissedFlipError("the flip hit the same message for another request")
     place = beside or step.place
     right = value_in_run(place.value, run.messages)
     if not right:
@@ -122,25 +144,26 @@ def examine(
         right=right,
         wrong=wrong,
     )
-    later = [sent for sent in run.messages if sent.at > flipped.at and not refusal_in(sent)]
+    after_flip = [sent for sent in run.messages if sent.at > flipped.at]
+    later = [sent for sent in after_flip if not refusal_in(sent)]
     others = [sent for sent in later if kind_of(sent) != place.kind and not is_removal(sent)]
     same_hop = [sent for sent in later if kind_of(sent) == place.kind]
     history.learn_amount(right)
     history.learn_amount(wrong)
     trail = finder.find()
-    new_traits, lost_traits = _changed_traits(finder, trail.holders)
     return FlipFindings(
         run=run,
         receipt=receipt,
         shown=shown,
         finder=finder,
         trail=trail,
-        new_traits=new_traits,
-        lost_traits=lost_traits,
+        new_traits=_new_traits(finder, trail.holders, after_flip),
+        lost_traits=_lost_traits(finder, trail.holders),
         state_changes=compare_states(history, run.states, right),
         signs=dict(_new_signs(finder)),
         changes=find_changes(history.baseline.contents, others, history.clean.messages),
         changed_states=history.changed_states(run),
+        odd_sums=tuple(history.sums.with_unusual_step(run, right)),
         is_superseded=any(carries(sent, right) for sent in same_hop),
     )
 
@@ -198,22 +221,28 @@ def _wrong_value(
 # -- shapes ----------------------------------------------------------------------------------------
 
 
-def _changed_traits(
-    finder: TrailFinder, holders: Sequence[str]
-) -> tuple[tuple[Trait, ...], tuple[Trait, ...]]:
-    """Return the traits that only this run has, and those that only this run lacks."""
-    history, messages = finder.history, finder.run.messages
+def _new_traits(
+    finder: TrailFinder, holders: Sequence[str], messages: Sequence[CapturedMessage]
+) -> tuple[Trait, ...]:
+    """Return the traits of these messages that runs without a flip lack."""
+    return _relevant(finder, holders, traits_of(messages) - finder.history.allowed_traits)
+
+
+def _lost_traits(finder: TrailFinder, holders: Sequence[str]) -> tuple[Trait, ...]:
+    """Return the traits that only the run with the flip lacks."""
+    lost = finder.history.required_traits - traits_of(finder.run.messages)
+    return _relevant(finder, holders, lost)
+
+
+def _relevant(finder: TrailFinder, holders: Sequence[str], traits: set[Trait]) -> tuple[Trait, ...]:
     is_number = to_decimal(finder.right) is not None
 
     def matters(trait: Trait) -> bool:
-        is_other_amount = is_number and trait.amount not in history.known_amounts
+        is_other_amount = is_number and trait.amount not in finder.history.known_amounts
         is_downstream = sender_of(trait.kind) in holders or receiver_of(trait.kind) == TEST
         return is_downstream and (trait.amount is None or is_other_amount)
 
-    later = traits_of(message for message in messages if message.at > finder.flipped.at)
-    new = filter(matters, later - history.allowed_traits)
-    lost = filter(matters, history.required_traits - traits_of(messages))
-    return tuple(sorted(new, key=str)), tuple(sorted(lost, key=str))
+    return tuple(sorted(filter(matters, traits), key=str))
 
 
 # -- signs -----------------------------------------------------------------------------------------

@@ -16,6 +16,7 @@ from straybit.follow.model import RunObservation
 from straybit.follow.route import Kind, kind_of
 from straybit.follow.shapes import traits_of
 from straybit.follow.signs import Sign, count_signs
+from straybit.follow.sums import RunningSums
 from straybit.follow.value import carries, count_in_text, value_in_run
 from straybit.state.lines import BaselineLines
 from straybit.trial.errors import TargetError
@@ -52,14 +53,17 @@ class RunHistory:
         """The traits that any run without a flip had."""
         self.required_traits = set.intersection(*traits[1:])
         """The traits that all of them had, except perhaps the first."""
+        self.sums = RunningSums()
         for run in baseline.observations:
             self.usual_signs |= self._signs_in(run)
+            self.sums.learn(run, self._value_in(run))
             self.add(run)
 
     def add(self, run: RunObservation) -> None:
         """Remember a run, with or without a flip."""
         self.states = run.states
-        self.learn_amount(value_in_run(self._value, run.messages) or "")
+        self.sums.add(run)
+        self.learn_amount(self._value_in(run))
         self.latest |= dict.fromkeys(map(kind_of, run.messages), run.messages)
 
     def learn_amount(self, text: str) -> None:
@@ -69,6 +73,7 @@ class RunHistory:
 
     def add_clean(self, run: RunObservation) -> None:
         """Remember a run that passed without a flip."""
+        self.sums.learn(run, self._value_in(run))
         self.add(run)
         self.clean = run
         traits = traits_of(run.messages)
@@ -96,8 +101,10 @@ class RunHistory:
         return changes
 
     def _signs_in(self, run: RunObservation) -> Counter[Sign]:
-        right = value_in_run(self._value, run.messages) or ""
-        return Counter(count_signs(run, right).counts)
+        return Counter(count_signs(run, self._value_in(run)).counts)
+
+    def _value_in(self, run: RunObservation) -> str:
+        return value_in_run(self._value, run.messages) or ""
 
 
 def _constant_states(baseline: Baseline) -> Mapping[str, BaselineLines]:

@@ -26,7 +26,7 @@ from dataclasses import dataclass
 
 import msgspec
 
-from straybit.follow.conversation import has_same_target, is_to_database
+from straybit.follow.conversation import has_same_target, is_to_database, refused_request
 from straybit.follow.doubts import doubt_about_check, doubt_about_harmless
 from straybit.follow.findings import FlipFindings
 from straybit.follow.hops import LOGGED_BUT_USED, NO_COMPLAINT, FlipVerdict, HopVerdict
@@ -51,17 +51,22 @@ _CANNOT_UNPACK = re.compile(r"\bcrc|gzip|zlib|zstd|brotli|inflat|decompress|data
 
 @dataclass(frozen=True)
 class Reaction:
-    """How a service that got the wrong value reacted. `words` quotes the clearest sign."""
+    """How a service that got the wrong value reacted. `words` quotes the clearest sign.
+
+    `has_answered_with_errors` means that each request for which it got the value ended in an error.
+    """
 
     service: str
     signs: frozenset[Sign]
     words: str
     fate: Fate
+    has_answered_with_errors: bool = False
 
     @property
     def is_refusal(self) -> bool:
         """Whether the service did not go on as usual."""
-        return self.fate is Fate.STOPPED or any(sign.type in _CERTAIN for sign in self.signs)
+        is_certain = any(sign.type in _CERTAIN for sign in self.signs)
+        return self.fate is Fate.STOPPED or is_certain or self.has_answered_with_errors
 
     @property
     def stops_the_value(self) -> bool:
@@ -74,6 +79,7 @@ class PlaceVerdicts:
 
     def __init__(self, flips: Sequence[FlipFindings], witness: str = "") -> None:
         self._witness = witness
+        self._flip_count = len(flips)
         self._sign_counts = Counter(sign for flip in flips for sign in signs_of(flip))
         self._contents: dict[Spot | str, set[bytes]] = defaultdict(set)
         for flip in flips:
@@ -104,7 +110,9 @@ class PlaceVerdicts:
             fate = flip.trail.fate_at(service)
             is_only_other_content = all(sign.type >= SignType.REQUEST for sign in own)
             if own and not (is_only_other_content and fate in (Fate.WRONG, Fate.UNKNOWN)):
-                return Reaction(service, frozenset(own), own[min(own)], fate)
+                has_new_error = any(sign.type is SignType.ERROR_REPLY for sign in own)
+                has_refused = has_new_error and _ends_in_errors(flip, service)
+                return Reaction(service, frozenset(own), own[min(own)], fate, has_refused)
         return None
 
     def _counts(self, flip: FlipFindings, sign: Sign) -> bool:
@@ -123,7 +131,8 @@ class PlaceVerdicts:
             return self._hole(flip, ends)
         if check is not None:
             way = _way_to(check.service, flip.trail.carriers)
-            if doubt := doubt_about_check(flip, check.service, way, is_refusal=check.is_refusal):
+            doubt = doubt_about_check(flip, check.service, way, is_refusal=check.is_refusal)
+            if doubt := doubt or self._decision_by_value(flip):
                 reason = f'{check.service} reacted ("{check.words}"), but {doubt}'
                 return _verdict(flip, HopVerdict.UNSEEN, reason, _describe_reaction(flip, check))
             evidence = (*_describe_reaction(flip, check), witness)
@@ -134,6 +143,16 @@ class PlaceVerdicts:
         if doubt := _doubt_about_the_test(flip, reaction) or doubt_about_harmless(flip):
             return _verdict(flip, HopVerdict.UNSEEN, doubt, ())
         return _harmless(flip)
+
+    def _decision_by_value(self, flip: FlipFindings) -> str:
+        """Describe a request that only some wrong values cause. A refusal is the same for all."""
+        for sign, words in flip.signs.items():
+            is_own_request = sign.type is SignType.REQUEST and sign.service in flip.trail.holders
+            is_new = not flip.finder.history.usual_signs[sign] and sign.service != TEST
+            is_selective = self._sign_counts[sign] < self._flip_count
+            if is_own_request and is_new and is_selective and self._counts(flip, sign):
+                return f"{sign.service} {words} only for some wrong values"
+        return ""
 
     def _ends(self, flip: FlipFindings, check: Reaction | None) -> Iterator[str]:
         """Describe each end that the wrong value reached, apart from its way to `check`."""
@@ -259,6 +278,12 @@ def _way_to(service: str, carriers: Sequence[Carrier]) -> set[Carrier]:
         if is_on_the_way:
             way.add(carrier)
     return way
+
+
+def _ends_in_errors(flip: FlipFindings, service: str) -> bool:
+    """Return whether a service refused each request with which, or for which, it got the value."""
+    arrivals = (one.message for one in flip.trail.carriers if one.receiver == service)
+    return all(refused_request(message, flip.run.messages) for message in arrivals)
 
 
 def _is_echo(reply: Carrier, carriers: Sequence[Carrier]) -> bool:

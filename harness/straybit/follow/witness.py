@@ -4,7 +4,8 @@ A service that refuses every wrong price may only know the right one, from a lis
 If it refuses the right price in the same way once the checksum is damaged, it compares the two.
 Ids and credentials are no witnesses: a damaged one is refused as well, and proves nothing.
 A hash that cannot be computed from the value may be an id as well, such as that of a revision.
-It is only a witness if its name is that of a checksum or signature, or if the refusal names one.
+It is only a witness if its name is that of a checksum, or if the refusal names one.
+A signature may only identify the caller, so it needs more than its name.
 
 This module does no I/O.
 """
@@ -25,7 +26,7 @@ from straybit.capture.checksums import Checksums
 from straybit.capture.messages import Capture, CapturedMessage, is_setup
 from straybit.follow.aims import LeafAim, Sighting, WholeFieldAim
 from straybit.follow.places import Place
-from straybit.follow.value import carries
+from straybit.follow.value import VaryingValue, carries
 from straybit_faults.values import Leaf, ranked_flips
 from straybit_faults.values.flips import to_decimal
 from straybit_faults.values.places import Match, find_equal, word_of
@@ -38,9 +39,8 @@ MAX_WORDS = 8
 MAX_HASHED_PARTS = 64
 DIGEST_SIZES = (4, 8, 16, 20, 32)
 
-_CHECK_NAME = re.compile(
-    r"crc|checksum|chksum|signature|hmac|(?:^|[^a-z])(?:sig|sign|seal)$", re.IGNORECASE
-)
+_SIGNATURE_NAME = re.compile(r"signature|hmac|(?:^|[^a-z])(?:sig|sign|seal)$", re.IGNORECASE)
+_CHECK_NAME = re.compile(rf"crc|checksum|chksum|{_SIGNATURE_NAME.pattern}", re.IGNORECASE)
 _HASH_NAME = re.compile(r"digest|hash|md5|sha-?\d|etag|integrity|(?:check|mac|sum)$", re.IGNORECASE)
 _ABOUT_A_CHECK = re.compile(
     r"crc|checksum|signature|hmac|\bmac\b|digest|md5|sha-?\d"
@@ -50,7 +50,7 @@ _ABOUT_A_CHECK = re.compile(
 )
 _CONFLICT = re.compile(r"HTTP 409|HTTP 412|with 23\d{3}|conflict|duplicate|already", re.IGNORECASE)
 """The record of an earlier run differs from a damaged checksum as it does from a wrong value."""
-_QUOTED_DATA = re.compile(r"(?<=\w)[\s:=]+\{.*\}|(?<!\S)/\S*")
+_QUOTED_DATA = re.compile(r"(?<=\w)[\s:=]+\{.*|(?<!\S)/\S*")
 _ABOUT_A_TOTAL = re.compile(r"total|\bsum\b|add up", re.IGNORECASE)
 _NOT_A_CHECK = re.compile(
     r"pass|secret|token|cookie|session|csrf|nonce|trace|request|idempot|key|auth"
@@ -84,7 +84,17 @@ class _Search:
             return False
         if self.names_a_check:
             return bool(_CHECK_NAME.search(name) or _HASH_NAME.search(name))
+        if _SIGNATURE_NAME.search(name) and not self._may_be_signed:
+            return False
         return message is self.place.sent and _CHECK_NAME.search(name) is not None
+
+    @property
+    def _may_be_signed(self) -> bool:
+        """Whether a signature is likelier to cover the value than only to identify the caller.
+
+        No list can have a value that is new in each run, and no rule of the business answers 401.
+        """
+        return isinstance(self.place.value, VaryingValue) or "HTTP 401" in self.words
 
 
 def find_witnesses(place: Place, runs: Sequence[Capture], words: str) -> list[Place]:

@@ -1,7 +1,9 @@
 """Applications that use a wrong value although something looks right. None may get an all-clear."""
 
+import hmac
 import itertools
 import json
+import random
 
 import pytest
 
@@ -319,3 +321,120 @@ def test_damage_that_lasts_is_not_taken_for_noise():
         store(network, PRICE)
 
     assert first_verdict(play) not in ALL_CLEAR
+
+
+def add_to_wallet(network, services, total):
+    network.post("worker:crm", b'{"wallet": %d}' % total)
+
+
+def add_to_state(network, services, total):
+    services.rows[:] = [b"ann|%d" % total]
+
+
+@pytest.mark.parametrize("publish", [add_to_wallet, add_to_state])
+@pytest.mark.parametrize("is_verified_later", [False, True])
+def test_a_running_sum_shows_that_the_wrong_value_was_added(publish, is_verified_later):
+    services, cents = Services(), [100_000]
+
+    def play(network):
+        item = network.enqueue(sealed(PRICE))
+        cents.append(round(float(opened(item)[0]) * 100))
+        publish(network, services, sum(cents))
+        if is_verified_later:
+            charge(network, item, "worker:bank")
+        else:
+            store(network, PRICE)
+
+    assert first_verdict(play, services) not in ALL_CLEAR
+
+
+def test_a_sum_of_the_right_values_withholds_no_verdict():
+    orders = []
+
+    def play(network):
+        if charge(network, sealed(PRICE), "test:api"):
+            orders.append(PRICE)
+        network.post("api:crm", b'{"wallet": %d}' % (700 * len(orders)))
+
+    assert first_verdict(play) == "noticed"
+
+
+def test_a_request_that_only_high_prices_cause_is_no_part_of_the_refusal():
+    def play(network):
+        price, is_intact = opened(network.request("test:api", sealed(PRICE)))
+        if float(price) > 30:
+            network.post("api:crm", b"ann", b"/vouchers")
+        network.reply("test:api", status=201 if is_intact else 400)
+
+    assert first_verdict(play) not in ALL_CLEAR
+
+
+def test_an_amount_that_is_billed_in_the_next_run_withholds_the_verdict():
+    services, postponed = Services(), []
+
+    def play(network):
+        price, is_intact = opened(network.enqueue(sealed(PRICE)))
+        due, postponed[:] = [*postponed], [] if is_intact else [price]
+        for amount in [*due, price] if is_intact else due:
+            network.post("worker:bank", b'{"total": %.2f}' % (float(amount) * 1.19))
+        if is_intact:
+            store(network, price)
+        else:
+            services.lines.append("checksum mismatch, will try again")
+
+    assert first_verdict(play, services) not in ALL_CLEAR
+
+
+@pytest.mark.parametrize(
+    "use",
+    [
+        lambda net, name: net.post(
+            "worker:mail", b"Order %d for %s" % (next(net.ids), b", ".join(name.split()[::-1]))
+        ),
+        lambda net, name: net.write(
+            "worker:db",
+            b"SET",
+            b"secret",
+            hmac.digest(random.randbytes(8), name, "md5").hex().encode(),
+        ),
+    ],
+    ids=["one word of it", "a salted hash"],
+)
+def test_a_text_that_is_used_in_another_form_is_not_harmless(use):
+    def play(network):
+        use(network, network.get("worker:web", b"Annabel Smith"))
+        store(network, b"Annabel Smith")
+
+    hops = list(recorded(play, Services()).follow("Annabel Smith"))
+    assert hops[0].verdict not in ALL_CLEAR
+
+
+@pytest.mark.parametrize(("status", "verdict"), [(400, "unseen"), (401, "noticed")])
+def test_a_signature_may_only_identify_the_caller(status, verdict):
+    """A price list and a signature of the user would also answer 400 to both flips."""
+    signature = hmac.digest(b"key", b"anything", "sha256").hex()
+    body = json.dumps({"price": "19.99", "signature": signature}).encode()
+
+    def play(network):
+        is_known = network.request("test:api", body) == body
+        network.reply("test:api", status=201 if is_known else status)
+
+    assert first_verdict(play) == verdict
+
+
+def test_an_error_for_each_read_of_a_damaged_row_is_protection():
+    def play(network):
+        item = network.write("web:db", b"SET", b"order", sealed(PRICE))
+        for _ in range(2):
+            network.request("test:web", b"", b"/order")
+            _, is_intact = opened(network.read("web:db", b"GET", b"order", item))
+            network.reply("test:web", status=200 if is_intact else 500)
+
+    assert verdicts(play) == ["web db noticed", "db web noticed"]
+
+
+def test_a_bank_that_refuses_protects_the_hops_before_it():
+    def play(network):
+        charge(network, network.enqueue(sealed(PRICE)), "worker:bank")
+
+    assert [line.split()[2] for line in verdicts(play)] == ["noticed"] * 3

@@ -241,7 +241,9 @@ def test_checksums_signatures_and_totals_are_witnesses(name, function):
     hop = request_hop(
         lambda: {"price": "19.99", "count": 3, name: function("19.99")},
         lambda got: got[name] == function(got["price"]),
-        {"proof": b"bad signature", "total": b"wrong total"}.get(name, b""),
+        {"proof": b"bad signature", "signature": b"tampered", "total": b"wrong total"}.get(
+            name, b""
+        ),
     )
     assert hop.verdict == "noticed"
     assert hop.evidence[-1].endswith(f"with a damaged check (body/{name})")
