@@ -123,15 +123,18 @@ clean: ## remove everything that these targets created
 	rm -rf $(VENV) $(LOWEST) $(OUT) build .mypy_cache .ruff_cache .pytest_cache .hypothesis
 
 ### More tests
-.PHONY: unit test-lowest test-proofs mutants mutants-sample controls conformance commands clients applications systems browser s3-clients proxy-long storage-long fuzz
+.PHONY: unit test-lowest test-lowest-alone test-proofs mutants mutants-sample controls conformance commands clients applications systems browser s3-clients proxy-long storage-long fuzz
 unit: $(VENV)/.ready ## run the quick tests in UNIT
 	$(PYTEST) $(SPREAD) $(UNIT) -m 'not slow and not proof and $(HERE)' $(PYTEST_ARGS)
 
 # pytest 7.4 needs `pythonpath` for relative imports between test modules.
-test-lowest $(LOWEST)/.lowest: BIN := $(LOWEST)/bin
+test-lowest test-lowest-alone $(LOWEST)/.lowest: BIN := $(LOWEST)/bin
 test-lowest: $(LOWEST)/.lowest ## run the quick tests of the plugin and the commands, and the chaos suite in the simulator, with the lowest version of every dependency
-	STRAYBIT_LOWEST=1 $(PYTEST) -o pythonpath=. tests/unit/test_versions.py $(LOWEST_TESTS) -m 'not proof and $(HERE)' $(PYTEST_ARGS)
+	STRAYBIT_LOWEST=1 $(PYTEST) -o pythonpath=. tests/unit/test_versions.py $(LOWEST_TESTS) -m 'not proof and not alone and $(HERE)' $(PYTEST_ARGS)
 	$(BIN)/pytest examples/chaos --straybit-backend=sim --straybit-report=$(abspath $(OUT))/lowest -p no:cacheprovider $(PYTEST_ARGS)
+
+test-lowest-alone: $(LOWEST)/.lowest ## run the README's test on processes with the lowest versions; needs the whole machine
+	STRAYBIT_LOWEST=1 $(PYTEST) -o pythonpath=. tests/plugin/test_plugin.py -m 'alone and $(HERE)' $(PYTEST_ARGS)
 
 test-proofs: $(VENV)/.dev ## run the long tests: every defence off and on, killed and slow nodes, random operations
 	$(PYTEST) $(SPREAD_CLUSTERS) -m 'proof and not alone and $(HERE)' $(PYTEST_ARGS)
