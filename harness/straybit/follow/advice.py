@@ -9,10 +9,10 @@ from collections.abc import Iterator, Sequence
 from itertools import groupby
 
 from straybit.follow.baseline import Baseline
-from straybit.follow.conversation import is_lasting_write, target_of
 from straybit.follow.hops import LOGGED_BUT_USED, OPEN, Hop, HopVerdict
 from straybit.follow.places import Place
 from straybit.quoting import gate
+from straybit.targets.compose.conversation import is_lasting_write, target_of
 from straybit.targets.compose.traffic import TEST
 
 _RESETS = {

@@ -13,7 +13,6 @@ from typing import Any, NamedTuple
 import msgspec
 
 from straybit.capture.messages import CapturedMessage
-from straybit.follow.route import general_name
 from straybit_faults.identity import matches
 from straybit_faults.values.places import Match, Rows, ValueAim
 from straybit_faults.wire import Direction

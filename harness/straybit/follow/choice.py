@@ -10,7 +10,6 @@ from enum import IntEnum
 
 from straybit.capture.logins import Conversations
 from straybit.capture.messages import Capture, CapturedMessage, is_setup
-from straybit.follow.conversation import replies_to
 from straybit.follow.hops import HopVerdict, Route
 from straybit.follow.route import Kind, kind_of, receiver_of, sender_of
 from straybit.follow.spelling import Excerpt
@@ -23,6 +22,7 @@ from straybit.follow.value import (
     value_in_run,
 )
 from straybit.quoting import gate
+from straybit.targets.compose.conversation import replies_to
 from straybit.targets.compose.traffic import TEST, ends_of, link_ends
 from straybit_faults.values import Leaf
 

@@ -11,7 +11,14 @@ from itertools import chain
 
 from straybit.capture.messages import is_setup
 from straybit.capture.unread import UNKNOWN_WIRE
-from straybit.follow.conversation import (
+from straybit.follow.findings import FlipFindings
+from straybit.follow.route import kind_of, sender_of
+from straybit.follow.shapes import Trait
+from straybit.follow.signs import SignType
+from straybit.follow.trail import Carrier, Fate
+from straybit.follow.value import MIN_DISTINCTIVE_LENGTH, fold
+from straybit.quoting import gate
+from straybit.targets.compose.conversation import (
     has_same_target,
     is_lasting_write,
     is_lookup,
@@ -22,13 +29,6 @@ from straybit.follow.conversation import (
     replies_to,
     verb_of,
 )
-from straybit.follow.findings import FlipFindings
-from straybit.follow.route import kind_of, sender_of
-from straybit.follow.shapes import Trait
-from straybit.follow.signs import SignType
-from straybit.follow.trail import Carrier, Fate
-from straybit.follow.value import MIN_DISTINCTIVE_LENGTH, fold
-from straybit.quoting import gate
 from straybit.targets.compose.traffic import TEST, ends_of
 from straybit_faults.values import about_wire
 from straybit_faults.values.flips import to_decimal

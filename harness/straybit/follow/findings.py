@@ -9,17 +9,10 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field, replace
 
 from straybit.capture.messages import CapturedMessage
-from straybit.follow.conversation import (
-    is_removal,
-    refusal_in,
-    replies_to,
-    request_behind,
-    status_of,
-)
 from straybit.follow.history import RunHistory
 from straybit.follow.model import RunObservation, Step
 from straybit.follow.places import UNKNOWN, Place
-from straybit.follow.route import Spot, find_changes, general_name, kind_of, receiver_of, sender_of
+from straybit.follow.route import Spot, find_changes, kind_of, receiver_of, sender_of
 from straybit.follow.shapes import Trait, traits_of
 from straybit.follow.signs import Normaliser, Sign, SignType, count_signs, sign_of_reply
 from straybit.follow.spelling import Excerpt
@@ -33,6 +26,14 @@ from straybit.follow.value import (
     value_in_run,
 )
 from straybit.quoting import gate
+from straybit.targets.compose.conversation import (
+    general_name,
+    is_removal,
+    refusal_in,
+    replies_to,
+    request_behind,
+    status_of,
+)
 from straybit.targets.compose.traffic import TEST, ends_of
 from straybit_faults.receipt import Receipt
 from straybit_faults.values.flips import CHANGED_BYTE, DAMAGED, to_decimal

@@ -9,10 +9,10 @@ from collections.abc import Iterable, Sequence
 
 from straybit.capture.messages import Capture, CapturedMessage
 from straybit.follow.choice import values_of
-from straybit.follow.conversation import is_hand_over, is_lasting_write, verb_of
 from straybit.follow.route import Kind, kind_of
 from straybit.follow.shapes import traits_of
 from straybit.follow.value import carries, value_in_run
+from straybit.targets.compose.conversation import is_hand_over, is_lasting_write, verb_of
 from straybit.targets.compose.traffic import TEST, ends_of
 from straybit_faults.wire import Direction
 

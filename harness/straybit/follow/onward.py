@@ -9,8 +9,8 @@ import math
 from collections.abc import Sequence
 
 from straybit.capture.messages import CapturedMessage
-from straybit.follow.conversation import has_same_target, is_to_database, replies_to
 from straybit.follow.places import Place
+from straybit.targets.compose.conversation import has_same_target, is_to_database, replies_to
 from straybit_faults.wire import Direction
 
 

@@ -21,7 +21,6 @@ from straybit.follow.aims import (
     WholeFieldAim,
     choose_aims,
 )
-from straybit.follow.conversation import is_lookup, is_to_database, replies_to, request_behind
 from straybit.follow.route import Kind, holds_data, kind_of
 from straybit.follow.spelling import Excerpt, Spelling, find_value, plausible_flips
 from straybit.follow.value import (
@@ -34,6 +33,12 @@ from straybit.follow.value import (
     kinds_with,
     spellings_by_separator,
     value_in_run,
+)
+from straybit.targets.compose.conversation import (
+    is_lookup,
+    is_to_database,
+    replies_to,
+    request_behind,
 )
 from straybit.targets.compose.traffic import TEST, ends_of
 from straybit_faults.aim import places_of

@@ -11,7 +11,7 @@ from collections import defaultdict
 from collections.abc import Iterable, Mapping, Sequence
 
 from straybit.capture.messages import CapturedMessage
-from straybit.capture.recording import generalise
+from straybit.targets.compose.conversation import general_name
 from straybit.targets.compose.traffic import link_ends
 from straybit_faults.wire import Direction, FieldClass
 
@@ -30,13 +30,6 @@ _IGNORED = re.compile(
     r"header\.(date|content-length|host|user-agent|etag)|status|reason|version", re.I
 )
 """Fields that say nothing about a value."""
-
-_QUERY_TOKEN = re.compile(r"(?<==)(?=[\w-]*[A-Z]{2})(?=[\w-]*[a-z])[\w-]{16,}")
-
-
-def general_name(identity: str) -> str:
-    """Return an identity with `*` for its ids, also for tokens in a query that have no digit."""
-    return generalise(_QUERY_TOKEN.sub("0", identity))
 
 
 def kind_of(sent: CapturedMessage) -> Kind:

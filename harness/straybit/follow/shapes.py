@@ -14,8 +14,8 @@ from decimal import Decimal
 from typing import NamedTuple
 
 from straybit.capture.messages import CapturedMessage, is_setup
-from straybit.follow.conversation import refusal_in, status_of
 from straybit.follow.route import Kind, kind_of
+from straybit.targets.compose.conversation import refusal_in, status_of
 from straybit_faults.values.flips import to_decimal
 
 _FLAG = re.compile(rb'"[\w-]{1,40}"\s*:\s*(?:true|false|null)\b')

@@ -13,10 +13,9 @@ from enum import IntEnum
 from typing import NamedTuple
 
 from straybit.capture.messages import CapturedMessage, is_setup
-from straybit.follow.conversation import refusal_in
 from straybit.follow.model import RunObservation
-from straybit.follow.route import general_name
 from straybit.quoting.complaints import Complaint
+from straybit.targets.compose.conversation import general_name, refusal_in
 from straybit.targets.compose.traffic import ends_of
 from straybit_faults.wire import Direction
 

@@ -14,7 +14,21 @@ from functools import cached_property
 from straybit.capture.messages import CapturedMessage, is_setup
 from straybit.experiment.wire_evidence import error_in
 from straybit.follow.aims import LeafAim
-from straybit.follow.conversation import (
+from straybit.follow.history import RunHistory
+from straybit.follow.model import RunObservation
+from straybit.follow.onward import OnwardPlaces
+from straybit.follow.places import UNKNOWN, Place, PlaceKey
+from straybit.follow.route import Kind, kind_of
+from straybit.follow.value import (
+    MIN_DISTINCTIVE_LENGTH,
+    VaryingValue,
+    carries,
+    count_in_text,
+    find_matches,
+    find_outside_leaves,
+)
+from straybit.targets.compose.conversation import (
+    general_name,
     has_same_target,
     is_dead_letter,
     is_lasting_write,
@@ -26,19 +40,6 @@ from straybit.follow.conversation import (
     replies_to,
     status_of,
     verb_of,
-)
-from straybit.follow.history import RunHistory
-from straybit.follow.model import RunObservation
-from straybit.follow.onward import OnwardPlaces
-from straybit.follow.places import UNKNOWN, Place, PlaceKey
-from straybit.follow.route import Kind, general_name, kind_of
-from straybit.follow.value import (
-    MIN_DISTINCTIVE_LENGTH,
-    VaryingValue,
-    carries,
-    count_in_text,
-    find_matches,
-    find_outside_leaves,
 )
 from straybit.targets.compose.traffic import TEST, ends_of
 from straybit_faults.values.layers import is_compression

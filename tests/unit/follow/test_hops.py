@@ -19,6 +19,7 @@ from straybit.follow.hops import (
 from straybit.follow.page import route_html, route_svg
 from straybit.follow.text import format_route, headline
 from straybit.journal.result import RunResult
+from straybit.targets.compose.conversation import general_name
 
 DOCS = Path(__file__).parents[3] / "docs"
 UNNOTICED, TEST, NOTICED, HARMLESS, UNSEEN = HopVerdict
@@ -224,3 +225,8 @@ def test_a_hole_in_a_new_message_is_named():
     before = Route("19.99", (hop(NOTICED), hop(UNNOTICED, "queue", "worker")))
     now = Route("19.99", (*before.hops, hop(message="XADD refunds")))
     assert new_holes(before, now) == [now.hops[-1]]
+
+
+@pytest.mark.parametrize("id", ["-BVdIUrmbAlso1l2d7bREGSjBfbsTFv3VEu3UDDsWHA", "XW-jX" * 8 + "_"])
+def test_an_id_in_base64_may_have_separators_anywhere(id):
+    assert general_name(f"PUT /rooms/!{id}/send") == "PUT /rooms/*/send"

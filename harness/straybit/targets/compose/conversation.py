@@ -12,7 +12,6 @@ from straybit.capture.messages import CapturedMessage, is_setup
 from straybit.capture.recording import generalise
 from straybit.capture.unread import UNKNOWN_WIRE
 from straybit.experiment.wire_evidence import error_in
-from straybit.follow.route import general_name
 from straybit.targets.compose.traffic import link_ends
 from straybit_faults.wire import Direction
 
@@ -43,6 +42,14 @@ _RESULT_MEMBER = re.compile(r"(?!request|trace|correlation|error)(?:\w+_id|[a-z]
 _STATUS_MEMBER = re.compile(r"status|result", re.IGNORECASE)
 _FAILED_STATUS = re.compile(r"error|fail\w*|reject\w*|refused|invalid", re.IGNORECASE)
 _NOT_OK = re.compile(rb'\{(?:[^{\[]*,)?\s*"(?:ok|success)"\s*:\s*false')
+
+_TOKEN = re.compile(r"(?<![\w-])(?=[\w-]*[A-Z]{2})(?=[\w-]*[a-z])(?:(?<==)[\w-]{16,}|[\w-]{32,})")
+"""An id in Base64, which may have no digit, and may begin or end with a separator."""
+
+
+def general_name(identity: str) -> str:
+    """Return an identity with `*` for its ids and tokens."""
+    return generalise(_TOKEN.sub("0", identity))
 
 
 def verb_of(message: CapturedMessage) -> str:
