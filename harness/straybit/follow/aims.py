@@ -13,6 +13,7 @@ from typing import Any, NamedTuple
 import msgspec
 
 from straybit.capture.messages import CapturedMessage
+from straybit.targets.compose.conversation import general_name
 from straybit_faults.identity import matches
 from straybit_faults.values.places import Match, Rows, ValueAim
 from straybit_faults.wire import Direction
