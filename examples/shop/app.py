@@ -1,11 +1,13 @@
 """A small shop: `web` puts orders into a queue, and `worker` writes an invoice for each.
 
 Each order in the queue has a checksum, unless SEAL is `no`.
+A lost reply or a crash can lose an order, unless ACK is `yes`.
 """
 
 import json
 import os
 import sys
+import time
 import zlib
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
@@ -64,26 +66,46 @@ def serve():
     server.serve_forever()
 
 
+def bill(db, message, insert):
+    """Write the invoice for an order; that of a damaged one has no price."""
+    checksum, _, text = message.decode().partition(" ")
+    order = json.loads(text, parse_float=str)
+    if checksum != seal(text):
+        print("order with a wrong checksum")
+        order["price"] = None
+    db.execute(insert, [order["id"], order["price"]])
+    print("finished order", order["id"])
+
+
 def work():
-    """Write an invoice for each order; that of a damaged one has no price."""
+    """Bill each order. The defect: BRPOP removes the order before it is billed."""
     queue = redis.Redis.from_url(os.environ["REDIS_URL"])
     db = connect()
     while True:
-        waiting = queue.brpop("orders", timeout=1)
-        if waiting is None:
-            continue
-        checksum, _, text = waiting[1].decode().partition(" ")
-        order = json.loads(text, parse_float=str)
-        if checksum != seal(text):
-            print("order with a wrong checksum")
-            order["price"] = None
-        db.execute("INSERT INTO invoice VALUES (%s, %s)", [order["id"], order["price"]])
-        print("finished order", order["id"])
+        if waiting := queue.brpop("orders", timeout=1):
+            bill(db, waiting[1], "INSERT INTO invoice VALUES (%s, %s)")
+
+
+def work_and_acknowledge():
+    """Keep each order in the list `billing` until it is billed. Billing it again does nothing."""
+    queue = redis.Redis.from_url(os.environ["REDIS_URL"])
+    while True:
+        try:
+            unfinished = queue.lindex("billing", 0)
+            if message := unfinished or queue.blmove("orders", "billing", 1, src="RIGHT"):
+                with connect() as db:
+                    bill(db, message, "INSERT INTO invoice VALUES (%s, %s) ON CONFLICT DO NOTHING")
+                queue.lrem("billing", 1, message)
+        except (redis.RedisError, psycopg.OperationalError) as error:
+            print("retrying after an error:", error)
+            time.sleep(0.2)
 
 
 if __name__ == "__main__":
     match sys.argv[1]:
         case "web":
             serve()
+        case "worker" if os.environ["ACK"] == "yes":
+            work_and_acknowledge()
         case "worker":
             work()

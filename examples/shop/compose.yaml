@@ -8,6 +8,7 @@ services:
     command: [python3, app.py, web]
     environment: &servers
       SEAL: ${SEAL:-yes}
+      ACK: ${ACK:-no}
       REDIS_URL: redis://queue:6379/0
       DATABASE_URL: postgresql://postgres@db/postgres
     ports: ["127.0.0.1:${PORT:-8000}:8000"]
@@ -23,6 +24,8 @@ services:
     init: true
   queue:
     image: redis:7-alpine
+    # With ACK=yes, orders also survive a crash of Redis.
+    command: redis-server --appendonly ${ACK:-no} --dir /data --protected-mode no
     healthcheck: {test: [CMD, redis-cli, ping], interval: 1s}
   db:
     image: postgres:16-alpine

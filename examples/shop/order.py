@@ -12,7 +12,9 @@ SHOP = f"http://127.0.0.1:{os.environ.get('PORT', '8000')}/orders"
 
 def place():
     """Order something for 19.99, and return the address of the order."""
-    order = {"id": random.randrange(100_000_000, 1_000_000_000), "price": 19.99}
+    # `straybit disrupt` sets STRAYBIT_ID, so that it can repeat an order that failed.
+    order_id = os.environ.get("STRAYBIT_ID") or random.randrange(100_000_000, 1_000_000_000)
+    order = {"id": int(order_id), "price": 19.99}
     urllib.request.urlopen(SHOP, json.dumps(order).encode(), timeout=5).close()
     return f"{SHOP}/{order['id']}"
 

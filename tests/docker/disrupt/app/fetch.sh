@@ -1,0 +1,2 @@
+wheels redis 'psycopg[binary]' urllib3 pika grpcio grpcio-tools async-timeout
+debs rabbitmq-server
