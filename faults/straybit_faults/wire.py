@@ -130,6 +130,7 @@ class Message(msgspec.Struct, frozen=True, dict=True):
     `error` is the code of an error that the message reports, if its bytes alone do not show it.
     `main_identity` names the part that matters, if `identity` names what only prepares for it,
     as in `SET ...; INSERT ...`. Flip ids do not use it.
+    `is_trailer` marks headers that follow a body, as in HTTP/2.
     """
 
     kind: str
@@ -142,6 +143,7 @@ class Message(msgspec.Struct, frozen=True, dict=True):
     unnamed: str = ""
     error: str = ""
     main_identity: str = ""
+    is_trailer: bool = False
 
     @property
     def fields(self) -> tuple[Field, ...]:

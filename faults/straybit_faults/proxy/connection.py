@@ -17,13 +17,20 @@ from straybit_faults.proxy.proxy import Proxy
 from straybit_faults.proxy.reader import Reader, UnreadableError
 from straybit_faults.proxy.receipts import LAST_POLL_S
 from straybit_faults.proxy.recorder import Recorder
-from straybit_faults.proxy.stream import TcpStream
+from straybit_faults.proxy.stream import BUFFER, TcpStream
+from straybit_faults.toxics import Matcher
 from straybit_faults.wire import Direction, Wire
 from straybit_faults.wires import find_wire, recognise_wire
 
 LINGER_S = 1.0
 """How long the sockets of a closed connection are kept open,
 so that its receipts can still be marked as delivered.
+"""
+
+DISCARD_S = 2.0
+"""How long to read and discard what the peers still send after a toxic has hung up.
+
+Closing a socket with unread bytes resets it, and the peer may then lose its last message.
 """
 
 MAX_GREETING = 65_536
@@ -39,6 +46,8 @@ UNNAMED = (
 """Why replies have no identity if a wire began to read in the middle of a connection."""
 
 _OPENING = 1_024  # number of bytes in which a wire can recognise a request
+_DISCARD_POLL_S = 0.005
+_DISCARDS = range(64)  # reads of one socket before other connections get their turn
 _UP, _DOWN = Direction  # looking up a member of an enum is slow
 _RESET = struct.pack("ii", 1, 0)  # SO_LINGER with no time: close() sends RST
 
@@ -61,6 +70,8 @@ class TcpConnection:
     down: TcpStream = field(init=False)
     speaker: TcpStream | None = None
     closed: bool = False
+    has_hung_up: bool = False
+    """Whether a toxic is closing the connection gracefully."""
     finished_streams: int = 0
     followed: set[str] = field(default_factory=set)
     """Names of the wires that read this connection, or that cannot read it."""
@@ -160,6 +171,7 @@ class TcpConnection:
         for stream in streams:
             editor = stream.editor
             if editor is not None:
+                editor.interrupter.connection = self
                 editor.arm(matchers[stream])
             if self.closed:
                 return
@@ -169,6 +181,25 @@ class TcpConnection:
                 else editor,
                 self.proxy.timing_for(self, stream.direction),
             )
+
+    def hang_up(self) -> None:
+        """Pass on nothing more, and close both ends once they have got what was passed on."""
+        self.has_hung_up = True
+        for stream in (self.up, self.down):
+            if stream.editor is not None:
+                stream.editor.silence()
+        self.up.later(self._end_streams)  # observers first record the bytes that were just read
+
+    def _end_streams(self) -> None:
+        for stream in (self.up, self.down):
+            if not self.closed:
+                stream.stop()
+            if not self.closed and stream.editor is not None:
+                stream.editor.next.end()
+
+    def start_outage(self, matcher: Matcher) -> None:
+        """Close the other connections of the toxic's links, and reset new ones."""
+        self.proxy.server.start_outage(matcher)
 
     # -- wires -------------------------------------------------------------------------------------
 
@@ -267,6 +298,12 @@ class TcpConnection:
         """Close both ends; receipts can still be marked as delivered for a second."""
         if not self._leave():
             return
+        if self.has_hung_up:
+            for sock in (self.client, self.upstream):
+                with suppress(OSError):  # the peer had already closed the connection
+                    sock.shutdown(socket.SHUT_WR)
+            self._discard(time.monotonic() + DISCARD_S)
+            return
         if self.up.is_awaited or self.down.is_awaited:
             for sock in (self.client, self.upstream):
                 with suppress(OSError):  # the peer had already closed the connection
@@ -279,10 +316,7 @@ class TcpConnection:
             return
         for sock in (self.client, self.upstream):
             if sock is not broken:
-                try:
-                    sock.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, _RESET)
-                except OSError:  # the peer had already reset the connection
-                    continue
+                reset_on_close(sock)
         self._close_sockets()
 
     def _leave(self) -> bool:
@@ -302,6 +336,15 @@ class TcpConnection:
         self.gone(self)
         return True
 
+    def _discard(self, deadline: float) -> None:
+        """Discard input until both peers have closed, or until `deadline`; then close."""
+        now = time.monotonic()
+        at_end = [_discard_input(sock) for sock in (self.client, self.upstream)]
+        if now < deadline and not all(at_end):
+            self.loop.at(now + _DISCARD_POLL_S, lambda: self._discard(deadline))
+        else:
+            self._linger(deadline)
+
     def _linger(self, deadline: float) -> None:
         """Close the sockets as soon as all receipts are delivered, at `deadline` at the latest."""
         now = time.monotonic()
@@ -316,3 +359,17 @@ class TcpConnection:
                 stream.watch.stop()
         self.client.close()
         self.upstream.close()
+
+
+def reset_on_close(sock: socket.SocketType) -> None:
+    """Make `close` send RST."""
+    with suppress(OSError):  # the peer had already reset the connection
+        sock.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, _RESET)
+
+
+def _discard_input(sock: socket.SocketType) -> bool:
+    """Discard what has arrived, and return whether the peer has closed its half."""
+    try:
+        return any(not sock.recv(BUFFER) for _ in _DISCARDS)
+    except OSError as error:
+        return not isinstance(error, BlockingIOError)

@@ -30,6 +30,7 @@ from straybit_faults.proxy.shared import Shared
 from straybit_faults.receipt import Receipt
 from straybit_faults.toxics import Content, Matcher, Timer, Toxic
 from straybit_faults.toxics.delay import Delay
+from straybit_faults.toxics.interruption import Interruption
 from straybit_faults.toxics.latency import Latency
 from straybit_faults.toxics.timeout import Timeout
 from straybit_faults.wire import Direction
@@ -107,7 +108,7 @@ class UdpProxy(Proxy):
             raise ApiError.bad_body("delay holds whole datagrams: aim it by the wire datagram")
         if isinstance(toxic, Content) and toxic.is_about_bytes:
             raise ApiError.bad_body("a udp link is not a stream; aim by wire and message")
-        if not isinstance(toxic, Content | Latency | Timeout):
+        if isinstance(toxic, Interruption) or not isinstance(toxic, Content | Latency | Timeout):
             raise ApiError.bad_body(f"toxic {kind} has no meaning on a udp link")
 
     @property
@@ -295,6 +296,7 @@ class Datagram:
 
     closing = False
     accepted = 0
+    held = 0
 
     def __init__(self, flow: Flow, direction: Direction) -> None:
         self.flow = flow
@@ -324,6 +326,9 @@ class Datagram:
             self.editor.drain()
         if self.joined:
             self._send(self.joined)
+
+    def resume(self) -> None:
+        """Do nothing: a datagram is read at once."""
 
     def _is_whole(self) -> bool:
         """Return whether a toxic that acts on whole datagrams holds it."""

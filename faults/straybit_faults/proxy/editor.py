@@ -17,6 +17,9 @@ Without toxics, nothing is held back, and readers only keep track of their posit
 A toxic counts the messages that begin after it was added,
 and changes a message only if none of it has been sent.
 
+A toxic that interrupts the connection holds no message: see `Interrupter`.
+If a toxic has a `min_size`, all decisions about a message of unknown size wait until it is known.
+
 To observe all messages of a link, start in `_begin`:
 it receives each message first, with its wire and stream offset.
 """
@@ -25,18 +28,22 @@ from __future__ import annotations
 
 from bisect import insort
 from collections.abc import Callable, Iterable
+from dataclasses import dataclass
 
 from straybit_faults.aim import keep_beginning
 from straybit_faults.draw import draw
+from straybit_faults.identity import matches
 from straybit_faults.proxy.alteration import Alteration
 from straybit_faults.proxy.bulk import KEPT, Bulk
 from straybit_faults.proxy.edit import Edit
 from straybit_faults.proxy.examiner import Examiner
+from straybit_faults.proxy.interrupter import Interrupter
 from straybit_faults.proxy.reader import ENDLESS, MAX_HELD, Reader, UnreadableError
 from straybit_faults.proxy.recorder import Recorder
 from straybit_faults.toxics import Content, Matcher, Next, Timer, Whole
 from straybit_faults.toxics.content import Change, Decision
 from straybit_faults.toxics.copies import Copy, FieldPiece
+from straybit_faults.toxics.interruption import Interruption
 from straybit_faults.wire import Field, Message, Parser, Part, Wire
 
 PATIENCE_S = 2.0
@@ -45,6 +52,16 @@ PATIENCE_S = 2.0
 
 _TOO_LARGE = f"it cannot be held back: it has more than {MAX_HELD} bytes"
 _TOO_LATE = "it had been sent before enough of its message came to read it"
+
+
+@dataclass(eq=False)
+class _Unsized:
+    """A message that is held back until it has `needed` bytes or ends, and its parts so far."""
+
+    start: int
+    message: Message
+    needed: int
+    parts: list[tuple[int, Part]]
 
 
 class Editor:
@@ -78,6 +95,11 @@ class Editor:
         self.held: list[Edit] = []
         """Edits of held messages, in the order of the stream; they do not overlap."""
         self.examiner = Examiner(record, self._place, self.drain)
+        self.interrupter = Interrupter(self)
+        self._marks = self.interrupter.marks
+        self._unsized: dict[Reader, _Unsized] = {}
+        self._stall: Timer | None = None
+        self._has_ended = False  # the sender closed its half during a stall
         self.finished = False
         self.seek: Callable[[memoryview], None] | None = None
         """Called with the next bytes before they are read,
@@ -94,12 +116,18 @@ class Editor:
     @property
     def is_idle(self) -> bool:
         """Return whether there is nothing to read or change."""
-        return not (self.readers or self.matchers or self.kept or self.seek)
+        return not (self.readers or self.matchers or self.kept or self.seek or self.finished)
 
     @property
     def only_reads(self) -> bool:
         """Return whether a copy of the bytes is enough, as none will be changed or held back."""
-        return not (self.matchers or self.patches or self.kept or self.seek or self.finished)
+        return not (
+            self.matchers or self.patches or self.kept or self.seek or self.finished or self._marks
+        )
+
+    def reader_of(self, wire: Wire) -> Reader | None:
+        """Return the reader of `wire`, or None if that wire does not read this direction."""
+        return next((reader for reader in self.readers if reader.wire is wire), None)
 
     # -- wires and toxics --------------------------------------------------------------------------
 
@@ -138,6 +166,9 @@ class Editor:
     def _disarm(self) -> None:
         """Drop the pending changes of removed toxics."""
         self.examiner.stop(list(self.matchers))
+        self.interrupter.cancel("the toxic was removed first", keep=self.matchers)
+        if not self.matchers:
+            self._unsized.clear()
         gone = [step for step in self._steps() if step.matcher not in self.matchers]
         self._finish(gone, "the toxic was removed first")
         for edit in dict.fromkeys((*self.open.values(), *self.held)):
@@ -158,25 +189,25 @@ class Editor:
             self.seek(data)
         for matcher in self.searching:
             self._aim_at_content(matcher, bytes(data))
-        if not self.matchers and not self.kept:
+        if not (self.matchers or self.kept or self._marks):
             self._release(data)
             self._read(data)
             return
         self._read(data)
         end = self.base + len(data)
-        if not self.kept and not self.held and self._ready(end) == end:
+        if not (self.kept or self.held or self._marks) and self._ready(end) == end:
             self._release(data)
             return
         self.kept += data
         self._came = self.stream.now()
         self.drain()
-        if len(self.kept) > MAX_HELD and self.held:
+        if len(self.kept) > MAX_HELD and self.held and self._stall is None:
             self._let_go(self.held[0], f"more than {MAX_HELD} bytes would be held back")
             self.drain()
 
     def count_bypassable(self) -> int:
         """Return how many of the next bytes may bypass the editor."""
-        if self.kept or self.finished or self.searching or self.examiner.pending:
+        if self.kept or self.finished or self.searching or self.examiner.pending or self._marks:
             return 0
         ahead = [reader.at for reader in self.readers] + [patch[0] for patch in self.patches[:1]]
         return max(0, min(ahead, default=ENDLESS) - self.base)
@@ -204,14 +235,18 @@ class Editor:
 
     def drain(self) -> None:
         """Pass on all bytes that no longer need to be held back."""
+        if self._unsized:
+            self._measure()
         if self.examiner.pending:
             self.examiner.collect(self.kept, self.base)
-        while not self.finished:
+        while not self.finished and self._stall is None:
             known = self._ready(self.fed)
             edit = self.held[0] if self.held else None
             stop = known if edit is None else min(known, edit.start)
-            if stop > self.base:
-                self._release(self._take(stop - self.base))
+            if self._marks and self._marks[0].at <= stop:
+                self.interrupter.act()
+                continue
+            self.release_until(stop)
             if (
                 edit is None
                 or edit.end is None
@@ -222,13 +257,50 @@ class Editor:
         if (
             self.kept
             and self._timer is None
+            and self._stall is None
             and not (self.held and self.held[0].copies is not None)
         ):
             come = self.fed
             self._timer = self.stream.at(self._came + PATIENCE_S, lambda: self._lose_patience(come))
 
+    def release_until(self, stop: int) -> None:
+        """Pass on the bytes that are held back before the stream offset `stop`."""
+        if stop > self.base:
+            self._release(self._take(stop - self.base))
+
+    def stall(self, seconds: float) -> None:
+        """Pass on nothing for a while, not even the end of the stream."""
+        if self._timer is not None:
+            self._timer.cancel()
+            self._timer = None
+        self.stream.held += ENDLESS  # more than any room, so the stream stops reading
+        self._stall = self.stream.at(self.stream.now() + seconds, self._end_stall)
+
+    def _end_stall(self) -> None:
+        self._cancel_stall()
+        self._came = self.stream.now()
+        self.drain()
+        if self._has_ended:
+            self.end()
+        self.stream.resume()
+
+    def _cancel_stall(self) -> None:
+        if self._stall is not None:
+            self._stall.cancel()
+            self._stall = None
+            self.stream.held -= ENDLESS
+
+    def silence(self) -> None:
+        """Discard what is held back and all later bytes, because the connection will be closed."""
+        self.finished = True
+        self.readers.clear()
+        self.kept.clear()
+        self.drop()
+
     def conclude(self) -> None:
         """Stop waiting for more bytes; an incomplete message is passed on unchanged."""
+        self._measure(is_final=True)
+        self.interrupter.end_message(self.fed)
         self.readers.clear()
         self.examiner.examine_all()
         self.examiner.stop()
@@ -241,9 +313,12 @@ class Editor:
         """Handle the end of the stream."""
         self._report_parts()
         self.conclude()
-        while self.held and not self.finished:
+        while self.held and not self.finished and self._stall is None:
             self.held[0].give_up("the stream ended first")
             self.drain()
+        if self._stall is not None:
+            self._has_ended = True
+            return
         self._forget("the stream ended before its byte came")
         if not self.finished:
             self.next.end()
@@ -251,6 +326,7 @@ class Editor:
     def drop(self) -> None:
         """Handle the end of the connection."""
         self._report_parts()
+        self._cancel_stall()
         for edit in self.held:
             edit.cancel()
         self._forget("the connection ended first")
@@ -258,6 +334,8 @@ class Editor:
     def _forget(self, reason: str) -> None:
         """Report all pending changes as missed."""
         self.examiner.stop()
+        self.interrupter.cancel(reason)
+        self._unsized.clear()
         if self._timer is not None:
             self._timer.cancel()
         steps = self._steps()
@@ -289,6 +367,8 @@ class Editor:
     def _ready(self, end: int) -> int:
         """Return the stream offset, at most `end`, up to which bytes are known and examined."""
         known = self._known(end)
+        for unsized in self._unsized.values():
+            known = min(known, unsized.start)
         return min(known, self.examiner.barrier) if self.examiner.pending else known
 
     def _take(self, count: int) -> memoryview:
@@ -304,7 +384,9 @@ class Editor:
             f"the rest of a message did not come within {PATIENCE_S:g} s",
         )
         is_stalled = self.fed == come
-        if is_stalled and known < self.fed:
+        if is_stalled and self._unsized:
+            self._measure(is_final=True)
+        elif is_stalled and known < self.fed:
             reader = next(
                 reader for reader in self.readers if reader.at == known and not reader.is_late
             )
@@ -336,6 +418,8 @@ class Editor:
             self._lose(reader, str(error))
 
     def _lose(self, reader: Reader, reason: str) -> None:
+        if reader in self._unsized:
+            self._end_measuring(reader)
         self.readers.remove(reader)
         reader.stop(reason)
         self.record.lost(reader.wire.name, reason)
@@ -361,16 +445,66 @@ class Editor:
             self._note_bulk(reader, start, reader.at)
         if not self.matchers:
             return
-        if start >= self.base:
-            toxics = [matcher for matcher, since in self.matchers.items() if since <= start]
-            self.examiner.begin(reader, start, message, toxics)
-        name = reader.wire.name
-        steps = [
-            step
+        size = message.size or 0
+        if message.awaits:  # its sender waits, so only the declared size can count
+            size = max([size, *(field.at + (field.length or 0) for field in message.fields)])
+        elif message.open or message.size is None:
+            needed = self._size_needed(reader, message)
+            if size < needed and start >= self.base:
+                self._unsized[reader] = _Unsized(start, message, needed, [])
+                return
+        self._choose_toxics(reader, start, message, size)
+
+    def _size_needed(self, reader: Reader, message: Message) -> int:
+        """Return the largest `min_size` of the toxics that may count this message."""
+        needed = 0
+        for matcher in self.matchers:
+            toxic: Content = matcher.attributes
+            if (toxic.wire, toxic.message) != (reader.wire.name, message.kind):
+                continue
+            if toxic.identity is None or matches(toxic.identity, message.identity or ""):
+                needed = max(needed, toxic.min_size or 0)
+        return min(needed, MAX_HELD)
+
+    def _size_so_far(self, reader: Reader) -> int:
+        end = self.fed if reader.at == ENDLESS else reader.at
+        return end - self._unsized[reader].start
+
+    def _measure(self, *, is_final: bool = False) -> None:
+        """Decide about the messages of unknown size that are large enough by now, or about all."""
+        for reader, unsized in tuple(self._unsized.items()):
+            has_no_end = getattr(reader.wire, "anywhere", False)
+            if is_final or has_no_end or self._size_so_far(reader) >= unsized.needed:
+                self._end_measuring(reader)
+
+    def _end_measuring(self, reader: Reader) -> None:
+        size = self._size_so_far(reader)
+        unsized = self._unsized.pop(reader)
+        self._choose_toxics(reader, unsized.start, unsized.message, size)
+        for start, part in unsized.parts:
+            self._continue(reader, start, part)
+
+    def _choose_toxics(self, reader: Reader, start: int, message: Message, size: int) -> None:
+        """Let the toxics decide about a message that has at least `size` bytes."""
+        toxics = [
+            matcher
             for matcher, since in self.matchers.items()
-            if since <= start and matcher.attributes.wire == name
-            if (step := self._decide(matcher, message)) is not None
+            if since <= start and size >= (matcher.attributes.min_size or 0)
         ]
+        if start >= self.base:
+            self.examiner.begin(reader, start, message, toxics)
+        steps = []
+        for matcher in toxics:
+            is_here = matcher.attributes.wire == reader.wire.name
+            step = self._decide(matcher, message) if is_here else None
+            if step is None:
+                continue
+            if not isinstance(step.toxic, Interruption):
+                steps.append(step)
+            elif start < self.base:
+                self.record.missed(step, _TOO_LATE)
+            else:
+                self.interrupter.begin(reader, start, message, step)
         if not steps:
             return
         edit = Edit(reader, start, message, steps, self.record)
@@ -416,6 +550,13 @@ class Editor:
         return None
 
     def _continue(self, reader: Reader, start: int, part: Part) -> None:
+        if reader in self._unsized:
+            self._unsized[reader].parts.append((start, part))
+            if part.last:
+                self._end_measuring(reader)
+            return
+        if self._marks:
+            self.interrupter.extend(reader, start, part)
         if self.examiner.pending:
             self.examiner.extend(reader, start, part)
         edit = self.open.get(reader)
@@ -559,7 +700,7 @@ class Editor:
             for step in self._patch(data):
                 self.record.applied(step, data, self.base)
         self.base += len(data)
-        self._send(data)
+        self.send(data)
 
     def _settle(self, edit: Edit, size: int) -> bool:
         """Let the toxics act on the next message, which is complete.
@@ -583,7 +724,7 @@ class Editor:
                 step.last = self.out + max(places) if places else last
                 step.span = (copy.start, copy.start + len(copy.data))
                 self.record.applied(step, copy.data, copy.start)
-            self._send(memoryview(copy.data))
+            self.send(memoryview(copy.data))
             sent = copy
         self.base += size
         if edit in self.held:  # false if the connection broke during sending
@@ -609,9 +750,10 @@ class Editor:
         if not self.kept and any(
             reader.wire is wire and reader.at == self.base for reader in self.readers
         ):
-            self._send(memoryview(data))
+            self.send(memoryview(data))
 
-    def _send(self, data: memoryview) -> None:
+    def send(self, data: memoryview) -> None:
+        """Pass bytes to the next stage."""
         self.out += len(data)
         if len(data):
             self.next.push(data)

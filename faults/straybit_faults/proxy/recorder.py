@@ -31,6 +31,7 @@ class EditorStream(LineClock, Protocol):
 
     direction: Direction
     closing: bool
+    held: int
 
     @property
     def number(self) -> int:
@@ -39,6 +40,9 @@ class EditorStream(LineClock, Protocol):
     @property
     def accepted(self) -> int:
         """Return the number of bytes sent to the receiver or queued for it."""
+
+    def resume(self) -> None:
+        """Resume reading after `held` has fallen."""
 
     def add(self, offset: int, receipt: Receipt) -> None:
         """Track the receipt of the byte at `offset` in the stream that the receiver gets."""
@@ -87,6 +91,24 @@ class Recorder:
         else:
             receipt.dropped = True
             receipt.sent = receipt.delivered = self.stream.now()
+        self._add(Event(event="applied", receipt=receipt.seq), step.matcher)
+
+    def interrupted(
+        self, step: Alteration, start: int, *, dropped: bool = False, last: int | None = None
+    ) -> None:
+        """Write the receipt for an `Interruption` at the message that begins at offset `start`.
+
+        It counts as delivered at once, unless `last` is given:
+        the offset of the byte to wait for, in the stream that the receiver gets.
+        """
+        step.is_over = True
+        receipt = self._receipt(step, b"", start)
+        receipt.dropped = dropped
+        self._book.add(receipt)
+        if last is None:
+            receipt.sent = receipt.delivered = self.stream.now()
+        else:
+            self.stream.add(last, receipt)
         self._add(Event(event="applied", receipt=receipt.seq), step.matcher)
 
     def missed(self, step: Alteration, reason: str) -> None:
@@ -169,7 +191,7 @@ class Recorder:
 def _aim(step: Alteration, receipt: Receipt) -> Aim | None:
     """Return how a flip id names the change, or None if it cannot."""
     toxic, kind, ordinal = step.toxic, receipt.message, receipt.ordinal or 0
-    if toxic.content or step.value is not None:
+    if toxic.content or toxic.min_size or step.value is not None:
         return None
     if kind is None:
         mask = step.done[0].mask

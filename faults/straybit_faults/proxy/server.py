@@ -11,6 +11,7 @@ from ipaddress import ip_network
 from pathlib import Path
 from typing import Any, TypeVar
 
+from straybit_faults.names import suggest_alternatives
 from straybit_faults.proxy.address import format_address, parse_address
 from straybit_faults.proxy.bodies import (
     DIRECTIONS,
@@ -27,8 +28,9 @@ from straybit_faults.proxy.proxy import Proxy
 from straybit_faults.proxy.recorder import await_data
 from straybit_faults.proxy.shared import Shared
 from straybit_faults.proxy.tcp import TcpProxy
-from straybit_faults.toxics import TOXICS, Armed, Content, Matcher
+from straybit_faults.toxics import TOXICS, Armed, Content, Matcher, Toxic
 from straybit_faults.toxics.attributes import read_attributes
+from straybit_faults.toxics.outage import Outage
 from straybit_faults.wire import Wire
 from straybit_faults.wires import find_wire
 
@@ -147,6 +149,7 @@ class Server(Shared):
         """Add a toxic to a proxy; return both. Raises ApiError."""
         proxy = self.proxy(name)
         armed = _read_toxic(body, name, proxy.number)
+        self._check_links(armed.attributes)
         self._add(proxy, armed)
         self.events.add(Event(event="added", proxy=name, toxic=armed.name))
         return proxy, armed
@@ -160,6 +163,7 @@ class Server(Shared):
         values = {**armed.attributes.to_dict(), **body.attributes}
         attributes = _read_or_refuse(read_attributes, armed.kind, values, armed.direction)
         if attributes != armed.attributes:
+            self._check_links(attributes)
             armed = replace(armed, attributes=attributes)
             self._arm(proxy, armed)
         if body.toxicity is not None:
@@ -198,6 +202,35 @@ class Server(Shared):
             armed.caller_of = lru_cache(proxy.find_caller)
             _join_group(armed, {proxy, *self.proxies.values()})
         proxy.rearm()
+
+    # -- outages -----------------------------------------------------------------------------------
+
+    def start_outage(self, matcher: Matcher) -> None:
+        """Start the outage that the toxic `matcher` describes, on all of its links."""
+        toxic: Outage = matcher.attributes
+        until = time.monotonic() + toxic.duration / 1000
+
+        def lasts() -> bool:
+            origin = self.proxies.get(matcher.proxy)
+            is_armed = origin is not None and origin.armed.get(matcher.name) is matcher
+            return is_armed and time.monotonic() < until
+
+        for name in dict.fromkeys((matcher.proxy, *toxic.links)):
+            proxy = self.proxies.get(name)
+            if isinstance(proxy, TcpProxy):
+                proxy.start_outage(lasts)
+
+    def _check_links(self, toxic: Toxic) -> None:
+        """Raise ApiError if an outage names anything but existing TCP proxies."""
+        if not isinstance(toxic, Outage):
+            return
+        names = [name for name, proxy in self.proxies.items() if isinstance(proxy, TcpProxy)]
+        for link in toxic.links:
+            if link not in names:
+                raise ApiError.bad_body(
+                    f"links: there is no tcp proxy {link!r}; "
+                    f"{suggest_alternatives(link, names, 'there are')}"
+                )
 
     # -- leases ------------------------------------------------------------------------------------
 

@@ -11,6 +11,7 @@ from straybit_faults.proxy.events import EventLog, Log, TrafficLog
 from straybit_faults.proxy.loop import Loop
 from straybit_faults.proxy.pipes import PipePool
 from straybit_faults.receipt import Receipt
+from straybit_faults.toxics import Matcher
 
 _RESOLVERS = 4  # threads that resolve host names
 
@@ -37,6 +38,10 @@ class Shared:
         """
         answer = self._resolvers.submit(resolve, host)
         answer.add_done_callback(lambda _: self.loop.submit(lambda: found(answer)))
+
+    def start_outage(self, matcher: Matcher) -> None:
+        """Start the outage that the toxic `matcher` describes, on all of its links."""
+        raise NotImplementedError  # only the server knows all proxies
 
     def close(self) -> None:
         """Close all descriptors."""

@@ -14,12 +14,13 @@ import select
 import socket
 import time
 from collections import Counter
+from collections.abc import Callable
 from concurrent.futures import Future
 from typing import Any
 
 from straybit_faults.proxy.address import family_of
 from straybit_faults.proxy.callers import find_caller
-from straybit_faults.proxy.connection import TcpConnection
+from straybit_faults.proxy.connection import TcpConnection, reset_on_close
 from straybit_faults.proxy.errors import ApiError
 from straybit_faults.proxy.proxy import Proxy
 from straybit_faults.proxy.shared import Shared
@@ -54,6 +55,8 @@ class TcpProxy(Proxy):
         super().__init__(server, name, listen, upstream)
         self.connections: dict[int, TcpConnection] = {}
         self.is_paused = False
+        self._outages: list[Callable[[], bool]] = []
+        """For each outage, a function that returns whether it still lasts."""
         self._family = socket.AF_INET
         self._arrivals = select.poll()
         """Tells whether another client waits,
@@ -121,6 +124,23 @@ class TcpProxy(Proxy):
                 return
         self.server.loop.soon.append(self.ready)
 
+    def start_outage(self, lasts: Callable[[], bool]) -> None:
+        """Close every connection, and reset new ones for as long as `lasts` returns True."""
+        self._outages.append(lasts)
+        for connection in tuple(self.connections.values()):
+            if not connection.has_hung_up:  # that one may still be delivering its last message
+                connection.close()
+
+    def _reset_if_down(self, *sockets: socket.SocketType) -> bool:
+        """Reset the sockets of a new connection during an outage; return whether there is one."""
+        self._outages = [lasts for lasts in self._outages if lasts()]
+        if not self._outages:
+            return False
+        for sock in sockets:
+            reset_on_close(sock)
+            sock.close()
+        return True
+
     def _pause(self, reason: str) -> None:
         self.event("full", reason=f"no connection accepted: {reason}")
         self.is_paused = True
@@ -133,6 +153,8 @@ class TcpProxy(Proxy):
     def _dial(self, client: socket.SocketType, source: str) -> None:
         number = self.number
         self.number += 1
+        if self._outages and self._reset_if_down(client):
+            return
         if self.addresses:
             self._connect(client, number, source, self.addresses)
         else:
@@ -184,6 +206,8 @@ class TcpProxy(Proxy):
         source: str,
         left: tuple[str, ...],
     ) -> None:
+        if self._outages and self._reset_if_down(client, upstream):
+            return
         connection = TcpConnection(
             self, client, upstream, number, source, self.gone, self.dial, left
         )

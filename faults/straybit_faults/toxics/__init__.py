@@ -11,8 +11,9 @@ Choose the base class by what the toxic acts on:
   and `aimed` if the place is not random,
   so that one outside the field is refused when the toxic is added.
 - On a whole message, to drop, repeat, or replace it: `Whole`. Implement `replace` (`duplicate.py`).
+- On the connection, at one message: `Interruption`, which the proxy's `Interrupter` carries out.
 
-The last two inherit the attributes that aim at a message, and the proxy writes their receipts.
+The last three inherit the attributes that aim at a message, and the proxy writes their receipts.
 If up to eight bits have changed, the flip id in a receipt names these bits instead of the toxic.
 Begin the module's docstring with "`NAME`: what it does", which `straybit list faults` prints.
 """
@@ -40,19 +41,23 @@ _CLASSES = {
     "bandwidth": "Bandwidth",
     "bitflip": "BitFlip",
     "delay": "Delay",
+    "disconnect": "Disconnect",
     "drop_header": "DropHeader",
     "duplicate": "Duplicate",
+    "error_reply": "ErrorReply",
     "latency": "Latency",
     "limit_data": "LimitData",
     "loss": "Loss",
     "noop": "Noop",
     "observe": "Observe",
+    "outage": "Outage",
     "reorder": "Reorder",
     "reset_peer": "ResetPeer",
     "setbyte": "SetByte",
     "slicer": "Slicer",
     "slow_close": "SlowClose",
     "stale": "Stale",
+    "stall": "Stall",
     "swap": "Swap",
     "timeout": "Timeout",
     "truncate": "Truncate",

@@ -57,6 +57,7 @@ class Content(Toxic, kw_only=True, omit_defaults=True):
     `control` does everything except change the bytes; `until` is the first ordinal to skip.
     Toxics of one `group` count their messages together, on whichever proxies they are.
     `process` limits a toxic to the connections that this process group has opened.
+    With `min_size`, only messages of at least that many bytes count.
     """
 
     connection: Natural | None = None
@@ -79,6 +80,7 @@ class Content(Toxic, kw_only=True, omit_defaults=True):
     repair: bool = False
     group: str | None = None
     process: Natural | None = None
+    min_size: Natural | None = None
 
     def check(self, direction: Direction) -> None:
         """Raise ValueError if the aim is incomplete or no message of the wire can match it."""
@@ -89,6 +91,8 @@ class Content(Toxic, kw_only=True, omit_defaults=True):
             )
         if self.message is None and (self.group is not None or self.process is not None):
             raise ValueError("group and process need a wire and a message")
+        if self.message is None and self.min_size is not None:
+            raise ValueError("min_size needs a wire and a message")
         if self.content:
             aim = "find" if self.find else "text"
             forbid(self, aim, "connection", "wire", "identity", "field", "every", "until", "rate")

@@ -116,6 +116,11 @@ class _Parser(ABC):
         self._in_chunks = False
         self._late = 0  # size of a body that may come later, or never
 
+    @property
+    def is_open(self) -> bool:
+        """Return whether more chunks of the latest message will follow."""
+        return self._in_chunks
+
     def read(self, data: bytes) -> Message | Part | int:
         """Return the next message, a part of its body, or a blank line between messages."""
         if self._in_chunks:
@@ -245,6 +250,11 @@ class _Up(_Parser):
         ("version", FieldClass.PROTOCOL),
     )
     _unsent: _Request | None = None  # the request whose body may never come
+
+    @property
+    def unanswered(self) -> int:
+        """Return the number of requests whose reply has not begun."""
+        return len(self.requests)
 
     def read(self, data: bytes) -> Message | Part | int:
         """Return the next message, chunk or late body.

@@ -203,7 +203,7 @@ class _Session:
         if start:
             content = content[start : len(content) - padding * sum(content[:1])]
             size = len(content)
-        error, found = "", list[Field]()
+        error, found, is_trailer = "", list[Field](), False
         if kind == "rst_stream":
             code = int.from_bytes(content, "big")
             error = "" if code in _NO_ERRORS else f"RST_STREAM {code}"
@@ -212,12 +212,15 @@ class _Session:
                 content, is_last=bool(flags & _END_HEADERS)
             )
             error = stream.note(self.direction, headers)
+            is_trailer = bool(headers) and not headers.keys() & {":method", ":status"}
         elif stream.is_grpc:
             fields, found = fields[:4], messages.read(content, size)
         else:
             fields, found = fields[:4], [stream.body(self.direction, 0, size)]
         fields += tuple(one.move(body.at + start) for one in found)
-        return Message(kind, message.size, fields, stream.identity, error=error)
+        return Message(
+            kind, message.size, fields, stream.identity, error=error, is_trailer=is_trailer
+        )
 
     def pass_over(self, data: memoryview, count: int) -> int:
         """Count DATA frames, unless they have flags, or the gRPC messages in them must be read."""

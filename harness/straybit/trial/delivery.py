@@ -117,7 +117,8 @@ class Delivery:
                 continue
             if answer.at >= (receipt.sent or 0.0):
                 return answer.at
-        if receipt.is_about_content and not receipt.dropped:
+        is_delay = self._toxics[receipt.toxic].kind == "stall"
+        if receipt.is_about_content and not receipt.dropped and not is_delay:
             return self._system.felt(receipt)
         # A delay or a dropped message leaves nothing to read, and takes effect at once.
         return receipt.sent

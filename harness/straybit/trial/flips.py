@@ -125,8 +125,15 @@ def Toxic(type: str, link: str, *, direction: str = "up", **attributes: object) 
     by `message=` and `ordinal=`, or by `connection=` and `offset=`.
     `direction` is `up` for requests and `down` for replies. Raises FlipIdError as `BitFlip` does.
     """
-    as_text = sorted((name, str(value)) for name, value in attributes.items())
+    as_text = sorted((name, _as_text(value)) for name, value in attributes.items())
     return _make_flip(link, direction, ToxicAim(type, tuple(as_text)))
+
+
+def _as_text(value: object) -> str:
+    """Return an attribute as a flip id holds it; commas separate the items of a list."""
+    if isinstance(value, list | tuple):
+        return ",".join(map(str, value))
+    return str(value)
 
 
 def _make_flip(link: str, direction: str, aim: Aim, *, control: bool = False) -> Flip:
@@ -181,7 +188,8 @@ def check_flip(flip: Flip, links: Links) -> None:
     if isinstance(aim, OffsetAim):
         return
     if isinstance(aim, ToxicAim):
-        _typed_attributes(flip, aim, wire)
+        for link in _typed_attributes(flip, aim, wire).get("links", ()):
+            check_link(Link.parse(link), links)
         return
     place: dict[str, Any] = {}
     if isinstance(aim, FieldAim):
@@ -254,12 +262,14 @@ def _typed_attributes(flip: Flip, aim: ToxicAim, wire: str) -> dict[str, Any]:
         )
     if flip.control and not issubclass(toxic, Content):
         raise FlipIdError(f"toxic {aim.toxic} cannot be a control: it changes no message")
-    given = dict(aim.attributes)
+    given: dict[str, Any] = dict(aim.attributes)
     # The proxy would ignore a misspelt attribute, and the trial would then prove nothing.
     for name in given:
         if name not in toxic.__struct_fields__:
             suggestion = suggest_alternatives(name, toxic.__struct_fields__)
             raise FlipIdError(f"toxic {aim.toxic} has no attribute {name!r}; {suggestion}")
+    if "links" in given:
+        given["links"] = given["links"].split(",") if given["links"] else []
     if "message" in given:
         given.setdefault("wire", wire)
     try:

@@ -1,0 +1,174 @@
+"""Carries out the toxics that interrupt a connection at a message.
+
+Such a toxic puts a `Mark` at a stream offset: the start of its message, or the end.
+The editor passes on the bytes before the mark, and then lets the toxic act.
+"""
+
+from __future__ import annotations
+
+from bisect import insort
+from collections.abc import Collection
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Protocol
+
+from straybit_faults.proxy.alteration import Alteration
+from straybit_faults.proxy.reader import ENDLESS, Reader
+from straybit_faults.toxics import Matcher
+from straybit_faults.toxics.error_reply import ErrorReply
+from straybit_faults.toxics.interruption import Interruption
+from straybit_faults.toxics.outage import Outage
+from straybit_faults.toxics.stall import Stall
+from straybit_faults.wire import Direction, Message, Part
+
+if TYPE_CHECKING:
+    from straybit_faults.proxy.editor import Editor
+
+_HEAD = 9  # bytes of a message that an error reply needs: the head of an HTTP/2 frame
+_PATIENCE_S = 2.0  # how long an error reply waits for the end of another message
+_SIMULATED = "a simulated link cannot do this; use --backend process"
+
+
+class Connection(Protocol):
+    """The connection that a toxic interrupts."""
+
+    def hang_up(self) -> None:
+        """Pass on nothing more, and close both ends once they have got what was passed on."""
+
+    def start_outage(self, matcher: Matcher) -> None:
+        """Close the other connections of the toxic's links, and reset new ones."""
+
+
+@dataclass(eq=False)
+class Mark:
+    """The stream offset `at` which a toxic acts; its message begins at `start`.
+
+    A mark with a `reply` is the place for an error whose request was dropped already.
+    """
+
+    at: int
+    start: int
+    step: Alteration
+    reader: Reader
+    reply: bytes = b""
+
+
+class Interrupter:
+    """The marks of one direction of one connection, in the order of the stream."""
+
+    def __init__(self, editor: Editor) -> None:
+        self.marks: list[Mark] = []
+        self.connection: Connection | None = None
+        """None if the link is simulated."""
+        self._editor = editor
+        self._record = editor.record
+
+    def begin(self, reader: Reader, start: int, message: Message, step: Alteration) -> None:
+        """Mark where a toxic acts on a message that begins, or report why it cannot."""
+        toxic = step.toxic
+        assert isinstance(toxic, Interruption)
+        try:
+            self._check(reader, message, toxic)
+        except ValueError as error:
+            self._record.missed(step, str(error))
+            return
+        at = start
+        if toxic.acts_after:
+            at = ENDLESS if message.open or message.size is None else start + message.size
+        self._add(Mark(at, start, step, reader))
+
+    def extend(self, reader: Reader, start: int, part: Part) -> None:
+        """Move the marks that wait for the end of an open message, if this part ends it."""
+        # A wire without framing only finds an end after the answer, so its first part must do.
+        if part.last or getattr(reader.wire, "anywhere", False):
+            self.end_message(start + part.size, reader)
+
+    def end_message(self, end: int, reader: Reader | None = None) -> None:
+        """Move the marks that wait for the end of a message to the stream offset `end`."""
+        for mark in self.marks:
+            if mark.at == ENDLESS and reader in (None, mark.reader):
+                mark.at = end
+        self.marks.sort(key=lambda mark: mark.at)
+
+    def cancel(self, reason: str, keep: Collection[Matcher] = ()) -> None:
+        """Report the toxics that have not acted as missed, except for those in `keep`."""
+        for mark in tuple(self.marks):
+            if mark.step.matcher not in keep and not mark.reply:
+                self.marks.remove(mark)
+                self._record.missed(mark.step, reason)
+
+    def act(self) -> None:
+        """Pass on the bytes before the first mark, and let its toxic act."""
+        editor, mark = self._editor, self.marks[0]
+        step, toxic = mark.step, mark.step.toxic
+        assert isinstance(toxic, Interruption)
+        is_delivered = toxic.acts_after and mark.at > editor.base
+        if is_delivered:
+            self.marks.remove(mark)
+            self._record.interrupted(step, mark.start, last=editor.out + mark.at - editor.base - 1)
+        editor.release_until(mark.at)
+        if not is_delivered:
+            if mark not in self.marks:  # the connection broke during sending
+                return
+            self.marks.remove(mark)
+        if not step.is_over:
+            passes = step.decision.control or toxic.acts_after or isinstance(toxic, Stall)
+            self._record.interrupted(step, mark.start, dropped=not passes)
+
+        if step.decision.control:
+            return
+        if isinstance(toxic, Stall):
+            editor.stall(toxic.delay / 1000)
+        elif isinstance(toxic, ErrorReply):
+            self._send_error(mark, toxic)
+        else:
+            self._hang_up()
+        if isinstance(toxic, Outage) and self.connection is not None:
+            self.connection.start_outage(step.matcher)
+
+    def _add(self, mark: Mark) -> None:
+        insort(self.marks, mark, key=lambda mark: mark.at)
+
+    def _check(self, reader: Reader, message: Message, toxic: Interruption) -> None:
+        """Raise ValueError if the toxic cannot act on this message."""
+        direction = self._editor.stream.direction
+        if isinstance(toxic, Outage) and self.connection is None:
+            raise ValueError(_SIMULATED)
+        if not isinstance(toxic, ErrorReply):
+            return
+        toxic.check_message(message, direction)
+        if direction is Direction.DOWN:
+            return
+        if self._editor.back is None:
+            raise ValueError(_SIMULATED)
+        replies = self._editor.back.reader_of(reader.wire)
+        if replies is None:
+            raise ValueError("the replies on its connection cannot be read")
+        if getattr(reader.parser, "unanswered", 0) > 1 or getattr(replies.parser, "is_open", False):
+            raise ValueError("an earlier request on its connection still waits for its reply")
+
+    def _send_error(self, mark: Mark, toxic: ErrorReply) -> None:
+        """Send the error to the caller, between two messages, and hang up."""
+        editor, message = self._editor, mark.step.message
+        assert message is not None
+        down = editor if editor.stream.direction is Direction.DOWN else editor.back
+        assert down is not None
+        reply = mark.reply or toxic.build_reply(
+            message, bytes(editor.kept[:_HEAD]), is_first=down.out == 0
+        )
+        reader = None if down is editor else down.reader_of(mark.reader.wire)
+        if reader is not None and down.base < reader.at:
+            # The caller is in the middle of another message, so the error goes behind that.
+            editor.silence()
+            down.interrupter._add(Mark(reader.at, mark.start, mark.step, reader, reply))
+            down.stream.at(down.stream.now() + _PATIENCE_S, self._hang_up)
+            return
+        down.send(memoryview(reply))
+        self._hang_up()
+
+    def _hang_up(self) -> None:
+        if self.connection is not None:
+            self.connection.hang_up()
+            return
+        self._editor.silence()
+        self._editor.stream.closing = True
+        self._editor.next.end()
