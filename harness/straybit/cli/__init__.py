@@ -26,6 +26,7 @@ COMMANDS = {
     "campaign": "flip every bit of a message, and draw a map of the dangerous ones",
     "check": "repeat any command, flipping one bit each time",
     "follow": "find out where a value could change without anybody noticing",
+    "disrupt": "find out whether an order can happen twice, or get lost",
     "links": "list which service of a compose application calls which",
     "diff": "compare two maps",
     "agree": "compare the outcomes of the same flips on two backends",
@@ -44,7 +45,7 @@ COMMANDS = {
 `straybit --help` reads this table and imports none of them.
 """
 SECTIONS = {
-    "Test your own system": ("check", "follow", "links", "campaign"),
+    "Test your own system": ("check", "follow", "disrupt", "links", "campaign"),
     "Explore the model of S3": ("demo", "run", "init", "cluster", "restore", "agree", "compose"),
 }
 """The sections of `straybit --help`. All other commands are listed under "Tools"."""

@@ -13,15 +13,21 @@ import click
 from rich.console import Console
 from rich.text import Text
 
-from straybit.backends.signals import interruption
 from straybit.capture.allowlist import HostAllowlist
-from straybit.cli._applications import application_options, may_restart_option, say
+from straybit.cli._applications import say
 from straybit.cli._errors import one_line
-from straybit.cli._options import DURATION, F, convert, is_given, seed_option, time_option
+from straybit.cli._options import DURATION, is_given, seed_option, time_option
+from straybit.cli._subjects import (
+    is_same_file,
+    option_by_service,
+    recording_errors,
+    remove_old_files,
+    subject_options,
+)
 from straybit.experiment.command import require_program
 from straybit.follow.baseline import LATE_S
 from straybit.follow.errors import TraceError
-from straybit.follow.files import ALL_FILES, ROUTE_FILE, as_json, load_route, read_route, rewrite
+from straybit.follow.files import ALL_FILES, ROUTE_FILE, load_route, read_route, rewrite
 from straybit.follow.hops import Route
 from straybit.follow.options import FollowOptions
 from straybit.follow.recorder import BaselineRecorder
@@ -29,9 +35,10 @@ from straybit.follow.subjects import through_containers, through_servers
 from straybit.follow.text import describe_unread, format_route
 from straybit.follow.tracer import ValueTracer
 from straybit.journal.file import JOURNAL, Journal
-from straybit.journal.records import Error, Interrupted, Verdict
+from straybit.journal.records import Verdict
 from straybit.journal.result import RunResult, exit_code
 from straybit.quoting import gate
+from straybit.report.write import as_json
 from straybit.targets.compose.choice import ApplicationChoice
 from straybit.targets.compose.hints import Hints
 from straybit_faults.client import ProxyError
@@ -43,46 +50,15 @@ REPEAT_FOLDER = Path("straybit-out/follow-repeat")
 MAX_SUGGESTED_VALUES = 3
 
 
-def _parse_pair(text: str) -> tuple[str, str]:
-    service, _, setting = text.partition("=")
-    if not service or not setting:
-        raise ValueError(f"Expected SERVICE=TEXT, not {gate.quote(text)!r}.")
-    return service, setting
-
-
-def _option_by_service(name: str, metavar: str, help_text: str) -> Callable[[F], F]:
-    """Return an option that takes a text for each service."""
-    return click.option(
-        name,
-        multiple=True,
-        callback=convert(_parse_pair),
-        metavar=f"SERVICE={metavar}",
-        help=help_text,
-    )
-
-
 @click.command("follow", short_help="find out where a value could change without anybody noticing")
-@application_options
+@subject_options
 @click.option(
     "--follow",
     "value",
     metavar="VALUE",
     help="The value to follow, or the name of its member. The default is one that the test sends.",
 )
-@click.option(
-    "--through",
-    multiple=True,
-    metavar="VARIABLE",
-    help="Environment variable with a server's address, instead of a compose file; "
-    "can be repeated.",
-)
-@_option_by_service("--reset", "COMMAND", "Command to run in a service before each test.")
-@_option_by_service("--state", "COMMAND", "Command that prints what the test leaves behind.")
-@_option_by_service("--notices", "REGEX", "Lines of a service's log that report damage.")
-@click.option(
-    "--may-damage", multiple=True, metavar="HOST", help="Allow flips to servers on this other host."
-)
-@may_restart_option
+@option_by_service("--notices", "REGEX", "Lines of a service's log that report damage.")
 @click.option(
     "--baseline",
     type=click.Path(path_type=Path, exists=True, dir_okay=False),
@@ -142,7 +118,7 @@ def command(
     if repeat and not is_given("out"):
         out = REPEAT_FOLDER
     with one_line():
-        _remove_old_files(out, keep=baseline)
+        remove_old_files(out, ALL_FILES, keep=baseline)
         options = FollowOptions(
             test=test,
             application=ApplicationChoice(files, containers, labels),
@@ -173,17 +149,6 @@ def command(
     sys.exit(exit_code(result.verdict))
 
 
-def _remove_old_files(folder: Path, *, keep: Path | None) -> None:
-    """Remove the files of an earlier run, which could be mistaken for this run's result."""
-    for name in ALL_FILES:
-        if not _is_same_file(folder / name, keep):
-            (folder / name).unlink(missing_ok=True)
-
-
-def _is_same_file(path: Path, other: Path | None) -> bool:
-    return other is not None and path.resolve() == other.resolve()
-
-
 def _check_options(options: FollowOptions, baseline: Path | None) -> None:
     """Raise ValueError if the options contradict each other, or if the test cannot be run."""
     require_program(options.test[0])
@@ -206,13 +171,8 @@ def _recording(
     with Journal(folder / JOURNAL) as journal:
         recorder = BaselineRecorder(journal, options)
         try:
-            yield recorder
-        except (KeyboardInterrupt, Exception) as error:
-            if interruption(error) is None:
-                journal.write(Error(what=str(error) or type(error).__name__))
-            else:
-                journal.write(Interrupted())
-            raise
+            with recording_errors(journal):
+                yield recorder
         finally:
             recorder.end(baseline)
 
@@ -276,7 +236,7 @@ def _open_subject(options: FollowOptions) -> AbstractContextManager[ValueTracer]
 def _write_files(folder: Path, baseline: Path | None) -> RunResult:
     """Write the reports. If way.json is the baseline, replace it only after a run that passed."""
     route_file = folder / ROUTE_FILE
-    if not _is_same_file(route_file, baseline):
+    if not is_same_file(route_file, baseline):
         return rewrite(folder)
     saved = route_file.read_bytes()
     result = rewrite(folder)

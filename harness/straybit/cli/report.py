@@ -14,6 +14,7 @@ from straybit.campaign.store import StoreError
 from straybit.check.report.files import rewrite as rewrite_check
 from straybit.cli._findings import describe_missing_journal
 from straybit.cli._screen import Screen, busy
+from straybit.disrupt.files import rewrite as rewrite_disrupt
 from straybit.follow.files import rewrite as rewrite_follow
 from straybit.journal.file import JOURNAL, JournalError, read_journal
 from straybit.journal.records import Detail, Trial
@@ -45,7 +46,7 @@ def command(folder: Path, as_json: bool) -> None:
 
 
 def _kind_of_run(folder: Path) -> str:
-    """Return `campaign`, `check` or `follow`, or "" for a run that uses the generic report.
+    """Return the name of the run's command, or "" for a run that uses the generic report.
 
     Raises click.UsageError if the folder has no journal.
     """
@@ -71,4 +72,6 @@ def _regenerate_reports(folder: Path, kind: str) -> RunResult:
         return rewrite_check(folder)
     if kind == "follow":
         return rewrite_follow(folder)
+    if kind == "disrupt":
+        return rewrite_disrupt(folder)
     return write_reports(folder)

@@ -17,7 +17,7 @@ from straybit.journal.records import Detail
 from straybit.journal.result import RunResult
 from straybit.quoting import gate
 from straybit.report.ci import junit_xml
-from straybit.report.write import load_result
+from straybit.report.write import as_json, load_result, replace_files
 
 DETAIL_OF = "follow"
 """Marks the `Detail` records of this command. The last one with a `route` is the current one."""
@@ -54,11 +54,7 @@ def rewrite(folder: Path) -> RunResult:
     files["report.html"] = route_html(route, result).encode()
     files["summary.md"] = route_markdown(route, result).encode()
     files["junit.xml"] = junit_xml(result)
-    for name, content in files.items():
-        # The file is replaced in one step, so that nobody reads half a report.
-        partial = folder / f"{name}.part"
-        partial.write_bytes(content)
-        partial.replace(folder / name)
+    replace_files(folder, files)
     return result
 
 
@@ -80,11 +76,6 @@ def read_route(path: Path) -> Route:
         raise ValueError(
             f"{path} is not the output of `straybit follow --json`: {error}"
         ) from error
-
-
-def as_json(value: Route | RunResult) -> bytes:
-    """Return the content of way.json or result.json."""
-    return msgspec.json.format(msgspec.json.encode(value), indent=2) + b"\n"
 
 
 def _not_tested(route: Route) -> Iterator[str]:

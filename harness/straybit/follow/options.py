@@ -2,22 +2,17 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
-from dataclasses import dataclass, field, replace
+from collections.abc import Iterator
+from dataclasses import dataclass, replace
 
 from straybit.quoting import gate
-from straybit.targets.compose.choice import ApplicationChoice
-from straybit.targets.compose.hints import Hints
+from straybit.targets.compose.subject import SubjectOptions
 
 
 @dataclass(frozen=True, kw_only=True)
-class FollowOptions:
-    """The options that decide what is flipped. `test` is the user's command."""
+class FollowOptions(SubjectOptions):
+    """The options that decide what is flipped."""
 
-    test: Sequence[str]
-    application: ApplicationChoice = field(default_factory=ApplicationChoice)
-    through: Sequence[str] = ()
-    hints: Hints = field(default_factory=Hints)
     value: str | None = None
     seed: int = 0
     repeat: str | None = None
@@ -40,21 +35,4 @@ class FollowOptions:
             yield from ("--seed", str(self.seed))
         if self.late_s is not None:
             yield from ("--wait", f"{self.late_s:g}s")
-        repeatable = {
-            "--file": self.application.files,
-            "--container": self.application.containers,
-            "--label": self.application.labels,
-            "--through": self.through,
-            "--reset": _pairs(self.hints.reset),
-            "--state": _pairs(self.hints.state),
-            "--notices": _pairs(self.hints.notices),
-            "--may-damage": self.hints.may_damage,
-            "--may-restart": self.hints.may_restart,
-        }
-        for option, values in repeatable.items():
-            for value in values:
-                yield from (option, value)
-
-
-def _pairs(by_service: dict[str, str]) -> list[str]:
-    return [f"{service}={text}" for service, text in by_service.items()]
+        yield from self.subject_words()

@@ -2,15 +2,11 @@
 
 from __future__ import annotations
 
-import os
-import re
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import closing, contextmanager
 
 from straybit.backends.containers.engine import find_engine
-from straybit.capture.addresses import addresses_of, with_address
 from straybit.capture.allowlist import HostAllowlist
-from straybit.capture.proxy_links import ProxyProcess
 from straybit.experiment.command import CommandRunner
 from straybit.follow.baseline import LATE_S, Baseline
 from straybit.follow.tracer import ValueTracer
@@ -19,13 +15,10 @@ from straybit.targets.compose.hints import Hints
 from straybit.targets.compose.links import UNKNOWN_PORT
 from straybit.targets.compose.services import ComposeServices
 from straybit.targets.compose.session import behind_proxies, command_as_test, read_hints
+from straybit.targets.compose.subject import name_data, servers_behind_proxy
 from straybit.targets.compose.traffic import TEST, ComposeTraffic, link_ends
-from straybit_faults.client import ProxyServer
 
-_ADDRESS_SUFFIXES = ("url", "uri", "dsn", "host", "addr", "address")
-"""Suffixes that are removed from a variable's name to derive the name of its server."""
-
-_ANONYMOUS_VOLUME = re.compile("[0-9a-f]{64}")
+_WARNING = "Flipped bits may damage the data of"
 
 
 @contextmanager
@@ -63,7 +56,7 @@ def through_containers(
             _report_unused_links(session.services, tracer.baseline, say)
             # Containers that the test starts by itself are not running now.
             others = dict.fromkeys(_services_in(tracer.baseline), ())
-            say(_damage_warning({**others, **application.volumes()}))
+            say(f"{_WARNING} {name_data({**others, **application.volumes()})}.")
             yield tracer
 
 
@@ -90,17 +83,6 @@ def _report_unused_links(
         say(f"No traffic was seen on {links}.")
 
 
-def _damage_warning(volumes_by_service: Mapping[str, Sequence[str]]) -> str:
-    """Return a line that says whose data may be damaged."""
-    warning = f"Flipped bits may damage the data of {', '.join(sorted(volumes_by_service))}"
-    volumes = {name for names in volumes_by_service.values() for name in names}
-    named = sorted(name for name in volumes if not _ANONYMOUS_VOLUME.fullmatch(name))
-    if named:
-        noun = "volume" if len(named) == 1 else "volumes"
-        warning += f", and of the {noun} {', '.join(named)}"
-    return f"{warning}."
-
-
 @contextmanager
 def through_servers(
     test: Sequence[str],
@@ -112,32 +94,9 @@ def through_servers(
 
     Raises ValueError.
     """
-    servers = addresses_of(variables, os.environ)
-    allowlist.require(host for host, _ in servers.values())
-    addresses = dict.fromkeys(f"{host}:{port}" for host, port in servers.values())
-    say(f"Flipped bits may damage the data of {', '.join(addresses)}.")
-
-    # If host and port are in separate variables, name the server after the host variable.
-    names = {
-        server: _server_name(variable)
-        for variable, server in servers.items()
-        if not os.environ[variable].isdecimal()
-    }
-    with closing(ProxyProcess()) as proxy:
-        traffic = ComposeTraffic(ProxyServer(*proxy.address))
-        proxied = {server: traffic.through(server, name) for server, name in names.items()}
-        environment = {
-            variable: with_address(os.environ[variable], proxied[server])
-            for variable, server in servers.items()
-        }
-        tracer = ValueTracer(CommandRunner(test, environment=environment, is_test=True), traffic)
+    with servers_behind_proxy(variables, allowlist) as servers:
+        say(f"{_WARNING} {', '.join(servers.addresses)}.")
+        runner = CommandRunner(test, environment=servers.environment, is_test=True)
+        tracer = ValueTracer(runner, servers.traffic)
         tracer.record()
         yield tracer
-
-
-def _server_name(variable: str) -> str:
-    """Return `database` for `DATABASE_URL`, but never the name of the test."""
-    name, _, suffix = variable.lower().rpartition("_")
-    if suffix in _ADDRESS_SUFFIXES and name not in ("", TEST):
-        return name
-    return variable.lower()

@@ -312,7 +312,7 @@ class Campaign(JournalRecord, frozen=True, kw_only=True):
 class Detail(JournalRecord, frozen=True, kw_only=True):
     """Extra data for the reports of one command, as built-in types.
 
-    `of` names the command that reads it: `check` or `follow`.
+    `of` names the command that reads it: `check`, `follow` or `disrupt`.
     """
 
     of: str

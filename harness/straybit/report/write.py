@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from pathlib import Path
 
 import msgspec
@@ -100,3 +101,16 @@ def _write(path: Path, data: bytes) -> None:
     part = path.with_name(path.name + ".part")
     part.write_bytes(data)
     part.replace(path)
+
+
+def as_json(value: msgspec.Struct) -> bytes:
+    """Return the content of a JSON file."""
+    return msgspec.json.format(msgspec.json.encode(value), indent=2) + b"\n"
+
+
+def replace_files(folder: Path, files: Mapping[str, bytes]) -> None:
+    """Replace each file in one step, so that nobody reads half a report. Raises OSError."""
+    for name, content in files.items():
+        partial = folder / f"{name}.part"
+        partial.write_bytes(content)
+        partial.replace(folder / name)

@@ -99,7 +99,7 @@ def in_this_process(arguments, environment):
     """
     with (
         patch("straybit.follow.subjects.ValueTracer", partial(ValueTracer, idle_s=0.0)),
-        patch("straybit.follow.subjects.ProxyProcess", LocalProxy),
+        patch("straybit.targets.compose.subject.ProxyProcess", LocalProxy),
     ):
         done = CliRunner().invoke(
             follow_command, arguments, env=environment, catch_exceptions=False
@@ -293,9 +293,9 @@ def test_a_check_of_the_range_protects_nothing_and_secrets_stay_out(shop, tmp_pa
 def test_a_server_is_named_after_the_variable_with_its_host(monkeypatch, variables, names):
     """Each server gets a link of its own, and none is called like the test."""
     server = Mock(host="127.0.0.1", port=3, **{"create.return_value.address": ("127.0.0.1", 3)})
-    monkeypatch.setattr("straybit.follow.subjects.ProxyServer", lambda *_: server)
+    monkeypatch.setattr("straybit.targets.compose.subject.ProxyServer", lambda *_: server)
     monkeypatch.setattr(
-        "straybit.follow.subjects.ProxyProcess", lambda: Mock(address=("127.0.0.1", 3))
+        "straybit.targets.compose.subject.ProxyProcess", lambda: Mock(address=("127.0.0.1", 3))
     )
     monkeypatch.setattr("straybit.follow.subjects.ValueTracer", Mock())
     for name, value in variables.items():

@@ -18,7 +18,7 @@ from straybit_faults.wire import Direction
 MAX_OPEN_REQUESTS = 8
 """Number of requests that a service is assumed to answer at the same time."""
 
-_DATABASES = frozenset({"postgres", "mysql", "mongodb", "resp", "memcached"})
+DATABASE_WIRES = frozenset({"postgres", "mysql", "mongodb", "resp", "memcached"})
 
 _READS = re.compile(
     r"select|show|explain|head|options|find|aggregate|count|distinct|exists|keys|sismember"
@@ -79,7 +79,7 @@ def is_removal(message: CapturedMessage) -> bool:
 
 def is_to_database(message: CapturedMessage) -> bool:
     """Return whether a message is a request to a database."""
-    return message.direction is Direction.UP and message.wire in _DATABASES
+    return message.direction is Direction.UP and message.wire in DATABASE_WIRES
 
 
 def is_hand_over(message: CapturedMessage) -> bool:

@@ -119,6 +119,12 @@ class ComposeServices(Containers):
         self._restart([name for name in self.names if not self.running(name)])
         self.restart_services(restart, "the test keeps failing")
 
+    def kill_service(self, service: str) -> None:
+        """Kill the running containers of a service. `revive` starts them again."""
+        for name in self._containers_of(service):
+            if self.running(name):
+                self.kill(name)
+
     def restart(self, names: Collection[str]) -> None:
         """Stop containers, start them again, and wait until they are healthy and have proxies."""
         self._restart(names)

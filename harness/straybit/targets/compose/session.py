@@ -58,11 +58,16 @@ def read_hints(application: ContainerGroup, overrides: Hints, say: Say) -> Hints
     return hints_in(application.model, overrides)
 
 
-def command_as_test(command: Sequence[str]) -> RunTest:
-    """Return a function that runs a command once, and only looks at its exit code."""
+def command_as_test(
+    command: Sequence[str], environment: Callable[[], dict[str, str]] = dict
+) -> RunTest:
+    """Return a function that runs a command once, and only looks at its exit code.
+
+    `environment` returns more variables for each run.
+    """
 
     def run(limit_s: float) -> str:
-        runner = CommandRunner(command, is_test=True, limit_s=limit_s)
+        runner = CommandRunner(command, environment=environment(), is_test=True, limit_s=limit_s)
         failure = runner.call(limit_s, lambda: None)
         return "" if failure is None else gate.quote(failure.what)
 

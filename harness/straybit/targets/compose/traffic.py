@@ -49,6 +49,7 @@ class ComposeTraffic:
     def __init__(self, server: ProxyServer) -> None:
         self._links = ProxyLinks((server.host, server.port))
         self._links.server = server
+        self.server = server
         self.receipt: Receipt | None = None
         """The receipt of the flip that the last `exchange` removed, if it was delivered."""
 
@@ -56,7 +57,7 @@ class ComposeTraffic:
         """Create a link from the test to `server`, and return the address of its proxy."""
         link = link_name(TEST, callee, server[1])
         upstream = format_address(*server)
-        return self._links.server.create(link, upstream, wire="auto", toxics=OBSERVE).address
+        return self.server.create(link, upstream, wire="auto", toxics=OBSERVE).address
 
     def exchange(self) -> Capture:
         """Wait until the links are quiet, and return everything since the last call.

@@ -1,0 +1,200 @@
+"""`straybit disrupt`: find out whether an order happens exactly once, whatever the network does."""
+
+from __future__ import annotations
+
+import os
+import shlex
+import sys
+from pathlib import Path
+
+import click
+
+from straybit.cli._applications import say
+from straybit.cli._errors import one_line
+from straybit.cli._options import DURATION, is_given, time_option
+from straybit.cli._subjects import is_same_file, recording_errors, remove_old_files, subject_options
+from straybit.disrupt.errors import DisruptError, NoStateError
+from straybit.disrupt.explorer import explore
+from straybit.disrupt.files import ALL_FILES, REPORT_FILE, load_report, read_report, rewrite
+from straybit.disrupt.options import BUDGET_S, DisruptOptions
+from straybit.disrupt.proposal import as_yaml
+from straybit.disrupt.recorder import DisruptRecorder
+from straybit.disrupt.results import DisruptReport
+from straybit.disrupt.subjects import open_subject
+from straybit.disrupt.text import format_report
+from straybit.experiment.command import require_program
+from straybit.journal.file import JOURNAL, Journal
+from straybit.journal.records import Verdict
+from straybit.journal.result import RunResult, exit_code
+from straybit.quoting import gate
+from straybit.report.write import as_json
+from straybit.targets.compose.choice import ApplicationChoice
+from straybit.targets.compose.hints import Hints
+from straybit_faults.client import ProxyError
+
+DEFAULT_FOLDER = Path("straybit-out/disrupt")
+REPEAT_FOLDER = Path("straybit-out/disrupt-repeat")
+
+
+@click.command("disrupt", short_help="find out whether an order can happen twice, or get lost")
+@subject_options
+@click.option(
+    "--budget",
+    "budget_s",
+    type=DURATION,
+    default=f"{BUDGET_S:g}s",
+    show_default=True,
+    help="How long the application may take to recover from a fault.",
+)
+@click.option(
+    "--wait",
+    "wait_s",
+    type=DURATION,
+    help="How long work may be late before it is lost. The default is three budgets, or 15s.",
+)
+@click.option(
+    "--baseline",
+    type=click.Path(path_type=Path, exists=True, dir_okay=False),
+    metavar="FILE",
+    help="Earlier output of --json. Only findings that it does not have fail the run.",
+)
+@click.option(
+    "--only",
+    multiple=True,
+    metavar="WORDS",
+    help="Try only the disruptions whose line has all these words; can be repeated.",
+)
+@click.option("--repeat", metavar="ID", help="Try only this one; reports show the whole command.")
+@click.option("--control", is_flag=True, help="Apply no fault. Any finding is a false alarm.")
+@time_option
+@click.option("--json", "prints_json", is_flag=True, help=f"Print only {REPORT_FILE}.")
+@click.option(
+    "--out",
+    type=click.Path(path_type=Path, file_okay=False),
+    default=DEFAULT_FOLDER,
+    show_default=True,
+    help="Folder for the run's files.",
+)
+@click.argument("test", nargs=-1, required=True, metavar="-- COMMAND...")
+def command(
+    files: tuple[str, ...],
+    containers: tuple[str, ...],
+    labels: tuple[str, ...],
+    through: tuple[str, ...],
+    reset: tuple[tuple[str, str], ...],
+    state: tuple[tuple[str, str], ...],
+    may_damage: tuple[str, ...],
+    may_restart: tuple[str, ...],
+    budget_s: float,
+    wait_s: float | None,
+    baseline: Path | None,
+    only: tuple[str, ...],
+    repeat: str | None,
+    control: bool,
+    time_s: float | None,
+    prints_json: bool,
+    out: Path,
+    test: tuple[str, ...],
+) -> None:
+    """Repeat the test COMMAND, and lose, cut or delay one message each time.
+
+    \b
+    straybit disrupt -- npm run e2e
+    straybit disrupt --budget 10s --time 10m -- pytest tests/e2e
+    straybit disrupt --through REDIS_URL --state 'redis=redis-cli get total' -- npm test
+
+    The output of `state` shows whether the order happened exactly once.
+    Without one, this command proposes it.
+    """  # noqa: D301 - click looks for the character \b, after which it wraps no lines
+    gate.learn_environment(os.environ.items())
+    if repeat and not is_given("out"):
+        out = REPEAT_FOLDER
+    options = DisruptOptions(
+        test=test,
+        application=ApplicationChoice(files, containers, labels),
+        through=through,
+        hints=Hints(dict(reset), dict(state), may_damage=may_damage, may_restart=may_restart),
+        budget_s=budget_s,
+        wait_s=wait_s,
+        time_s=time_s,
+        only=only,
+        repeat=repeat,
+        control=control,
+    )
+    with one_line():
+        remove_old_files(out, ALL_FILES, keep=baseline)
+        _check_options(options)
+        earlier = None if baseline is None else read_report(baseline)
+        out.mkdir(parents=True, exist_ok=True)
+        try:
+            _run(options, out, earlier)
+        except NoStateError as error:
+            _print_proposal(error.proposal, options, to_stderr=prints_json)
+            raise
+        finally:  # an aborted run still reports the disruptions that it finished
+            result = _write_files(out, baseline)
+            _print_report(out, prints_json=prints_json)
+    if earlier is not None:
+        for expectation in result.expectations:
+            if not expectation.met:
+                say(f"Not in the baseline: {expectation.detail}")
+    if result.verdict is Verdict.NO_VERDICT:
+        raise click.UsageError(" ".join(result.reasons))
+    sys.exit(exit_code(result.verdict))
+
+
+def _check_options(options: DisruptOptions) -> None:
+    """Raise ValueError if the options contradict each other, or if the test cannot be run."""
+    require_program(options.test[0])
+    needs_containers = options.hints.may_restart or options.application != ApplicationChoice()
+    if options.through and needs_containers:
+        raise ValueError(
+            "--file, --container, --label and --may-restart need containers. "
+            "They cannot be used with --through."
+        )
+
+
+def _run(options: DisruptOptions, folder: Path, baseline: DisruptReport | None) -> None:
+    with Journal(folder / JOURNAL) as journal:
+        recorder = DisruptRecorder(journal, options, baseline)
+        try:
+            with recording_errors(journal), open_subject(options, say) as (driver, usual):
+                explore(driver, usual, options, recorder, say)
+        except ProxyError as error:
+            raise DisruptError(f"The run broke off: {error}. Try again.") from error
+        finally:
+            recorder.end()
+
+
+def _write_files(folder: Path, baseline: Path | None) -> RunResult:
+    """Write the reports. Replace the baseline only after a whole run that passed."""
+    report_file = folder / REPORT_FILE
+    if not is_same_file(report_file, baseline):
+        return rewrite(folder)
+    saved = report_file.read_bytes()
+    result = rewrite(folder)
+    report = load_report(folder)
+    if report is None or report.untried or result.verdict is not Verdict.MET:
+        report_file.write_bytes(saved)
+    return result
+
+
+def _print_proposal(commands: dict[str, str], options: DisruptOptions, *, to_stderr: bool) -> None:
+    if not commands:
+        return
+    if options.through or options.application.containers or options.application.labels:
+        words = (f"--state {shlex.quote(f'{name}={text}')}" for name, text in commands.items())
+        click.echo(" ".join(words), err=to_stderr)
+    else:
+        click.echo(as_yaml(commands), err=to_stderr)
+
+
+def _print_report(folder: Path, *, prints_json: bool) -> None:
+    report = load_report(folder)
+    if report is None:
+        return
+    if prints_json:
+        click.echo(as_json(report), nl=False)
+        return
+    for line in (*format_report(report), "", f"Report: {folder / 'report.html'}"):
+        click.echo(gate.quote(line))

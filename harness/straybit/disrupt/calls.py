@@ -1,0 +1,210 @@
+"""The calls in a run: requests with their replies, and work that a consumer is given.
+
+A fault is aimed at one message, but a statement or a job often takes several.
+This module does no I/O.
+"""
+
+from __future__ import annotations
+
+import re
+from collections import defaultdict
+from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import dataclass
+from itertools import groupby
+from typing import NamedTuple
+
+from straybit.capture.messages import CapturedMessage, is_setup
+from straybit.targets.compose.conversation import (
+    DATABASE_WIRES,
+    general_name,
+    is_lookup,
+    replies_to,
+    verb_of,
+)
+from straybit.targets.compose.traffic import link_ends
+from straybit_faults.wire import Direction
+
+MAX_EMPTY_REPLY = 8
+"""Size in bytes of the longest reply with which Redis says that a queue is empty."""
+
+_POPS = re.compile(r"b?[lr]pop|b?l?mpop|b?rpoplpush|b?lmove|b?zpopm..|xreadgroup", re.IGNORECASE)
+_PUSHED_KINDS = frozenset({"deliver", "get_ok", "delivery", "push"})
+_PREPARING_KINDS = frozenset({"parse", "describe", "sync", "flush", "close", "prepare"})
+_BRACKETS = frozenset(
+    {"BEGIN", "START", "MULTI", "EXEC", "WATCH", "UNWATCH", "SAVEPOINT", "RELEASE", "ROLLBACK"}
+    | {"DEALLOCATE", "DISCARD", "RESET", "PING"}
+)
+"""Commands that only stand around others."""
+_READS = re.compile(
+    r"/[\w.]+/(?:Get|List|Find|Search|Check|Watch)|(?i:[lx]range|lindex|[lx]len|ttl)"
+)
+"""Reads that `is_lookup` does not know: gRPC methods by their names, and those of Redis' lists."""
+_HEALTH_CHECK = re.compile(r"/(?:health\w*|ready\w*|live(?:z|ness)|ping|metrics)\b|Health/")
+
+
+class CallKey(NamedTuple):
+    """What equal calls of two runs have in common.
+
+    `after` is the last write of a transaction, if the call commits one.
+    """
+
+    link: str
+    name: str
+    after: str = ""
+    is_delivery: bool = False
+
+    @property
+    def caller(self) -> str:
+        """The service that opened the connection."""
+        return link_ends(self.link)[0]
+
+    @property
+    def callee(self) -> str:
+        """The service that accepted the connection."""
+        return link_ends(self.link)[1]
+
+
+@dataclass(frozen=True)
+class Call:
+    """One call. A delivery has only `replies`, whose size is at least `min_size`."""
+
+    key: CallKey
+    requests: tuple[CapturedMessage, ...]
+    replies: tuple[CapturedMessage, ...]
+    min_size: int = 0
+
+    @property
+    def messages(self) -> tuple[CapturedMessage, ...]:
+        """All messages of the call."""
+        return self.requests + self.replies
+
+    @property
+    def is_write(self) -> bool:
+        """Whether the call may change something. A delivery takes work out of a queue."""
+        if self.key.is_delivery or self.key.after:
+            return True
+        return _is_write(self.requests[0])
+
+
+class Background:
+    """What services send while no test runs."""
+
+    def __init__(self, idle: Sequence[CapturedMessage]) -> None:
+        self._sizes: dict[tuple[str, str, str], int] = defaultdict(int)
+        self._polls = {(message.link, general_name(message.identity)) for message in idle}
+        for message in idle:
+            key = (message.link, general_name(message.identity), message.kind)
+            self._sizes[key] = max(self._sizes[key], len(message.data))
+        self.keys = frozenset(call.key for call in _requests_in(idle))
+
+    def largest_empty_reply(self, reply: CapturedMessage) -> int | None:
+        """Return the size of the reply to a poll that brings nothing; None if this is no poll."""
+        name = general_name(reply.identity)
+        if _POPS.fullmatch(verb_of(reply)):
+            return MAX_EMPTY_REPLY
+        if (reply.link, name) not in self._polls or _HEALTH_CHECK.search(name):
+            return None
+        return self._sizes[reply.link, name, reply.kind]
+
+    def has(self, call: Call) -> bool:
+        """Return whether a request is a poll, a heartbeat or a health check."""
+        is_poll = _POPS.fullmatch(verb_of(call.requests[0])) is not None
+        return is_poll or call.key in self.keys or _HEALTH_CHECK.search(call.key.name) is not None
+
+
+def calls_in(run: Sequence[CapturedMessage], background: Background) -> list[Call]:
+    """Return the calls that a test has caused, in chronological order."""
+    calls = [call for call in _requests_in(run) if not background.has(call)]
+    for messages in _connections(run):
+        calls += _deliveries(messages, background)
+    return sorted(calls, key=lambda call: call.messages[0].at)
+
+
+def _connections(run: Iterable[CapturedMessage]) -> Iterable[list[CapturedMessage]]:
+    connections = defaultdict(list)
+    for message in run:
+        if not is_setup(message):
+            connections[message.link, message.connection].append(message)
+    return connections.values()
+
+
+def _bursts(messages: Sequence[CapturedMessage]) -> Iterator[tuple[int, list[CapturedMessage]]]:
+    """Yield what one side sends at once, with the index of the next message.
+
+    A database gets the commands of a pipeline at once.
+    """
+
+    def burst_of(message: CapturedMessage) -> tuple[Direction, str]:
+        return message.direction, "" if message.wire in DATABASE_WIRES else message.identity
+
+    end = 0
+    for _, group in groupby(messages, burst_of):
+        burst = list(group)
+        end += len(burst)
+        yield end, burst
+
+
+def _requests_in(run: Iterable[CapturedMessage]) -> Iterator[Call]:
+    for messages in _connections(run):
+        last_write = ""
+        for end, burst in _bursts(messages):
+            if burst[0].direction is Direction.DOWN:
+                continue
+            main = _main_request(burst)
+            if main is None:
+                if any(verb_of(message).upper() in ("BEGIN", "ROLLBACK") for message in burst):
+                    last_write = ""
+                continue
+            name = general_name(main.identity)
+            is_commit = verb_of(main).upper() == "COMMIT"
+            if last_write or not is_commit:  # it does not matter whether a read is committed
+                key = CallKey(main.link, name, last_write if is_commit else "")
+                requests = tuple(one for one in burst if one.identity == main.identity)
+                yield Call(key, requests, _replies(main, messages[end:]))
+            if _is_write(main):
+                last_write = "" if is_commit else name
+
+
+def _main_request(burst: Sequence[CapturedMessage]) -> CapturedMessage | None:
+    """Return the first write of a burst, or else its first read."""
+    requests = [
+        message
+        for message in burst
+        if message.kind not in _PREPARING_KINDS and verb_of(message).upper() not in _BRACKETS
+    ]
+    return next(filter(_is_write, requests), next(iter(requests), None))
+
+
+def _is_write(request: CapturedMessage) -> bool:
+    return not is_lookup(request) and not _READS.match(request.identity)
+
+
+def _replies(
+    request: CapturedMessage, later: Sequence[CapturedMessage]
+) -> tuple[CapturedMessage, ...]:
+    if request.kind == "publish":  # a broker's confirmation does not have the request's name
+        return tuple(
+            message for message in later[:1] if message.kind == "ack" and _is_down(message)
+        )
+    return tuple(replies_to(request, later))
+
+
+def _is_down(message: CapturedMessage) -> bool:
+    return message.direction is Direction.DOWN
+
+
+def _deliveries(messages: Sequence[CapturedMessage], background: Background) -> Iterator[Call]:
+    for _, burst in _bursts(messages):
+        first = burst[0]
+        if not _is_down(first):
+            continue
+        if first.kind in _PUSHED_KINDS:
+            key = CallKey(first.link, general_name(first.identity), is_delivery=True)
+            yield Call(key, (), tuple(burst))
+            continue
+        for reply in burst:
+            empty_size = background.largest_empty_reply(reply)
+            if empty_size is not None and len(reply.data) > empty_size:
+                key = CallKey(reply.link, general_name(reply.identity), is_delivery=True)
+                yield Call(key, (), (reply,), min_size=empty_size + 1)
+                break

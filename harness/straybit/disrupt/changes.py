@@ -1,0 +1,108 @@
+"""What a run changed in the output of `state`, as numbers that can be added and compared.
+
+Theory of operation.
+Lines that differ only in generated data have the same *shape*. For each shape, a run changes the
+number of lines, and the sum of each number in them. These are its *measures*:
+
+    + invoice|7|19.99                     lines of invoice|*|*   +1
+    - revenue 100   + revenue 119.99      last number of revenue *   +19.99
+
+So rows and counters are treated alike, and the data of earlier runs does not matter.
+
+This module does no I/O.
+"""
+
+from __future__ import annotations
+
+import re
+from collections import Counter, defaultdict
+from collections.abc import Iterator, Mapping, Sequence
+from decimal import Decimal
+from typing import NamedTuple
+
+MAX_NUMBER = 10**9
+"""Larger numbers are times or ids."""
+
+State = Mapping[str, str]
+"""The output of each service's `state` command."""
+
+_GENERATED = re.compile(
+    r"\d{4}-\d\d-\d\d(?:[T ]\d\d:\d\d(?::\d\d(?:\.\d+)?)?(?:Z|[+-]\d\d(?::?\d\d)?)?)?"
+    r"|\d\d:\d\d:\d\d(?:\.\d+)?"
+    r"|[0-9a-fA-F]{8}(?:-[0-9a-fA-F]{4}){3}-[0-9a-fA-F]{12}"
+    r"|(?<![\w+/$-])(?=[\w+/$-]*[A-Z])(?=[\w+/$-]*[a-z])(?=[\w+/$-]*\d)[\w+/$-]{20,}"
+)
+"""Times, UUIDs and tokens. Their parts are neither words nor numbers."""
+_VARIABLE = "\0"
+_NUMBER = re.compile(r"(?<![\w.])-?\d+(?:\.\d+)?(?![\w.])")
+_WORD = re.compile(r"\w+")
+_COLUMN_SEPARATOR = re.compile(r"[|\t]")
+_VARIABLE_PART = re.compile(r"\W*\0\W*")
+
+
+class Shape(NamedTuple):
+    """Lines of a service's state, with `*` for their numbers and their generated words."""
+
+    service: str
+    text: str
+
+
+class Measure(NamedTuple):
+    """The lines of a shape, or the number at a `position`: a column, and an index from its end."""
+
+    shape: Shape
+    position: tuple[int, int] | None = None
+
+
+class StateChange:
+    """The lines that were added to a state, or removed from it."""
+
+    def __init__(self, before: State, after: State) -> None:
+        self.counts: dict[tuple[str, str], int] = {}
+        """By service and line; negative for a line that was removed."""
+        for service, text in after.items():
+            lines = Counter(text.splitlines())
+            lines.subtract(before.get(service, "").splitlines())
+            for line, count in lines.items():
+                if count and line.strip():
+                    self.counts[service, line] = count
+
+    def words(self) -> set[str]:
+        """Return the words in the lines, without numbers."""
+        texts = (_NUMBER.sub(" ", _GENERATED.sub(" ", line)) for _, line in self.counts)
+        return {word for text in texts for word in _WORD.findall(text)}
+
+
+class Vocabulary:
+    """The words that each baseline run writes. All others are generated."""
+
+    def __init__(self, changes: Sequence[StateChange]) -> None:
+        self._words = set.intersection(*(change.words() for change in changes))
+
+    def shape_of(self, service: str, line: str) -> Shape:
+        """Return the shape of a line."""
+        columns = []
+        for column in _COLUMN_SEPARATOR.split(_GENERATED.sub(_VARIABLE, line)):
+            masked = _WORD.sub(self._mask, _NUMBER.sub(_VARIABLE, column))
+            columns.append(_VARIABLE_PART.sub(" * ", masked).strip())
+        return Shape(service, "|".join(columns))
+
+    def _mask(self, word: re.Match[str]) -> str:
+        return word[0] if word[0] in self._words else _VARIABLE
+
+    def measure(self, change: StateChange) -> dict[Measure, Decimal]:
+        """Return by how much each measure has changed. It is 0 for the lines of a counter."""
+        measures: dict[Measure, Decimal] = defaultdict(Decimal)
+        for (service, line), count in change.counts.items():
+            shape = self.shape_of(service, line)
+            measures[Measure(shape)] += count
+            for position, number in _numbers_in(line):
+                measures[Measure(shape, position)] += count * number
+        return dict(measures)
+
+
+def _numbers_in(line: str) -> Iterator[tuple[tuple[int, int], Decimal]]:
+    for column, text in enumerate(_COLUMN_SEPARATOR.split(_GENERATED.sub(_VARIABLE, line))):
+        for index, number in enumerate(map(Decimal, reversed(_NUMBER.findall(text)))):
+            if abs(number) < MAX_NUMBER:
+                yield (column, index), number

@@ -1,0 +1,223 @@
+"""What one order does to the state, and how often that has happened after a fault.
+
+This module does no I/O.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass
+from decimal import Decimal
+from enum import Enum, auto
+
+from straybit.capture.generated import MAX_COUNTER_STEP
+from straybit.disrupt.changes import Measure, Shape, StateChange, Vocabulary
+from straybit_faults.values.flips import to_decimal
+
+MAX_EXAMPLE_LENGTH = 60
+MAX_DIFFERENCES = 3
+MIN_DISTINCTIVE_LENGTH = 3
+"""Shorter values of the test, such as a quantity of 1, are in many lines by chance."""
+
+OrderData = Mapping[str, str]
+"""The values that the test sent in one run, by their places."""
+
+_LOG_NAME = re.compile(
+    r"\W*(?:\w+\W+){0,2}?(?:\w+_)?(?:attempt|audit|log|retry|retrie|metric|trace)s?(?:\b|_)", re.I
+)
+"""A line whose first words say that it only records what was tried."""
+
+
+class Extent(Enum):
+    """How much of an order's effect a state has."""
+
+    LESS = auto()
+    """Not even the effect of the later orders is there."""
+    NOTHING = auto()
+    PART = auto()
+    ONCE = auto()
+    TWICE = auto()
+    WRONG = auto()
+    DOUBTFUL = auto()
+    """The order's data is there once, but other lines or numbers differ."""
+
+
+@dataclass(frozen=True)
+class Effect:
+    """`differences` compares the state with that after one order. `strays` are unknown lines."""
+
+    extent: Extent
+    differences: tuple[str, ...] = ()
+    strays: tuple[str, ...] = ()
+
+    def __str__(self) -> str:
+        return "; ".join((*self.differences, *self.strays)[:MAX_DIFFERENCES])
+
+
+@dataclass(frozen=True)
+class Sample:
+    """What a run without a fault changed, and what its test sent."""
+
+    change: StateChange
+    data: OrderData
+
+
+@dataclass(frozen=True)
+class _Rule:
+    """One order changes a measure by `factor`, times the test's number at `place` if there is one.
+
+    `is_data` means that the measure shows something that the test sent.
+    """
+
+    factor: Decimal
+    place: str = ""
+    is_data: bool = False
+
+    def step_for(self, data: OrderData) -> Decimal:
+        if not self.place:
+            return self.factor
+        return self.factor * (to_decimal(data.get(self.place, "")) or 0)
+
+
+class EffectModel:
+    """The measures that each of the `samples` changed in the same way.
+
+    If `may_restart_ids` is true, each sample began with a reset, so ids may look constant.
+    """
+
+    def __init__(self, samples: Sequence[Sample], *, may_restart_ids: bool = False) -> None:
+        self._vocabulary = Vocabulary([sample.change for sample in samples])
+        self._examples: dict[Shape, str] = {}
+        for sample in samples:
+            for (service, line), count in sample.change.counts.items():
+                shape = self._vocabulary.shape_of(service, line)
+                if count > 0 or shape not in self._examples:
+                    self._examples[shape] = line
+
+        measured = [self._vocabulary.measure(sample.change) for sample in samples]
+        self._rules: dict[Measure, _Rule] = {}
+        for measure, last_step in measured[-1].items():
+            steps = [measures.get(measure, Decimal(0)) for measures in measured]
+            adds_lines = bool(measured[-1][Measure(measure.shape)])
+            may_be_id = measure.position and adds_lines and _is_small(last_step)
+            if not all(steps) or (may_restart_ids and may_be_id):
+                continue
+            if rule := self._rule_for(measure, steps, samples):
+                self._rules[measure] = rule
+        changing = {measure.shape for measures in measured for measure in _nonzero(measures)}
+        self._uncompared = changing - self.shapes
+
+    @property
+    def shapes(self) -> set[Shape]:
+        """The shapes of the lines that are compared."""
+        return {measure.shape for measure in self._rules}
+
+    @property
+    def uncompared(self) -> list[str]:
+        """Examples of the lines that change differently in each run."""
+        return sorted(map(self._describe_shape, self._uncompared))
+
+    def _rule_for(
+        self, measure: Measure, steps: Sequence[Decimal], samples: Sequence[Sample]
+    ) -> _Rule | None:
+        sent = [text for text in samples[-1].data.values() if len(text) >= MIN_DISTINCTIVE_LENGTH]
+        if len(set(steps)) == 1:
+            if measure.position is None:
+                is_data = any(text in self._examples[measure.shape] for text in sent)
+            else:
+                amounts = filter(None, map(to_decimal, sent))
+                is_data = any(_has_same_digits(amount, steps[0]) for amount in amounts)
+            return _Rule(steps[0], is_data=is_data)
+        for place in samples[-1].data if measure.position else ():
+            amounts = [to_decimal(sample.data.get(place, "")) for sample in samples]
+            factors = {
+                step / amount if amount else None
+                for step, amount in zip(steps, amounts, strict=True)
+            }
+            if len(factors) == 1 and (factor := factors.pop()):
+                return _Rule(factor, place, is_data=True)
+        return None
+
+    def summarise(self, change: StateChange) -> dict[Measure, Decimal]:
+        """Return the measures that have changed."""
+        return _nonzero(self._vocabulary.measure(change))
+
+    def compare(
+        self, change: StateChange, order: OrderData, others: Sequence[OrderData] = ()
+    ) -> Effect:
+        """Return the effect of an `order`, given that each of the `others` has happened once."""
+        measured = self._vocabulary.measure(change)
+        counts: dict[Measure, tuple[Decimal, Decimal]] = {}
+        for measure, rule in self._rules.items():
+            # A test that ends early has not sent all of its numbers.
+            if expected := rule.step_for(order):
+                rest = sum(rule.step_for(other) for other in others)
+                counts[measure] = (measured.get(measure, Decimal(0)) - rest, expected)
+        # The sums of a shape say nothing more if the number of its lines is wrong.
+        miscounted = {m.shape for m, (a, b) in counts.items() if m.position is None and a != b}
+        counts = {m: c for m, c in counts.items() if not (m.position and m.shape in miscounted)}
+        counts = {m: c for m, c in counts.items() if not self._is_log(m.shape)} or counts
+
+        ratios = {measure: found / expected for measure, (found, expected) in counts.items()}
+        differences = (self._describe(m, *counts[m]) for m in counts if ratios[m] != 1)
+        strays = tuple(self._strays(change, measured))
+        return Effect(self._extent(ratios, has_strays=bool(strays)), tuple(differences), strays)
+
+    def _extent(self, ratios: Mapping[Measure, Decimal], *, has_strays: bool) -> Extent:
+        off = {measure: ratio for measure, ratio in ratios.items() if ratio != 1}
+        if not off:
+            return Extent.ONCE if ratios and not has_strays else Extent.DOUBTFUL
+        if all(ratio <= 0 for ratio in ratios.values()):
+            return Extent.LESS if any(ratios.values()) else Extent.NOTHING
+        excess = [measure for measure, ratio in off.items() if ratio > 1]
+        data = {measure for measure in ratios if self._rules[measure].is_data}
+        if data and len(excess) == len(off) and data.isdisjoint(excess):
+            return Extent.DOUBTFUL  # such as a count of attempts
+        # Lines are counted one by one, but a number is only added as a whole.
+        if any(measure.position is None or off[measure] % 1 == 0 for measure in excess):
+            return Extent.TWICE
+        if any(measure.position is not None and ratio % 1 for measure, ratio in off.items()):
+            return Extent.WRONG
+        return Extent.PART
+
+    def _strays(self, change: StateChange, measured: Mapping[Measure, Decimal]) -> Iterator[str]:
+        for (service, line), count in change.counts.items():
+            shape = self._vocabulary.shape_of(service, line)
+            is_unknown = shape not in self._examples and not _LOG_NAME.match(line)
+            if is_unknown and count * measured[Measure(shape)] > 0:
+                verb = "gained" if count > 0 else "lost"
+                yield f'{service} {verb} "{_shorten(line)}"'
+
+    def _is_log(self, shape: Shape) -> bool:
+        return _LOG_NAME.match(self._examples[shape]) is not None
+
+    def _describe(self, measure: Measure, found: Decimal, expected: Decimal) -> str:
+        lines = self._describe_shape(measure.shape)
+        if measure.position is not None:
+            return f"{lines}: a number changed by {found:f} instead of {expected:f}"
+        verb = "new" if expected > 0 else "removed"
+        count = found if expected > 0 else -found
+        noun = "line" if count == 1 else "lines"
+        return f"{count:f} {verb} {noun} instead of {abs(expected):f}, like {lines}"
+
+    def _describe_shape(self, shape: Shape) -> str:
+        return f'"{_shorten(self._examples[shape])}" in {shape.service}'
+
+
+def _nonzero(measures: Mapping[Measure, Decimal]) -> dict[Measure, Decimal]:
+    return {measure: step for measure, step in measures.items() if step}
+
+
+def _is_small(number: Decimal) -> bool:
+    return number % 1 == 0 and abs(number) <= MAX_COUNTER_STEP
+
+
+def _has_same_digits(one: Decimal, other: Decimal) -> bool:
+    """Return whether two numbers are equal, apart from their signs and units such as cents."""
+    return one.normalize().as_tuple().digits == other.normalize().as_tuple().digits
+
+
+def _shorten(line: str) -> str:
+    line = " ".join(line.split())
+    return line if len(line) <= MAX_EXAMPLE_LENGTH else f"{line[: MAX_EXAMPLE_LENGTH - 3]}..."

@@ -1,0 +1,97 @@
+"""Apply each fault to each kind of call that a test causes, and see what becomes of the order.
+
+`baseline.py` records what an order does. The experiment loop then connects `planner.py`,
+`judge.py`, which asks for runs and weighs them, and `driver.py`, which runs the test.
+`recorder.py` writes the results to the journal, from which `files.py` makes the reports.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Sequence
+
+from straybit.disrupt.baseline import IDLE_S, QUIET_S, OrderRecorder, UsualOrder
+from straybit.disrupt.driver import DisruptDriver
+from straybit.disrupt.errors import DisruptError, NoStateError
+from straybit.disrupt.faults import LATE_S
+from straybit.disrupt.judge import DisruptionJudge, FaultResult
+from straybit.disrupt.model import PlannedFault, Turn
+from straybit.disrupt.options import DisruptOptions
+from straybit.disrupt.planner import describe_gaps, plan_faults
+from straybit.disrupt.proposal import propose_state
+from straybit.disrupt.recorder import DisruptRecorder
+from straybit.disrupt.results import describe_plan
+from straybit.disrupt.text import describe_call
+from straybit.experiment.command import SLOWDOWN_FACTOR
+from straybit.experiment.loop import ExperimentLimits, run_experiment
+from straybit.experiment.model import Probe
+from straybit.targets.compose.traffic import TEST
+
+
+def record_order(driver: DisruptDriver, options: DisruptOptions) -> UsualOrder:
+    """Run the test without a fault. Raises FailingTestError and DisruptError."""
+    # Without containers, only the command's own links are seen, and they end with it.
+    idle_s = 0.0 if driver.services is None else IDLE_S
+    recorder = OrderRecorder(driver, idle_s=idle_s, quiet_s=options.wait_s or QUIET_S)
+    if not driver.stores.hints.state:
+        raise NoStateError(propose_state(recorder.first_run().messages))
+    return recorder.record()
+
+
+def explore(
+    driver: DisruptDriver,
+    usual: UsualOrder,
+    options: DisruptOptions,
+    recorder: DisruptRecorder,
+    say: Callable[[str], None],
+) -> None:
+    """Try the planned faults within the time limit. Raises DisruptError."""
+    services = driver.services
+    plan = plan_faults(usual, lambda name: services is not None and services.may_restart(name))
+    chosen = _choose(plan, options)
+    unproxied = [] if services is None else services.proxies.unproxied_links()
+    gaps = [
+        f"Not tried, because it has no proxy: {one.caller} -> {one.callee}." for one in unproxied
+    ]
+    recorder.begin(plan, chosen, [*describe_gaps(usual), *gaps])
+
+    driver.network.late_s = usual.settle_s
+    driver.runner.limit_s = SLOWDOWN_FACTOR * usual.max_took_s + LATE_S + options.patience_s
+
+    def probes(_: Sequence[FaultResult]) -> Iterator[Probe[Turn]]:
+        return (Probe(TEST, Turn(planned)) for planned in chosen)
+
+    def accept(result: FaultResult) -> None:
+        recorder.add(result)
+        line = describe_call(describe_plan(result.planned))
+        number = chosen.index(result.planned) + 1
+        say(f"{number} of {len(chosen)}, {line}: {result.verdict or 'not applied'}")
+        if result.breakdown:
+            raise DisruptError(
+                f"The application did not come back after {line}, even after restarts: "
+                f"{result.breakdown}. Add a `reset` that repairs it."
+            )
+
+    judge = DisruptionJudge(usual, options.budget_s, options.patience_s)
+    limits = ExperimentLimits(time_s=options.time_s)
+    run_experiment(driver, probes, judge, limits=limits, on_result=accept)
+    recorder.finish()
+
+
+def _choose(plan: Sequence[PlannedFault], options: DisruptOptions) -> list[PlannedFault]:
+    """Return the faults that `--repeat` and `--only` leave. Raises DisruptError if none is left."""
+    if not plan:
+        raise DisruptError("No message is sent in every run. Use a test that calls the services.")
+    chosen = [planned for planned in plan if options.repeat in (None, planned.id)]
+    if not chosen:
+        raise DisruptError(f"The test does not cause {options.repeat}. Run without --repeat.")
+    if options.only:
+        chosen = [one for one in chosen if any(_has_words(one, text) for text in options.only)]
+    if not chosen:
+        example = describe_call(describe_plan(plan[0]))
+        raise DisruptError(f'No disruption matches --only. Use words of a line like "{example}".')
+    return chosen
+
+
+def _has_words(planned: PlannedFault, text: str) -> bool:
+    line = f"{describe_call(describe_plan(planned))} {planned.fault}".lower()
+    return all(word in line for word in text.lower().split())

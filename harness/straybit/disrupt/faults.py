@@ -1,0 +1,157 @@
+"""The faults of `straybit disrupt`, and the toxic that applies each of them to a call.
+
+This module does no I/O.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+from enum import StrEnum
+from typing import Any
+
+from straybit.capture.messages import CapturedMessage
+from straybit.disrupt.calls import Call
+from straybit.targets.compose.conversation import general_name
+from straybit_faults.identity import matches
+from straybit_faults.wire import Direction
+
+DOWN_S = 2.0
+LATE_S = 6.0
+"""How late a late reply is: later than the timeout of 5 s that many clients have."""
+MAX_KILL_S = 60.0
+"""How long a service that is to be killed stays cut off, unless straybit ends that earlier."""
+
+_HTTP_WIRES = ("http1", "http2")
+_STEADY_KINDS = ("bind", "command_complete", "data")
+"""Kinds that a call always has, whether or not its statement was prepared before."""
+
+
+class CallFault(StrEnum):
+    """What can happen to a call. Those that find the most come first."""
+
+    REPLY_LOST = "reply lost"
+    REQUEST_LOST = "request lost"
+    ERROR_AFTER = "503 after"
+    KILLED = "killed"
+    DOWN = "down"
+    REPLY_CUT = "reply cut"
+    ERROR_BEFORE = "503 before"
+    THROTTLED = "429 before"
+    REPLY_LATE = "reply late"
+
+    @property
+    def hits_reply(self) -> bool:
+        """Whether the callee has executed the request."""
+        return self in (self.REPLY_LOST, self.ERROR_AFTER, self.REPLY_CUT, self.REPLY_LATE)
+
+    @property
+    def duration_s(self) -> float:
+        """How long the fault lasts. A killed service is started again at once."""
+        return {CallFault.DOWN: DOWN_S, CallFault.REPLY_LATE: LATE_S}.get(self, 0.0)
+
+    @property
+    def label(self) -> str:
+        """The fault as reports show it."""
+        if self is CallFault.DOWN:
+            return f"down for {DOWN_S:g} s"
+        return f"reply {LATE_S:g} s late" if self is CallFault.REPLY_LATE else self.value
+
+
+@dataclass(frozen=True)
+class AimedToxic:
+    """A toxic of type `kind`, for one direction of a call's link."""
+
+    kind: str
+    direction: Direction
+    attributes: dict[str, Any]
+
+
+def faults_for(call: Call, *, may_kill: bool) -> list[CallFault]:
+    """Return the faults that can happen to a call."""
+    is_http = call.messages[0].wire in _HTTP_WIRES
+    possible = {CallFault.DOWN}
+    if may_kill and call.is_write:
+        possible.add(CallFault.KILLED)
+    if call.requests:
+        possible.add(CallFault.REQUEST_LOST)
+    if call.replies:
+        possible |= {CallFault.REPLY_LOST, CallFault.REPLY_LATE}
+    if call.replies and _size_to_cut(_main(call.replies)) > 1:
+        possible.add(CallFault.REPLY_CUT)
+    if is_http and call.requests:
+        possible |= {CallFault.ERROR_BEFORE, CallFault.THROTTLED}
+    if is_http and call.replies and call.is_write:
+        possible.add(CallFault.ERROR_AFTER)
+    return [fault for fault in CallFault if fault in possible]
+
+
+def receiver_of(call: Call) -> str:
+    """Return the service that gets the work of a call."""
+    return call.key.caller if call.key.is_delivery else call.key.callee
+
+
+def toxic_for(
+    fault: CallFault, call: Call, run: Sequence[CapturedMessage], receiver_links: Sequence[str]
+) -> AimedToxic:
+    """Return the toxic that hits a call of `run` when the test runs again.
+
+    `receiver_links` are all links of the call's receiver.
+    """
+    messages = call.replies if fault.hits_reply or not call.requests else call.requests
+    message = _main(messages)
+    attributes: dict[str, Any]
+    match fault:
+        case CallFault.REPLY_LOST | CallFault.REQUEST_LOST:
+            kind, attributes = "disconnect", {}
+        case CallFault.REPLY_CUT:
+            kind, attributes = "truncate", {"bytes": _size_to_cut(message) // 2}
+        case CallFault.REPLY_LATE:
+            kind, attributes = "stall", {"delay": round(LATE_S * 1000)}
+        case CallFault.DOWN:
+            kind, attributes = "outage", {"duration": round(DOWN_S * 1000)}
+        case CallFault.KILLED:
+            # A kill takes longer than most work does, so the receiver is cut off first.
+            message = messages[-1]
+            kind = "outage"
+            attributes = {
+                "duration": round(MAX_KILL_S * 1000),
+                "deliver": True,
+                "links": [link for link in receiver_links if link != call.key.link],
+            }
+        case _:
+            message = messages[0]
+            kind, attributes = "error_reply", {"status": int(fault.split()[0])}
+    return AimedToxic(kind, message.direction, attributes | _aim_at(message, run, call.min_size))
+
+
+def _main(messages: Sequence[CapturedMessage]) -> CapturedMessage:
+    return next((message for message in messages if message.kind in _STEADY_KINDS), messages[0])
+
+
+def _size_to_cut(reply: CapturedMessage) -> int:
+    body = reply.field("body")
+    if body is None:
+        return 0 if reply.wire == "http1" else len(reply.data)
+    return reply.size_of(body)
+
+
+def _aim_at(
+    message: CapturedMessage, run: Sequence[CapturedMessage], min_size: int
+) -> dict[str, Any]:
+    aim: dict[str, Any] = {"wire": message.wire, "message": message.kind}
+    pattern = "*"
+    if message.identity != message.kind:
+        pattern = aim["identity"] = general_name(message.identity)
+    if min_size:
+        aim["min_size"] = min_size
+    stream = (message.link, message.direction, message.kind)
+    counted = [
+        other
+        for other in run
+        if (other.link, other.direction, other.kind) == stream
+        and len(other.data) >= min_size
+        and matches(pattern, other.identity)
+    ]
+    aim["ordinal"] = next((n for n, other in enumerate(counted) if other is message), 0)
+    return aim

@@ -1,0 +1,82 @@
+"""Make the files of a run of `straybit disrupt` from its journal alone."""
+
+from __future__ import annotations
+
+from contextlib import suppress
+from pathlib import Path
+from typing import Any
+
+import msgspec
+
+from straybit.disrupt.page import report_html, report_markdown
+from straybit.disrupt.results import DisruptReport, OrderVerdict
+from straybit.disrupt.text import describe_call, describe_untried
+from straybit.inputs.files import read_json_bytes
+from straybit.journal.file import JOURNAL, JournalRefused, intact_records
+from straybit.journal.records import Detail
+from straybit.journal.result import RunResult
+from straybit.quoting import gate
+from straybit.report.ci import junit_xml
+from straybit.report.write import as_json, load_result, replace_files
+
+DETAIL_OF = "disrupt"
+"""Marks the `Detail` records of this command. Each of them updates the report."""
+
+REPORT_FILE = "disruptions.json"
+ALL_FILES = (JOURNAL, REPORT_FILE, "result.json", "report.html", "summary.md", "junit.xml")
+
+_DECODER = msgspec.json.Decoder(DisruptReport)
+
+
+def rewrite(folder: Path) -> RunResult:
+    """Write all reports from the folder's journal, and return the result.
+
+    If the run ended before it had a plan, there is no disruptions.json.
+    Raises FileNotFoundError if there is no journal, and OSError if the folder cannot be written.
+    """
+    report = load_report(folder)
+    result = gate.mask_data(load_result(folder))
+    files = {}
+    if report is not None:
+        unclear = [
+            f"{describe_call(one)}: {one.reason}"
+            for one in report.disruptions
+            if one.verdict is OrderVerdict.UNCLEAR
+        ]
+        result = msgspec.structs.replace(result, not_tested=(*unclear, *describe_untried(report)))
+        files[REPORT_FILE] = as_json(report)
+    files["result.json"] = as_json(result)
+    files["report.html"] = report_html(report, result).encode()
+    files["summary.md"] = report_markdown(report, result).encode()
+    files["junit.xml"] = junit_xml(result)
+    replace_files(folder, files)
+    return result
+
+
+def load_report(folder: Path) -> DisruptReport | None:
+    """Return the report in the folder's journal, or None if the run had no plan."""
+    report: dict[str, Any] = {}
+    disruptions = []
+    untried = {}
+    with suppress(JournalRefused):  # `load_result` reports this error
+        for record in intact_records(folder / JOURNAL):
+            if not isinstance(record, Detail) or record.of != DETAIL_OF:
+                continue
+            report |= record.data
+            untried |= {call["id"]: call for call in record.data.get("untried", ())}
+            if disruption := record.data.get("disruption"):
+                disruptions.append(disruption)
+                untried.pop(disruption["id"], None)
+    if not report:
+        return None
+    report |= {"disruptions": disruptions, "untried": list(untried.values())}
+    return gate.mask_data(msgspec.convert(report, DisruptReport))
+
+
+def read_report(path: Path) -> DisruptReport:
+    """Return the report in a file that a user has saved. Raises ValueError and OSError."""
+    try:
+        return _DECODER.decode(read_json_bytes(path))
+    except msgspec.DecodeError as error:
+        message = f"{path} is not the output of `straybit disrupt --json`: {error}"
+        raise ValueError(message) from error

@@ -1,0 +1,54 @@
+"""The options of a run of `straybit disrupt`, and the command lines that repeat it."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, replace
+
+from straybit.quoting import gate
+from straybit.targets.compose.subject import SubjectOptions
+
+BUDGET_S = 5.0
+MIN_PATIENCE_S = 15.0
+PATIENCE_FACTOR = 3
+"""Missing work and recovery get this many times the budget, and at least `MIN_PATIENCE_S`."""
+
+
+@dataclass(frozen=True, kw_only=True)
+class DisruptOptions(SubjectOptions):
+    """The options that decide which faults are applied, and how they are judged."""
+
+    budget_s: float = BUDGET_S
+    wait_s: float | None = None
+    time_s: float | None = None
+    only: Sequence[str] = ()
+    repeat: str | None = None
+    control: bool = False
+
+    @property
+    def patience_s(self) -> float:
+        """How long after a fault an order is lost, or the application stuck."""
+        if self.wait_s is not None:
+            return max(self.wait_s, self.budget_s)
+        return max(MIN_PATIENCE_S, PATIENCE_FACTOR * self.budget_s)
+
+    def command_line(self) -> str:
+        """Return the command for a run with these options, with secrets masked."""
+        return gate.quote_command(["straybit", "disrupt", *self._words(), "--", *self.test])
+
+    def command_for(self, disruption_id: str) -> str:
+        """Return the command that repeats one disruption."""
+        return replace(self, repeat=disruption_id, only=()).command_line()
+
+    def _words(self) -> Iterator[str]:
+        if self.repeat:
+            yield from ("--repeat", self.repeat)
+        if self.budget_s != BUDGET_S:
+            yield from ("--budget", f"{self.budget_s:g}s")
+        if self.wait_s is not None:
+            yield from ("--wait", f"{self.wait_s:g}s")
+        if self.control:
+            yield "--control"
+        for text in self.only:
+            yield from ("--only", text)
+        yield from self.subject_words()

@@ -1,0 +1,65 @@
+"""What the test asked for in a run, and what it was promised.
+
+This module does no I/O.
+"""
+
+from __future__ import annotations
+
+import re
+from collections import Counter
+from collections.abc import Iterable, Sequence
+from enum import Enum, auto
+
+from straybit.disrupt.calls import Call
+from straybit.disrupt.effects import OrderData
+from straybit.targets.compose.conversation import refusal_in
+from straybit.targets.compose.traffic import TEST
+
+Answers = Counter[tuple[str, bytes]]
+"""Counts the test's writes that were answered with success, by name and status."""
+
+_LOGIN = re.compile(r"log_?in|sign_?in|token|session|oauth|/auth", re.IGNORECASE)
+
+
+class Promise(Enum):
+    """How many of the test's writes were answered as they are without a fault."""
+
+    NONE = auto()
+    SOME = auto()
+    ALL = auto()
+
+
+def writes_of_test(calls: Iterable[Call]) -> list[Call]:
+    """Return the test's requests that change something. A login only counts if it is alone."""
+    writes = [call for call in calls if call.key.caller == TEST and call.requests and call.is_write]
+    return [call for call in writes if not _LOGIN.search(call.key.name)] or writes
+
+
+def data_of(calls: Iterable[Call]) -> OrderData:
+    """Return the values that the test sent in its writes."""
+    data: dict[str, str] = {}
+    for call in writes_of_test(calls):
+        for leaf in (leaf for request in call.requests for leaf in request.leaves):
+            if not leaf.field.startswith("header."):
+                data.setdefault(f"{call.key.name} {leaf.path}", leaf.text)
+    return data
+
+
+def answers_in(calls: Iterable[Call]) -> Answers:
+    """Count the successful answers to the test's writes."""
+    answers: Answers = Counter()
+    for call in writes_of_test(calls):
+        if call.replies and not any(map(refusal_in, call.replies)):
+            reply = call.replies[-1]
+            status = reply.field("status") if reply.wire == "http1" else None
+            code = b"" if status is None else reply.data[status.at : status.at + 3]
+            answers[call.key.name, code] += 1
+    return answers
+
+
+def promise_in(calls: Sequence[Call], usual: Answers, *, has_passed: bool) -> Promise:
+    """Return what the test was promised. `calls` must lack those whose reply it did not get."""
+    answers = answers_in(calls) & usual
+    if has_passed or (usual and answers == usual):
+        return Promise.ALL
+    return Promise.SOME if answers else Promise.NONE

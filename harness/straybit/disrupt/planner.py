@@ -1,0 +1,77 @@
+"""The plan of `straybit disrupt`: each fault on each kind of call, the writes first.
+
+This module does no I/O.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Callable, Iterator, Sequence
+
+from straybit.disrupt.baseline import UsualOrder
+from straybit.disrupt.calls import Call, CallKey
+from straybit.disrupt.faults import CallFault, faults_for, receiver_of
+from straybit.disrupt.model import PlannedFault
+from straybit.targets.compose.conversation import DATABASE_WIRES, is_page_asset
+from straybit.targets.compose.traffic import TEST
+
+MAX_NAMED = 5
+_BROKER_WIRES = ("amqp", "nats")
+
+
+def plan_faults(usual: UsualOrder, may_kill: Callable[[str], bool]) -> list[PlannedFault]:
+    """Return the faults in the order in which they are tried.
+
+    Databases and brokers are not killed: whether they keep their data is another question.
+    """
+    ranked = []
+    for position, call in enumerate(_regular_calls(usual)):
+        is_to_store = bool(call.requests) and call.messages[0].wire in (
+            *DATABASE_WIRES,
+            *_BROKER_WIRES,
+        )
+        receiver = receiver_of(call)
+        can_die = not is_to_store and receiver != TEST and may_kill(receiver)
+        for fault in faults_for(call, may_kill=can_die):
+            # Few tests retry, so faults on their own requests find the least.
+            rank = (not call.is_write, call.key.caller == TEST, [*CallFault].index(fault))
+            ranked.append((rank, not _ends_work(call), position, PlannedFault(call.key, fault)))
+    return [entry[-1] for entry in sorted(ranked, key=lambda entry: entry[:-1])]
+
+
+def _ends_work(call: Call) -> bool:
+    return call.key.is_delivery or bool(call.key.after)
+
+
+def _regular_calls(usual: UsualOrder) -> list[Call]:
+    """Return the first call of each kind that every baseline run has."""
+    common = set.intersection(*({call.key for call in calls} for calls in usual.calls))
+    first: dict[CallKey, Call] = {}
+    for call in usual.calls[-1]:
+        if call.key in common and not is_page_asset(call.messages[0]):
+            first.setdefault(call.key, call)
+    return list(first.values())
+
+
+def describe_gaps(usual: UsualOrder) -> Iterator[str]:
+    """Yield a sentence for each sort of call or state that the plan leaves out."""
+    regular = [call.key for call in _regular_calls(usual)]
+    calls = [call for run in usual.calls for call in run if not is_page_asset(call.messages[0])]
+    if irregular := [call.key for call in calls if call.key not in regular]:
+        yield f"Not tried, because not every run sends them: {_list(irregular)}."
+    counts = Counter(call.key for call in usual.calls[-1] if call.is_write)
+    if repeated := [key for key in regular if counts[key] > 1]:
+        yield f"Only the first of several was tried: {_list(repeated)}."
+    if background := sorted(usual.background.keys):
+        yield f"Left out, because they are also sent while no test runs: {_list(background)}."
+    if uncompared := usual.effects.uncompared:
+        yield f"Not compared, because each run changes them differently: {_join(uncompared)}."
+
+
+def _list(keys: Sequence[CallKey]) -> str:
+    return _join(list(dict.fromkeys(f"{key.name} from {key.caller}" for key in keys)))
+
+
+def _join(names: Sequence[str]) -> str:
+    rest = len(names) - MAX_NAMED
+    return "; ".join(names[:MAX_NAMED]) + (f"; and {rest} more" if rest > 0 else "")
