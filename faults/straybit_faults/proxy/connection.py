@@ -171,7 +171,7 @@ class TcpConnection:
         for stream in streams:
             editor = stream.editor
             if editor is not None:
-                editor.interrupter.connection = self
+                editor.connection = self
                 editor.arm(matchers[stream])
             if self.closed:
                 return
@@ -200,6 +200,10 @@ class TcpConnection:
     def start_outage(self, matcher: Matcher) -> None:
         """Close the other connections of the toxic's links, and reset new ones."""
         self.proxy.server.start_outage(matcher)
+
+    def remove_reply(self, wire: Wire, request: bytes, *, after: int) -> None:
+        """Remove the reply to a duplicated request, which comes `after` that many more replies."""
+        self.down.remove_reply(wire, request, after=after)
 
     # -- wires -------------------------------------------------------------------------------------
 

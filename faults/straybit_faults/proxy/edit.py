@@ -38,6 +38,7 @@ class Edit:
         record: Recorder,
     ) -> None:
         self.reader = reader
+        self.number = reader.counted
         self.start = start
         self.message = message
         self.steps = steps

@@ -29,6 +29,7 @@ from __future__ import annotations
 from bisect import insort
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass
+from typing import Protocol
 
 from straybit_faults.aim import keep_beginning
 from straybit_faults.draw import draw
@@ -50,8 +51,22 @@ PATIENCE_S = 2.0
 """How long to wait for the rest of a message; after that, the bytes are passed on unchanged."""
 
 
+_REQUESTS = ("request", "command")  # the kinds of messages that get exactly one reply
 _TOO_LARGE = f"it cannot be held back: it has more than {MAX_HELD} bytes"
 _TOO_LATE = "it had been sent before enough of its message came to read it"
+
+
+class Connection(Protocol):
+    """The connection whose bytes an editor changes."""
+
+    def hang_up(self) -> None:
+        """Pass on nothing more, and close both ends once they have got what was passed on."""
+
+    def start_outage(self, matcher: Matcher) -> None:
+        """Close the other connections of the toxic's links, and reset new ones."""
+
+    def remove_reply(self, wire: Wire, request: bytes, *, after: int) -> None:
+        """Remove the reply to a duplicated request, which comes `after` that many more replies."""
 
 
 @dataclass(eq=False)
@@ -83,6 +98,8 @@ class Editor:
         self.readers: list[Reader] = []
         self.back: Editor | None = None
         """The editor of the other direction."""
+        self.connection: Connection | None = None
+        """None for datagrams and simulated links."""
         self.matchers: dict[Matcher, int] = {}
         """Toxics in order, each with the stream offset from which it counts messages."""
         self.searching: dict[Matcher, bytes] = {}
@@ -445,6 +462,7 @@ class Editor:
             self._note_bulk(reader, start, reader.at)
         if not self.matchers:
             return
+        reader.counted += 1
         size = message.size or 0
         if message.awaits:  # its sender waits, so only the declared size can count
             size = max([size, *(field.at + (field.length or 0) for field in message.fields)])
@@ -716,6 +734,8 @@ class Editor:
         if not edit.advance(self.drain):
             return False
         self._take(size)
+        if len(edit.copies) > 1:
+            self._remove_replies(edit, edit.copies[1:])
         last = self.out + sum(len(copy.data) for copy in edit.copies) - 1
         sent: Copy | None = None
         for copy in edit.copies:
@@ -741,6 +761,18 @@ class Editor:
             self.stream.closing = True
             self.next.end()
         return True
+
+    def _remove_replies(self, edit: Edit, duplicates: list[Copy]) -> None:
+        """Keep the replies to duplicates from the caller, if the wire can tell which they are."""
+        reader = edit.reader
+        unanswered = getattr(reader.parser, "unanswered", None)
+        if self.connection is None or unanswered is None or edit.message.kind not in _REQUESTS:
+            return
+        later = reader.counted - edit.number
+        for copy in duplicates:
+            self.connection.remove_reply(
+                reader.wire, copy.original, after=max(0, unanswered - later)
+            )
 
     def answer(self, data: bytes, wire: Wire) -> None:
         """Send the reply that the sender of a held message waits for, such as `100 Continue`.

@@ -9,7 +9,7 @@ from __future__ import annotations
 from bisect import insort
 from collections.abc import Collection
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Protocol
+from typing import TYPE_CHECKING
 
 from straybit_faults.proxy.alteration import Alteration
 from straybit_faults.proxy.reader import ENDLESS, Reader
@@ -26,16 +26,6 @@ if TYPE_CHECKING:
 _HEAD = 9  # bytes of a message that an error reply needs: the head of an HTTP/2 frame
 _PATIENCE_S = 2.0  # how long an error reply waits for the end of another message
 _SIMULATED = "a simulated link cannot do this; use --backend process"
-
-
-class Connection(Protocol):
-    """The connection that a toxic interrupts."""
-
-    def hang_up(self) -> None:
-        """Pass on nothing more, and close both ends once they have got what was passed on."""
-
-    def start_outage(self, matcher: Matcher) -> None:
-        """Close the other connections of the toxic's links, and reset new ones."""
 
 
 @dataclass(eq=False)
@@ -57,8 +47,6 @@ class Interrupter:
 
     def __init__(self, editor: Editor) -> None:
         self.marks: list[Mark] = []
-        self.connection: Connection | None = None
-        """None if the link is simulated."""
         self._editor = editor
         self._record = editor.record
 
@@ -122,8 +110,8 @@ class Interrupter:
             self._send_error(mark, toxic)
         else:
             self._hang_up()
-        if isinstance(toxic, Outage) and self.connection is not None:
-            self.connection.start_outage(step.matcher)
+        if isinstance(toxic, Outage) and self._editor.connection is not None:
+            self._editor.connection.start_outage(step.matcher)
 
     def _add(self, mark: Mark) -> None:
         insort(self.marks, mark, key=lambda mark: mark.at)
@@ -131,7 +119,7 @@ class Interrupter:
     def _check(self, reader: Reader, message: Message, toxic: Interruption) -> None:
         """Raise ValueError if the toxic cannot act on this message."""
         direction = self._editor.stream.direction
-        if isinstance(toxic, Outage) and self.connection is None:
+        if isinstance(toxic, Outage) and self._editor.connection is None:
             raise ValueError(_SIMULATED)
         if not isinstance(toxic, ErrorReply):
             return
@@ -166,8 +154,8 @@ class Interrupter:
         self._hang_up()
 
     def _hang_up(self) -> None:
-        if self.connection is not None:
-            self.connection.hang_up()
+        if self._editor.connection is not None:
+            self._editor.connection.hang_up()
             return
         self._editor.silence()
         self._editor.stream.closing = True

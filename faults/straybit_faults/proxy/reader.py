@@ -51,6 +51,8 @@ class Reader:
         """Whether the editor has stopped waiting for the next message,
         because its rest did not arrive in time.
         """
+        self.counted = 0
+        """Number of messages that began while the editor had toxics."""
         self.parser = parser
         self._pass_over = getattr(parser, "pass_over", None)
         self._fed = at  # stream offset after the last byte that was fed

@@ -35,10 +35,11 @@ from straybit_faults.proxy.proxy import Proxy
 from straybit_faults.proxy.reader import ENDLESS
 from straybit_faults.proxy.receipts import DeliveryWatch
 from straybit_faults.proxy.recorder import Recorder
+from straybit_faults.proxy.reply_filter import ReplyFilter
 from straybit_faults.receipt import Receipt
 from straybit_faults.toxics import Armed, Stage
 from straybit_faults.toxics.base import renew_chain
-from straybit_faults.wire import Direction
+from straybit_faults.wire import Direction, Wire
 
 BUFFER = 65_536
 """Size of one read in bytes,
@@ -121,6 +122,7 @@ class TcpStream:
     editor: Editor | None = None
     record: Recorder | None = None  # kept when the editor is removed
     stages: Sequence[Stage[Any]] = ()
+    filter: ReplyFilter | None = None  # comes before the chain while extra replies are due
     watch: DeliveryWatch | None = None
     back: TcpStream = field(init=False)
     """The other direction."""
@@ -213,11 +215,11 @@ class TcpStream:
         """Return the editor if nothing else needs the bytes, and it only reads them."""
         if self.stages or self.held or self.connection.closed or self.editor is None:
             return None
-        return self.editor if self.editor.only_reads else None
+        return self.editor if self.editor.only_reads and self.filter is None else None
 
     def _count_bypassable(self) -> int:
         """Return how many of the next bytes may bypass the toxics."""
-        if self.stages or self.held or self.connection.closed:
+        if self.stages or self.held or self.connection.closed or self.filter is not None:
             return 0
         return ENDLESS if self.editor is None else self.editor.count_bypassable()
 
@@ -375,6 +377,8 @@ class TcpStream:
         self.editor = editor
         if editor is not None:
             editor.is_observed = self.first is not editor
+        if self.filter is not None:
+            self.filter.next, self.first = self.first, self.filter
         if self.connection.closed:
             return
         self.room = max((stage.room for stage in self.stages), default=BUFFER)
@@ -384,6 +388,22 @@ class TcpStream:
         if self.watch is not None:
             # clients often remove a toxic and then ask whether its change was delivered
             self.watch.poll()
+
+    def remove_reply(self, wire: Wire, request: bytes, *, after: int) -> None:
+        """Remove the reply to a duplicated request, which comes `after` that many more replies."""
+        if self.editor is None:
+            return
+        if self.filter is None:
+            if self.pipe is not None:
+                self._leave_splice()
+                self.later(self.flush if self.left is not None else self.resume)
+            self.filter = ReplyFilter(self.editor, wire, self._remove_filter)
+            self.filter.next, self.first = self.first, self.filter
+        self.filter.expect(request, after=after)
+
+    def _remove_filter(self) -> None:
+        if self.filter is not None:
+            self.first, self.filter = self.filter.next, None
 
     def drop(self) -> None:
         """Release all resources, because the connection is closed."""

@@ -79,6 +79,11 @@ class RespParser:
         self._mark = b""  # ends the current snapshot
         self._begin()
 
+    @property
+    def unanswered(self) -> int | None:
+        """Return the number of commands whose reply has not begun, or None if it is unknown."""
+        return None if self.commands.lost or self.commands.replicates else len(self.commands)
+
     def _begin(self) -> None:
         self._pos = 0  # how much of the message has been read
         self._stack = [1]  # number of missing parts at each depth
@@ -409,6 +414,7 @@ class RespWire(Wire):
     identity = "SET key"
     setup = frozenset({"AUTH", "CLIENT", "HELLO", "READONLY", "SELECT"})
     about = _ABOUT
+    unasked = b">"  # the first byte of a message that answers no command
     opening = rb"\*[1-9][0-9]*\r\n\$[1-9][0-9]*\r\n"
 
     def open(self) -> Conversation:

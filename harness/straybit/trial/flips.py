@@ -23,6 +23,7 @@ from straybit_faults.flip import (
 )
 from straybit_faults.names import suggest_alternatives
 from straybit_faults.toxics import TOXICS, Content
+from straybit_faults.toxics.attributes import refuse_aim
 from straybit_faults.wire import Direction
 from straybit_faults.wires import find_wire
 
@@ -263,6 +264,10 @@ def _typed_attributes(flip: Flip, aim: ToxicAim, wire: str) -> dict[str, Any]:
     if flip.control and not issubclass(toxic, Content):
         raise FlipIdError(f"toxic {aim.toxic} cannot be a control: it changes no message")
     given: dict[str, Any] = dict(aim.attributes)
+    try:
+        refuse_aim(aim.toxic, given)
+    except ValueError as error:
+        raise FlipIdError(f"toxic {error}") from None
     # The proxy would ignore a misspelt attribute, and the trial would then prove nothing.
     for name in given:
         if name not in toxic.__struct_fields__:

@@ -419,3 +419,25 @@ def test_udp_links_refuse_them(proxy: Any, kind: str) -> None:
     reply = requests.post(f"http://{proxy.host}:{proxy.port}/proxies", json=body, timeout=10)
     assert reply.status_code == 400
     assert "no meaning on a udp link" in reply.text
+
+
+@pytest.mark.parametrize(
+    ("kind", "aim", "instead"),
+    [
+        ("reset_peer", REPLY | {"identity": "POST /charges"}, "disconnect"),
+        ("latency", {"ordinal": 0}, "stall"),
+        ("limit_data", {"text": "19.99"}, "truncate"),
+        ("timeout", {"min_size": 9}, "stall or outage"),
+    ],
+)
+def test_an_aim_that_would_be_ignored_is_refused(
+    upstream: Any, proxy: Any, kind: str, aim: dict[str, Any], instead: str
+) -> None:
+    """The error names the toxic to use, also in an update; other unknown attributes are ignored."""
+    toxics = f"http://{proxy.host}:{proxy.port}/proxies/{upstream.name}/toxics"
+    reply = requests.post(toxics, json={"type": kind, "attributes": aim}, timeout=10)
+    assert reply.status_code == 400
+    assert f"to aim at a message, use {instead}" in reply.text
+    proxy.add_toxic(upstream.name, kind, {"colour": "red", "rate": 1}, name="it")
+    with pytest.raises(ProxyError, match="cannot be aimed"):
+        proxy.update_toxic(upstream.name, "it", attributes=aim)
