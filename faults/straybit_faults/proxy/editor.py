@@ -56,7 +56,7 @@ _TOO_LARGE = f"it cannot be held back: it has more than {MAX_HELD} bytes"
 _TOO_LATE = "it had been sent before enough of its message came to read it"
 
 
-class Connection(Protocol):
+class EditedConnection(Protocol):
     """The connection whose bytes an editor changes."""
 
     def hang_up(self) -> None:
@@ -98,7 +98,7 @@ class Editor:
         self.readers: list[Reader] = []
         self.back: Editor | None = None
         """The editor of the other direction."""
-        self.connection: Connection | None = None
+        self.connection: EditedConnection | None = None
         """None for datagrams and simulated links."""
         self.matchers: dict[Matcher, int] = {}
         """Toxics in order, each with the stream offset from which it counts messages."""

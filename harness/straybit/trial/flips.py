@@ -124,6 +124,7 @@ def Toxic(type: str, link: str, *, direction: str = "up", **attributes: object) 
     The toxic is active for as long as the trial's `with` block runs.
     A toxic that changes messages must select a message,
     by `message=` and `ordinal=`, or by `connection=` and `offset=`.
+    So must `disconnect`, `stall`, `error_reply` and `outage`, by `message=`.
     `direction` is `up` for requests and `down` for replies. Raises FlipIdError as `BitFlip` does.
     """
     as_text = sorted((name, _as_text(value)) for name, value in attributes.items())
