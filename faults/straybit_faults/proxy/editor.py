@@ -29,7 +29,6 @@ from __future__ import annotations
 from bisect import insort
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass
-from typing import Protocol
 
 from straybit_faults.aim import keep_beginning
 from straybit_faults.draw import draw
@@ -38,7 +37,7 @@ from straybit_faults.proxy.alteration import Alteration
 from straybit_faults.proxy.bulk import KEPT, Bulk
 from straybit_faults.proxy.edit import Edit
 from straybit_faults.proxy.examiner import Examiner
-from straybit_faults.proxy.interrupter import Interrupter
+from straybit_faults.proxy.interrupter import EditedConnection, Interrupter
 from straybit_faults.proxy.reader import ENDLESS, MAX_HELD, Reader, UnreadableError
 from straybit_faults.proxy.recorder import Recorder
 from straybit_faults.toxics import Content, Matcher, Next, Timer, Whole
@@ -54,19 +53,6 @@ PATIENCE_S = 2.0
 _REQUESTS = ("request", "command")  # the kinds of messages that get exactly one reply
 _TOO_LARGE = f"it cannot be held back: it has more than {MAX_HELD} bytes"
 _TOO_LATE = "it had been sent before enough of its message came to read it"
-
-
-class EditedConnection(Protocol):
-    """The connection whose bytes an editor changes."""
-
-    def hang_up(self) -> None:
-        """Pass on nothing more, and close both ends once they have got what was passed on."""
-
-    def start_outage(self, matcher: Matcher) -> None:
-        """Close the other connections of the toxic's links, and reset new ones."""
-
-    def remove_reply(self, wire: Wire, request: bytes, *, after: int) -> None:
-        """Remove the reply to a duplicated request, which comes `after` that many more replies."""
 
 
 @dataclass(eq=False)
@@ -756,10 +742,7 @@ class Editor:
             any(isinstance(step.toxic, Whole) and step.toxic.ends for step in carried)
             and not self.finished
         ):
-            self.finished = True
-            self.kept.clear()
-            self.stream.closing = True
-            self.next.end()
+            self.interrupter.hang_up()
         return True
 
     def _remove_replies(self, edit: Edit, duplicates: list[Copy]) -> None:

@@ -9,23 +9,66 @@ from __future__ import annotations
 from bisect import insort
 from collections.abc import Collection
 from dataclasses import dataclass
-from typing import TYPE_CHECKING
+from typing import Protocol
 
 from straybit_faults.proxy.alteration import Alteration
 from straybit_faults.proxy.reader import ENDLESS, Reader
-from straybit_faults.toxics import Matcher
+from straybit_faults.proxy.recorder import EditorStream, Recorder
+from straybit_faults.toxics import Matcher, Next
 from straybit_faults.toxics.error_reply import ErrorReply
 from straybit_faults.toxics.interruption import Interruption
 from straybit_faults.toxics.outage import Outage
 from straybit_faults.toxics.stall import Stall
-from straybit_faults.wire import Direction, Message, Part
-
-if TYPE_CHECKING:
-    from straybit_faults.proxy.editor import Editor
+from straybit_faults.wire import Direction, Message, Part, Wire
 
 _HEAD = 9  # bytes of a message that an error reply needs: the head of an HTTP/2 frame
 _PATIENCE_S = 2.0  # how long an error reply waits for the end of another message
 _SIMULATED = "a simulated link cannot do this; use --backend process"
+
+
+class EditedConnection(Protocol):
+    """The connection whose bytes an editor changes."""
+
+    def hang_up(self) -> None:
+        """Pass on nothing more, and close both ends once they have got what was passed on."""
+
+    def start_outage(self, matcher: Matcher) -> None:
+        """Close the other connections of the toxic's links, and reset new ones."""
+
+    def remove_reply(self, wire: Wire, request: bytes, *, after: int) -> None:
+        """Remove the reply to a duplicated request, which comes `after` that many more replies."""
+
+
+class InterruptedEditor(Protocol):
+    """What an interrupter needs of its `Editor`, where the members are described."""
+
+    record: Recorder
+    stream: EditorStream
+    base: int
+    out: int
+    kept: bytearray
+    next: Next
+    interrupter: Interrupter
+    connection: EditedConnection | None
+
+    @property
+    def back(self) -> InterruptedEditor | None:
+        """The editor of the other direction."""
+
+    def reader_of(self, wire: Wire) -> Reader | None:
+        """Return the reader of a wire."""
+
+    def release_until(self, stop: int) -> None:
+        """Pass on the bytes before a stream offset."""
+
+    def send(self, data: memoryview) -> None:
+        """Pass on other bytes."""
+
+    def stall(self, seconds: float) -> None:
+        """Pass on nothing for a while."""
+
+    def silence(self) -> None:
+        """Pass on nothing more."""
 
 
 @dataclass(eq=False)
@@ -45,7 +88,7 @@ class Mark:
 class Interrupter:
     """The marks of one direction of one connection, in the order of the stream."""
 
-    def __init__(self, editor: Editor) -> None:
+    def __init__(self, editor: InterruptedEditor) -> None:
         self.marks: list[Mark] = []
         self._editor = editor
         self._record = editor.record
@@ -109,7 +152,7 @@ class Interrupter:
         elif isinstance(toxic, ErrorReply):
             self._send_error(mark, toxic)
         else:
-            self._hang_up()
+            self.hang_up()
         if isinstance(toxic, Outage) and self._editor.connection is not None:
             self._editor.connection.start_outage(step.matcher)
 
@@ -148,12 +191,13 @@ class Interrupter:
             # The caller is in the middle of another message, so the error goes behind that.
             editor.silence()
             down.interrupter._add(Mark(reader.at, mark.start, mark.step, reader, reply))
-            down.stream.at(down.stream.now() + _PATIENCE_S, self._hang_up)
+            down.stream.at(down.stream.now() + _PATIENCE_S, self.hang_up)
             return
         down.send(memoryview(reply))
-        self._hang_up()
+        self.hang_up()
 
-    def _hang_up(self) -> None:
+    def hang_up(self) -> None:
+        """Close the connection once its receiver has got what was passed on."""
         if self._editor.connection is not None:
             self._editor.connection.hang_up()
             return

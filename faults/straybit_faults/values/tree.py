@@ -38,6 +38,7 @@ _UNREAD = "unread: "
 _DATA_URL = re.compile(rb"data:[\w/+.;=-]{0,100};base64,")
 _WRAPPED_BASE64 = re.compile(rb"(?:[A-Za-z0-9+/]{60,76}+\r?\n)++[A-Za-z0-9+/=]*+(?:\r?\n)?")
 _PRINTABLE = re.compile(rb"[\x20-\x7e\t\r\n]+")
+_UUID = re.compile(r"[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}")
 _GENERATED_KEY = re.compile(
     r"(?<![^.])(?!sha|iso|crc|utf|x509)"
     r"(?:[A-Za-z_-]{0,6}\d{3,}|(?=[^.]{0,11}\d)[\da-f-]{12,}"
@@ -74,7 +75,7 @@ def leaves_of(message: WholeMessage, values: list[Value]) -> Iterator[Leaf]:
             data=message.data[value.at : value.at + min(value.length, LARGEST)],
             at=value.at,
             name=value.name,
-            path=value.name,
+            path=_UUID.sub("*", value.name),  # such as the field of a hash in Redis
             former=value.former or value.name,
             row=(row,) if name_counts[value.name] > 1 else (),
         )

@@ -9,10 +9,10 @@ from dataclasses import dataclass, replace
 from functools import reduce
 
 from straybit.capture.messages import CapturedMessage
-from straybit.disrupt.calls import Background, Call, calls_in
+from straybit.disrupt.calls import BackgroundTraffic, CapturedCall, calls_in
 from straybit.disrupt.changes import StateChange, Vocabulary
 from straybit.disrupt.driver import DisruptDriver
-from straybit.disrupt.effects import EffectModel, Sample
+from straybit.disrupt.effects import EffectModel, OrderSample
 from straybit.disrupt.errors import DisruptError
 from straybit.disrupt.model import MoveResult
 from straybit.disrupt.orders import Answers, answers_in, data_of, writes_of_test
@@ -40,8 +40,8 @@ class UsualOrder:
     it place the same order again.
     """
 
-    calls: tuple[Sequence[Call], ...]
-    background: Background
+    calls: tuple[Sequence[CapturedCall], ...]
+    background: BackgroundTraffic
     answers: Answers
     effects: EffectModel
     took_s: float
@@ -66,7 +66,7 @@ class OrderRecorder:
         driver.network.exchange()  # discards the traffic of the application's start
         time.sleep(self._idle_s)  # no event signals that the services are idle
         idle = driver.network.exchange().messages
-        driver.background = Background(idle)
+        driver.background = BackgroundTraffic(idle)
         if driver.services is not None:
             driver.services.forget_finished()
 
@@ -85,7 +85,7 @@ class OrderRecorder:
             previous = look
         self._settle_s = DELAY_FACTOR * (changed_at - run.ended) + SPARE_S
         work = [look for look in looks if look.at <= changed_at + self._quiet_s / 2]
-        driver.background = Background(idle + _messages_of(looks[len(work) + 1 :]))
+        driver.background = BackgroundTraffic(idle + _messages_of(looks[len(work) + 1 :]))
         return replace(run, state=previous.state, messages=_messages_of([run, *work]))
 
     def record(self) -> UsualOrder:
@@ -137,7 +137,7 @@ class OrderRecorder:
         self, runs: Sequence[MoveResult], *, may_restart_ids: bool = False
     ) -> EffectModel:
         samples = [
-            Sample(
+            OrderSample(
                 StateChange(run.state_before, run.state),
                 data_of(calls_in(run.messages, self._driver.background)),
             )
@@ -156,7 +156,9 @@ def _messages_of(moves: Sequence[MoveResult]) -> tuple[CapturedMessage, ...]:
     return tuple(message for move in moves for message in move.messages)
 
 
-def _is_repeatable(run: MoveResult, calls: Sequence[Sequence[Call]], *, has_reset: bool) -> bool:
+def _is_repeatable(
+    run: MoveResult, calls: Sequence[Sequence[CapturedCall]], *, has_reset: bool
+) -> bool:
     """Return whether the test uses the id that it is given, or always places the same order."""
     requests = [request for call in writes_of_test(calls[-1]) for request in call.requests]
     texts = [leaf.text for request in requests for leaf in request.leaves]

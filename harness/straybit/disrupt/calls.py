@@ -22,6 +22,7 @@ from straybit.targets.compose.conversation import (
     verb_of,
 )
 from straybit.targets.compose.traffic import link_ends
+from straybit_faults.receipt import Receipt
 from straybit_faults.wire import Direction
 
 MAX_EMPTY_REPLY = 8
@@ -65,7 +66,7 @@ class CallKey(NamedTuple):
 
 
 @dataclass(frozen=True)
-class Call:
+class CapturedCall:
     """One call. A delivery has only `replies`, whose size is at least `min_size`."""
 
     key: CallKey
@@ -86,7 +87,7 @@ class Call:
         return _is_write(self.requests[0])
 
 
-class Background:
+class BackgroundTraffic:
     """What services send while no test runs."""
 
     def __init__(self, idle: Sequence[CapturedMessage]) -> None:
@@ -106,18 +107,35 @@ class Background:
             return None
         return self._sizes[reply.link, name, reply.kind]
 
-    def has(self, call: Call) -> bool:
+    def has(self, call: CapturedCall) -> bool:
         """Return whether a request is a poll, a heartbeat or a health check."""
         is_poll = _POPS.fullmatch(verb_of(call.requests[0])) is not None
         return is_poll or call.key in self.keys or _HEALTH_CHECK.search(call.key.name) is not None
 
 
-def calls_in(run: Sequence[CapturedMessage], background: Background) -> list[Call]:
+def calls_in(run: Sequence[CapturedMessage], background: BackgroundTraffic) -> list[CapturedCall]:
     """Return the calls that a test has caused, in chronological order."""
     calls = [call for call in _requests_in(run) if not background.has(call)]
     for messages in _connections(run):
         calls += _deliveries(messages, background)
     return sorted(calls, key=lambda call: call.messages[0].at)
+
+
+def find_hit(calls: Sequence[CapturedCall], receipt: Receipt) -> CapturedCall | None:
+    """Return the call with the message that a receipt is about."""
+    sent = receipt.sent or 0.0
+    place = (receipt.proxy, receipt.direction, receipt.message, receipt.offset)
+    name = general_name(receipt.identity or "")
+    distances = {}
+    for index, call in enumerate(calls):
+        for message in call.messages:
+            if (message.link, message.direction, message.kind, message.offset) == place:
+                distances[index] = abs(message.at - sent)
+        # A reply is not captured if the connection was closed before its end.
+        is_unanswered = receipt.direction is Direction.DOWN and not call.replies
+        if is_unanswered and call.key[:2] == (receipt.proxy, name):
+            distances[index] = abs(call.requests[-1].at - sent)
+    return calls[min(distances, key=distances.__getitem__)] if distances else None
 
 
 def _connections(run: Iterable[CapturedMessage]) -> Iterable[list[CapturedMessage]]:
@@ -144,7 +162,7 @@ def _bursts(messages: Sequence[CapturedMessage]) -> Iterator[tuple[int, list[Cap
         yield end, burst
 
 
-def _requests_in(run: Iterable[CapturedMessage]) -> Iterator[Call]:
+def _requests_in(run: Iterable[CapturedMessage]) -> Iterator[CapturedCall]:
     for messages in _connections(run):
         last_write = ""
         for end, burst in _bursts(messages):
@@ -160,7 +178,7 @@ def _requests_in(run: Iterable[CapturedMessage]) -> Iterator[Call]:
             if last_write or not is_commit:  # it does not matter whether a read is committed
                 key = CallKey(main.link, name, last_write if is_commit else "")
                 requests = tuple(one for one in burst if one.identity == main.identity)
-                yield Call(key, requests, _replies(main, messages[end:]))
+                yield CapturedCall(key, requests, _replies(main, messages[end:]))
             if _is_write(main):
                 last_write = "" if is_commit else name
 
@@ -193,18 +211,20 @@ def _is_down(message: CapturedMessage) -> bool:
     return message.direction is Direction.DOWN
 
 
-def _deliveries(messages: Sequence[CapturedMessage], background: Background) -> Iterator[Call]:
+def _deliveries(
+    messages: Sequence[CapturedMessage], background: BackgroundTraffic
+) -> Iterator[CapturedCall]:
     for _, burst in _bursts(messages):
         first = burst[0]
         if not _is_down(first):
             continue
         if first.kind in _PUSHED_KINDS:
             key = CallKey(first.link, general_name(first.identity), is_delivery=True)
-            yield Call(key, (), tuple(burst))
+            yield CapturedCall(key, (), tuple(burst))
             continue
         for reply in burst:
             empty_size = background.largest_empty_reply(reply)
             if empty_size is not None and len(reply.data) > empty_size:
                 key = CallKey(reply.link, general_name(reply.identity), is_delivery=True)
-                yield Call(key, (), (reply,), min_size=empty_size + 1)
+                yield CapturedCall(key, (), (reply,), min_size=empty_size + 1)
                 break

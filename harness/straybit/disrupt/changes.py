@@ -2,7 +2,8 @@
 
 Theory of operation.
 Lines that differ only in generated data have the same *shape*. For each shape, a run changes the
-number of lines, and the sum of each number in them. These are its *measures*:
+number of lines, and the numbers in them. Increases and decreases are added up apart, so that the
+two halves of a transfer do not cancel each other. These sums are the shape's *measures*:
 
     + invoice|7|19.99                     lines of invoice|*|*   +1
     - revenue 100   + revenue 119.99      last number of revenue *   +19.99
@@ -21,7 +22,11 @@ from decimal import Decimal
 from typing import NamedTuple
 
 MAX_NUMBER = 10**9
-"""Larger numbers are times or ids."""
+"""Larger numbers are times."""
+MAX_NEW_NUMBER = 10**8
+"""Larger numbers in a new line are ids."""
+MAX_EDITED_LINES = 200
+"""Number of lines of one shape whose old and new versions are matched with each other."""
 
 State = Mapping[str, str]
 """The output of each service's `state` command."""
@@ -47,11 +52,16 @@ class Shape(NamedTuple):
     text: str
 
 
+Position = tuple[int, int]
+"""The place of a number in a line: a column, and an index from the column's end."""
+
+
 class Measure(NamedTuple):
-    """The lines of a shape, or the number at a `position`: a column, and an index from its end."""
+    """The lines of a shape, or else the increases or decreases of the number at a `position`."""
 
     shape: Shape
-    position: tuple[int, int] | None = None
+    position: Position | None = None
+    is_decrease: bool = False
 
 
 class StateChange:
@@ -93,16 +103,52 @@ class Vocabulary:
     def measure(self, change: StateChange) -> dict[Measure, Decimal]:
         """Return by how much each measure has changed. It is 0 for the lines of a counter."""
         measures: dict[Measure, Decimal] = defaultdict(Decimal)
-        for (service, line), count in change.counts.items():
-            shape = self.shape_of(service, line)
-            measures[Measure(shape)] += count
-            for position, number in _numbers_in(line):
-                measures[Measure(shape, position)] += count * number
+        for shape, (old_lines, new_lines) in self.by_shape(change).items():
+            measures[Measure(shape)] += len(new_lines) - len(old_lines)
+            for position, step in _steps_between(old_lines, new_lines):
+                measures[Measure(shape, position, step < 0)] += step
         return dict(measures)
 
+    def by_shape(self, change: StateChange) -> dict[Shape, tuple[list[str], list[str]]]:
+        """Return the lines of each shape that were removed, and those that were added."""
+        lines: dict[Shape, tuple[list[str], list[str]]] = defaultdict(lambda: ([], []))
+        for (service, line), count in change.counts.items():
+            lines[self.shape_of(service, line)][count > 0].extend([line] * abs(count))
+        return lines
 
-def _numbers_in(line: str) -> Iterator[tuple[tuple[int, int], Decimal]]:
+
+def _steps_between(
+    old_lines: Sequence[str], new_lines: Sequence[str]
+) -> Iterator[tuple[Position, Decimal]]:
+    """Yield how the numbers of edited lines have changed, and the numbers of all other lines."""
+    unmatched = [(set(_WORD.findall(line)), _numbers_in(line)) for line in new_lines]
+    for count, line in enumerate(old_lines):
+        words, old = set(_WORD.findall(line)), _numbers_in(line)
+        if not unmatched or count >= MAX_EDITED_LINES:
+            yield from ((position, -number) for position, number in _without_ids(old))
+            continue
+        # The new version has most words and numbers in common, such as the row's id.
+        ranks = [(-len(words & other), _distance(old, new)) for other, new in unmatched]
+        _, new = unmatched.pop(ranks.index(min(ranks)))
+        for position in old.keys() | new.keys():
+            if step := new.get(position, Decimal(0)) - old.get(position, Decimal(0)):
+                yield position, step
+    for _, new in unmatched:
+        yield from _without_ids(new)
+
+
+def _distance(old: Mapping[Position, Decimal], new: Mapping[Position, Decimal]) -> Decimal:
+    return sum((abs(new.get(position, 0) - old[position]) for position in old), Decimal(0))
+
+
+def _without_ids(numbers: Mapping[Position, Decimal]) -> Iterator[tuple[Position, Decimal]]:
+    return (entry for entry in numbers.items() if 0 < abs(entry[1]) < MAX_NEW_NUMBER)
+
+
+def _numbers_in(line: str) -> dict[Position, Decimal]:
+    numbers = {}
     for column, text in enumerate(_COLUMN_SEPARATOR.split(_GENERATED.sub(_VARIABLE, line))):
         for index, number in enumerate(map(Decimal, reversed(_NUMBER.findall(text)))):
             if abs(number) < MAX_NUMBER:
-                yield (column, index), number
+                numbers[column, index] = number
+    return numbers

@@ -7,7 +7,7 @@ import time
 from collections.abc import Iterable, Sequence
 
 from straybit.capture.messages import CapturedMessage
-from straybit.disrupt.calls import Background, calls_in
+from straybit.disrupt.calls import BackgroundTraffic, calls_in
 from straybit.disrupt.faults import CallFault, receiver_of, toxic_for
 from straybit.disrupt.model import ID_VARIABLE, Move, MoveResult, PlannedFault, Turn
 from straybit.disrupt.network import ArmedFault, DisruptNetwork
@@ -45,7 +45,7 @@ class DisruptDriver:
         self.services = services
         # The services are handled here, because most runs must keep the data of earlier ones.
         self._rerun = RerunDriver(runner, network, drains=True)
-        self.background = Background(())
+        self.background = BackgroundTraffic(())
         self.clean_runs: list[Sequence[CapturedMessage]] = []
         """The messages of the baseline runs, and of the latest run that passed after a fault."""
         self._disrupted_id = ""
@@ -114,13 +114,12 @@ class DisruptDriver:
 
     def _aim(self, planned: PlannedFault) -> ArmedFault:
         """Aim by the latest run that had the call: a service may have prepared or cached since."""
-        calls = (
-            (call, run)
-            for run in reversed(self.clean_runs)
-            for call in calls_in(run, self.background)
-            if call.key == planned.key
-        )
-        call, run = next(calls)
+        for run in reversed(self.clean_runs):
+            if calls := [
+                call for call in calls_in(run, self.background) if call.key == planned.key
+            ]:
+                break
+        call = calls[-1 if planned.is_last else 0]
         receiver = receiver_of(call)
         links = [link for link in self.network.links() if receiver in link_ends(link)]
         toxic = toxic_for(planned.fault, call, run, links)

@@ -56,7 +56,7 @@ class Effect:
 
 
 @dataclass(frozen=True)
-class Sample:
+class OrderSample:
     """What a run without a fault changed, and what its test sent."""
 
     change: StateChange
@@ -86,7 +86,7 @@ class EffectModel:
     If `may_restart_ids` is true, each sample began with a reset, so ids may look constant.
     """
 
-    def __init__(self, samples: Sequence[Sample], *, may_restart_ids: bool = False) -> None:
+    def __init__(self, samples: Sequence[OrderSample], *, may_restart_ids: bool = False) -> None:
         self._vocabulary = Vocabulary([sample.change for sample in samples])
         self._examples: dict[Shape, str] = {}
         for sample in samples:
@@ -106,7 +106,14 @@ class EffectModel:
             if rule := self._rule_for(measure, steps, samples):
                 self._rules[measure] = rule
         changing = {measure.shape for measures in measured for measure in _nonzero(measures)}
-        self._uncompared = changing - self.shapes
+        lines = self._vocabulary.by_shape(samples[-1].change)
+        # A number that varies in a new line is an id. In an edited line, it may be a sum.
+        unknown_sums = {
+            measure.shape
+            for measure in _nonzero(measured[-1]).keys() - self._rules.keys()
+            if lines[measure.shape][0]
+        }
+        self._uncompared = (changing - self.shapes) | unknown_sums
 
     @property
     def shapes(self) -> set[Shape]:
@@ -119,7 +126,7 @@ class EffectModel:
         return sorted(map(self._describe_shape, self._uncompared))
 
     def _rule_for(
-        self, measure: Measure, steps: Sequence[Decimal], samples: Sequence[Sample]
+        self, measure: Measure, steps: Sequence[Decimal], samples: Sequence[OrderSample]
     ) -> _Rule | None:
         sent = [text for text in samples[-1].data.values() if len(text) >= MIN_DISTINCTIVE_LENGTH]
         if len(set(steps)) == 1:

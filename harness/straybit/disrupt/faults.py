@@ -11,7 +11,7 @@ from enum import StrEnum
 from typing import Any
 
 from straybit.capture.messages import CapturedMessage
-from straybit.disrupt.calls import Call
+from straybit.disrupt.calls import CapturedCall
 from straybit.targets.compose.conversation import general_name
 from straybit_faults.identity import matches
 from straybit_faults.wire import Direction
@@ -67,7 +67,7 @@ class AimedToxic:
     attributes: dict[str, Any]
 
 
-def faults_for(call: Call, *, may_kill: bool) -> list[CallFault]:
+def faults_for(call: CapturedCall, *, may_kill: bool) -> list[CallFault]:
     """Return the faults that can happen to a call."""
     is_http = call.messages[0].wire in _HTTP_WIRES
     possible = {CallFault.DOWN}
@@ -86,13 +86,16 @@ def faults_for(call: Call, *, may_kill: bool) -> list[CallFault]:
     return [fault for fault in CallFault if fault in possible]
 
 
-def receiver_of(call: Call) -> str:
+def receiver_of(call: CapturedCall) -> str:
     """Return the service that gets the work of a call."""
     return call.key.caller if call.key.is_delivery else call.key.callee
 
 
 def toxic_for(
-    fault: CallFault, call: Call, run: Sequence[CapturedMessage], receiver_links: Sequence[str]
+    fault: CallFault,
+    call: CapturedCall,
+    run: Sequence[CapturedMessage],
+    receiver_links: Sequence[str],
 ) -> AimedToxic:
     """Return the toxic that hits a call of `run` when the test runs again.
 

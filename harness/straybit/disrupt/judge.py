@@ -17,14 +17,14 @@ from dataclasses import dataclass, field, replace
 from typing import TypeVar
 
 from straybit.disrupt.baseline import UsualOrder
-from straybit.disrupt.calls import Call, calls_in
+from straybit.disrupt.calls import CapturedCall, calls_in, find_hit
 from straybit.disrupt.changes import State, StateChange
 from straybit.disrupt.effects import Effect, Extent, OrderData
 from straybit.disrupt.faults import CallFault
 from straybit.disrupt.model import AppliedFault, Move, MoveResult, PlannedFault, Turn
 from straybit.disrupt.orders import Promise, data_of, promise_in
 from straybit.disrupt.recovery import RecoveryBounds, is_steady, measure_recovery
-from straybit.disrupt.results import Moment, OrderVerdict
+from straybit.disrupt.results import OrderVerdict, TimelineEvent
 from straybit.disrupt.timeline import timeline_of
 from straybit.disrupt.verdicts import OrderFacts, rule_on
 from straybit.experiment.model import Attempts, Probe
@@ -54,7 +54,7 @@ class FaultResult:
     verdict: OrderVerdict | None
     reason: str
     recovered_s: float | None = None
-    timeline: tuple[Moment, ...] = ()
+    timeline: tuple[TimelineEvent, ...] = ()
     receipts: tuple[Receipt, ...] = ()
     breakdown: str = ""
 
@@ -128,8 +128,9 @@ class _Trial:
         self, *, waits_first: bool, known_recovery: RecoveryBounds | None
     ) -> Turns[FaultResult]:
         """Return the result. It has no verdict if the trial should be repeated."""
-        applied, hit = self.run.applied, self._find_hit()
-        if applied is None or hit is None:
+        applied = self.run.applied
+        hit = None if applied is None else find_hit(self._calls, applied.receipt)
+        if applied is None or hit is None or hit.key != self.planned.key:
             yield from self._recover(Move.ORDER_AFTER_RESET)
             reason = "the fault hit another message" if applied else "the message did not come"
             result = FaultResult(planned=self.planned, verdict=None, reason=self.run.miss or reason)
@@ -173,7 +174,9 @@ class _Trial:
         )
         return (yield from self._restored(self._result_of(facts, applied, hit)))
 
-    def _result_of(self, facts: OrderFacts, applied: AppliedFault, hit: Call) -> FaultResult:
+    def _result_of(
+        self, facts: OrderFacts, applied: AppliedFault, hit: CapturedCall
+    ) -> FaultResult:
         verdict, reason = rule_on(facts, self.judge.budget_s)
         recovered_s = None if facts.recovery is None else round(facts.recovery.at_most_s, 1)
         return FaultResult(
@@ -190,22 +193,7 @@ class _Trial:
         self.moves.append(result)
         return result
 
-    def _find_hit(self) -> Call | None:
-        """Return the call that the fault hit, if it is of the planned kind."""
-        if self.run.applied is None:
-            return None
-        receipt = self.run.applied.receipt
-        place = (receipt.proxy, receipt.direction, receipt.message, receipt.offset)
-        hits = [
-            (abs(message.at - (receipt.sent or message.at)), call)
-            for call in self._calls
-            for message in call.messages
-            if (message.link, message.direction, message.kind, message.offset) == place
-        ]
-        _, call = min(hits, key=lambda hit: hit[0], default=(0.0, None))
-        return call if call is not None and call.key == self.planned.key else None
-
-    def _promise_in(self, calls: list[Call], run: MoveResult) -> Promise:
+    def _promise_in(self, calls: list[CapturedCall], run: MoveResult) -> Promise:
         return promise_in(calls, self._usual.answers, has_passed=not run.failure)
 
     # -- recovery ----------------------------------------------------------------------------------

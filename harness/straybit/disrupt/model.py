@@ -18,17 +18,19 @@ ID_VARIABLE = "STRAYBIT_ID"
 
 @dataclass(frozen=True)
 class PlannedFault:
-    """One fault on the first call of a kind."""
+    """One fault on the first call of a kind, or on the last of several."""
 
     key: CallKey
     fault: CallFault
+    is_last: bool = False
 
     @property
     def id(self) -> str:
         """A name that is the same in every run, also if ports change."""
         key = self.key
         digest = hashlib.sha256(repr(key[1:]).encode()).hexdigest()[:8]
-        return "-".join([key.caller, key.callee, digest, *self.fault.split()])
+        which = ["last"] if self.is_last else []
+        return "-".join([key.caller, key.callee, digest, *which, *self.fault.split()])
 
 
 class Move(Enum):

@@ -10,7 +10,7 @@ from collections import Counter
 from collections.abc import Iterable, Sequence
 from enum import Enum, auto
 
-from straybit.disrupt.calls import Call
+from straybit.disrupt.calls import CapturedCall
 from straybit.disrupt.effects import OrderData
 from straybit.targets.compose.conversation import refusal_in
 from straybit.targets.compose.traffic import TEST
@@ -29,13 +29,13 @@ class Promise(Enum):
     ALL = auto()
 
 
-def writes_of_test(calls: Iterable[Call]) -> list[Call]:
+def writes_of_test(calls: Iterable[CapturedCall]) -> list[CapturedCall]:
     """Return the test's requests that change something. A login only counts if it is alone."""
     writes = [call for call in calls if call.key.caller == TEST and call.requests and call.is_write]
     return [call for call in writes if not _LOGIN.search(call.key.name)] or writes
 
 
-def data_of(calls: Iterable[Call]) -> OrderData:
+def data_of(calls: Iterable[CapturedCall]) -> OrderData:
     """Return the values that the test sent in its writes."""
     data: dict[str, str] = {}
     for call in writes_of_test(calls):
@@ -45,7 +45,7 @@ def data_of(calls: Iterable[Call]) -> OrderData:
     return data
 
 
-def answers_in(calls: Iterable[Call]) -> Answers:
+def answers_in(calls: Iterable[CapturedCall]) -> Answers:
     """Count the successful answers to the test's writes."""
     answers: Answers = Counter()
     for call in writes_of_test(calls):
@@ -57,7 +57,7 @@ def answers_in(calls: Iterable[Call]) -> Answers:
     return answers
 
 
-def promise_in(calls: Sequence[Call], usual: Answers, *, has_passed: bool) -> Promise:
+def promise_in(calls: Sequence[CapturedCall], usual: Answers, *, has_passed: bool) -> Promise:
     """Return what the test was promised. `calls` must lack those whose reply it did not get."""
     answers = answers_in(calls) & usual
     if has_passed or (usual and answers == usual):

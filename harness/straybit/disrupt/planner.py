@@ -5,18 +5,20 @@ This module does no I/O.
 
 from __future__ import annotations
 
+import operator
 from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
+from functools import reduce
 
 from straybit.disrupt.baseline import UsualOrder
-from straybit.disrupt.calls import Call, CallKey
+from straybit.disrupt.calls import CallKey, CapturedCall
 from straybit.disrupt.faults import CallFault, faults_for, receiver_of
 from straybit.disrupt.model import PlannedFault
 from straybit.targets.compose.conversation import DATABASE_WIRES, is_page_asset
 from straybit.targets.compose.traffic import TEST
 
 MAX_NAMED = 5
-_BROKER_WIRES = ("amqp", "nats")
+_STORE_WIRES = (*DATABASE_WIRES, "amqp", "nats")
 
 
 def plan_faults(usual: UsualOrder, may_kill: Callable[[str], bool]) -> list[PlannedFault]:
@@ -24,29 +26,36 @@ def plan_faults(usual: UsualOrder, may_kill: Callable[[str], bool]) -> list[Plan
 
     Databases and brokers are not killed: whether they keep their data is another question.
     """
-    ranked = []
-    for position, call in enumerate(_regular_calls(usual)):
-        is_to_store = bool(call.requests) and call.messages[0].wire in (
-            *DATABASE_WIRES,
-            *_BROKER_WIRES,
-        )
+    repeated = _repeated_writes(usual)
+    calls = [(call, False) for call in _regular_calls(usual)]
+    calls += [(call, True) for call, _ in calls if call.key in repeated]
+    ranks = {}
+    for call, is_last in calls:
+        is_to_store = bool(call.requests) and call.messages[0].wire in _STORE_WIRES
         receiver = receiver_of(call)
         can_die = not is_to_store and receiver != TEST and may_kill(receiver)
         for fault in faults_for(call, may_kill=can_die):
             # Few tests retry, so faults on their own requests find the least.
-            rank = (not call.is_write, call.key.caller == TEST, [*CallFault].index(fault))
-            ranked.append((rank, not _ends_work(call), position, PlannedFault(call.key, fault)))
-    return [entry[-1] for entry in sorted(ranked, key=lambda entry: entry[:-1])]
+            group = (not call.is_write, call.key.caller == TEST, [*CallFault].index(fault))
+            ranks[PlannedFault(call.key, fault, is_last)] = (group, not _ends_work(call))
+    return sorted(ranks, key=ranks.__getitem__)
 
 
-def _ends_work(call: Call) -> bool:
+def _repeated_writes(usual: UsualOrder) -> Counter[CallKey]:
+    """Count the writes that every run sends more than once."""
+    counts = (Counter(call.key for call in calls if call.is_write) for calls in usual.calls)
+    common = reduce(operator.and_, counts)
+    return Counter({key: count for key, count in common.items() if count > 1})
+
+
+def _ends_work(call: CapturedCall) -> bool:
     return call.key.is_delivery or bool(call.key.after)
 
 
-def _regular_calls(usual: UsualOrder) -> list[Call]:
+def _regular_calls(usual: UsualOrder) -> list[CapturedCall]:
     """Return the first call of each kind that every baseline run has."""
     common = set.intersection(*({call.key for call in calls} for calls in usual.calls))
-    first: dict[CallKey, Call] = {}
+    first: dict[CallKey, CapturedCall] = {}
     for call in usual.calls[-1]:
         if call.key in common and not is_page_asset(call.messages[0]):
             first.setdefault(call.key, call)
@@ -59,9 +68,8 @@ def describe_gaps(usual: UsualOrder) -> Iterator[str]:
     calls = [call for run in usual.calls for call in run if not is_page_asset(call.messages[0])]
     if irregular := [call.key for call in calls if call.key not in regular]:
         yield f"Not tried, because not every run sends them: {_list(irregular)}."
-    counts = Counter(call.key for call in usual.calls[-1] if call.is_write)
-    if repeated := [key for key in regular if counts[key] > 1]:
-        yield f"Only the first of several was tried: {_list(repeated)}."
+    if repeated := [key for key, count in _repeated_writes(usual).items() if count > 2]:
+        yield f"Only the first and the last of several were tried: {_list(repeated)}."
     if background := sorted(usual.background.keys):
         yield f"Left out, because they are also sent while no test runs: {_list(background)}."
     if uncompared := usual.effects.uncompared:

@@ -37,7 +37,7 @@ class OrderVerdict(StrEnum):
         return not self.is_harmless and self is not self.UNCLEAR
 
 
-class Moment(msgspec.Struct, frozen=True):
+class TimelineEvent(msgspec.Struct, frozen=True):
     """An event, in seconds since the fault began."""
 
     at_s: float
@@ -53,6 +53,7 @@ class DisruptedCall(msgspec.Struct, frozen=True, kw_only=True):
     message: str
     after: str = ""
     is_delivery: bool = False
+    is_last: bool = False
     fault: CallFault
     reason: str = ""
     repeat: str = ""
@@ -65,7 +66,8 @@ class DisruptedCall(msgspec.Struct, frozen=True, kw_only=True):
     @property
     def label(self) -> str:
         """The message as reports show it."""
-        return f"{self.message} after {self.after}" if self.after else self.message
+        label = f"{self.message} after {self.after}" if self.after else self.message
+        return f"last {label}" if self.is_last else label
 
 
 class Disruption(DisruptedCall, frozen=True, kw_only=True):
@@ -77,7 +79,7 @@ class Disruption(DisruptedCall, frozen=True, kw_only=True):
 
     verdict: OrderVerdict
     recovered_s: float | None = None
-    timeline: tuple[Moment, ...] = ()
+    timeline: tuple[TimelineEvent, ...] = ()
 
 
 class DisruptReport(msgspec.Struct, frozen=True, kw_only=True):
@@ -106,6 +108,7 @@ def describe_plan(planned: PlannedFault, reason: str = "") -> DisruptedCall:
         message=key.name,
         after=key.after,
         is_delivery=key.is_delivery,
+        is_last=planned.is_last,
         fault=planned.fault,
         reason=reason,
     )

@@ -8,10 +8,10 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from itertools import groupby
 
-from straybit.disrupt.calls import Call
+from straybit.disrupt.calls import CapturedCall
 from straybit.disrupt.faults import CallFault
 from straybit.disrupt.model import AppliedFault, MoveResult
-from straybit.disrupt.results import Moment
+from straybit.disrupt.results import TimelineEvent
 from straybit.targets.compose.conversation import refusal_in
 from straybit.targets.compose.traffic import ends_of
 
@@ -23,40 +23,40 @@ MAX_RUNS = 6
 def timeline_of(
     fault: CallFault,
     applied: AppliedFault,
-    hit: Call,
-    calls: Sequence[Call],
+    hit: CapturedCall,
+    calls: Sequence[CapturedCall],
     moves: Sequence[MoveResult],
-) -> tuple[Moment, ...]:
+) -> tuple[TimelineEvent, ...]:
     """Return the writes around the call that was `hit`, the fault, and the runs of the test."""
     writes = [call for call in calls if call.is_write or call is hit]
     index = next(number for number, call in enumerate(writes) if call is hit)
     shown = writes[max(0, index - WRITES_BEFORE) : index + WRITES_AFTER + 1]
     # Messages have the times of the proxy, which may run on another machine.
     hit_at = applied.receipt.sent or hit.messages[0].at
-    moments = [Moment(call.messages[0].at - hit_at, _describe(call)) for call in shown]
-    moments.append(Moment(0.0, f"fault: {fault.label}"))
+    moments = [TimelineEvent(call.messages[0].at - hit_at, _describe(call)) for call in shown]
+    moments.append(TimelineEvent(0.0, f"fault: {fault.label}"))
     if applied.ended - applied.began > 1:
-        moments.append(Moment(applied.ended - applied.began, "the fault ended"))
+        moments.append(TimelineEvent(applied.ended - applied.began, "the fault ended"))
     moments += _runs(moves, applied.began)
     moments.sort(key=lambda moment: moment.at_s)
-    return tuple(Moment(round(moment.at_s, 2) + 0.0, moment.what) for moment in moments)
+    return tuple(TimelineEvent(round(moment.at_s, 2) + 0.0, moment.what) for moment in moments)
 
 
-def _describe(call: Call) -> str:
+def _describe(call: CapturedCall) -> str:
     sender, receiver = ends_of(call.messages[0])
     refusal = next(filter(None, map(refusal_in, call.replies)), "")
     return f"{sender} -> {receiver}: {call.key.name}" + (f", {refusal}" if refusal else "")
 
 
-def _runs(moves: Sequence[MoveResult], start: float) -> Iterator[Moment]:
+def _runs(moves: Sequence[MoveResult], start: float) -> Iterator[TimelineEvent]:
     first, *later = [move for move in moves if move.ended]
-    yield Moment(max(0.0, first.ended - start), f"the test {_outcome(first)}")
+    yield TimelineEvent(max(0.0, first.ended - start), f"the test {_outcome(first)}")
     for service in dict.fromkeys(first.exits):
-        yield Moment(first.at - start, f"{service} had exited")
+        yield TimelineEvent(first.at - start, f"{service} had exited")
     series = [list(group) for _, group in groupby(later, key=lambda run: bool(run.failure))]
     for runs in series[:MAX_RUNS]:
         count = "the next run" if len(runs) == 1 else f"the next {len(runs)} runs"
-        yield Moment(runs[-1].ended - start, f"{count} {_outcome(runs[-1])}")
+        yield TimelineEvent(runs[-1].ended - start, f"{count} {_outcome(runs[-1])}")
 
 
 def _outcome(run: MoveResult) -> str:

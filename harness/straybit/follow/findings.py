@@ -126,7 +126,8 @@ def examine(
     flipped = None if receipt is None else _find_flipped(run.messages, step.place, receipt)
     if receipt is None or flipped is None:
         raise MissedFlipError("the message was not sent again")
-    if step.place.during and request_behind(flipped, run.messages) != step.place.during:
+    has_siblings = any(other.key == step.place.key and other.during for other in step.route)
+    if has_siblings and request_behind(flipped, run.messages) != step.place.during:
         raise MissedFlipError("the flip hit the same message for another request")
     place = beside or step.place
     right = value_in_run(place.value, run.messages)

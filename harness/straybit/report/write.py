@@ -109,8 +109,6 @@ def as_json(value: msgspec.Struct) -> bytes:
 
 
 def replace_files(folder: Path, files: Mapping[str, bytes]) -> None:
-    """Replace each file in one step, so that nobody reads half a report. Raises OSError."""
+    """Write these files, each in one step. Raises OSError."""
     for name, content in files.items():
-        partial = folder / f"{name}.part"
-        partial.write_bytes(content)
-        partial.replace(folder / name)
+        _write(folder / name, content)

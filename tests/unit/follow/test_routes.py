@@ -1,6 +1,7 @@
 """Hops that are easy to miss: other spellings, polls, and messages that only one run has."""
 
 import json
+import uuid
 
 import pytest
 
@@ -8,8 +9,9 @@ from straybit.follow.hops import HopVerdict
 from straybit.follow.places import find_lookalikes
 from straybit.follow.planner import IRREGULAR, LOOKS_ALIKE
 from straybit.follow.tracer import HopListener
+from straybit_faults.wire import Direction
 
-from .fakes import Network, Services, recorded
+from .fakes import Network, Services, recorded, verdicts
 from .orders import PRICE, opened, sealed
 
 
@@ -190,3 +192,14 @@ def test_progress_counts_the_hops_that_are_not_flipped():
     hops = recorded(play).follow("Annabel", progress)
     assert progress.hops == [f"hop 1 of {len(hops)}, test -> api"]
     assert len(hops) == 2
+
+
+def test_a_value_in_a_hash_field_with_a_generated_name_is_flipped():
+    def play(network):
+        price = network.enqueue(PRICE)
+        tag = str(uuid.uuid4()).encode()
+        request = b"*4\r\n$4\r\nHSET\r\n$7\r\nunacked\r\n$36\r\n%s\r\n$5\r\n%s\r\n"
+        network.send("worker:db", request % (tag, price))
+        network.send("worker:db", b":1\r\n", Direction.DOWN)
+
+    assert verdicts(play)[-1] == "worker db unnoticed"

@@ -1,0 +1,214 @@
+"""`straybit disrupt` with a server on this machine; tests/docker has compose applications."""
+
+import json
+import sys
+import threading
+import time
+import xml.etree.ElementTree as ET
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+
+import pytest
+from click.testing import CliRunner
+
+from straybit.cli.disrupt import command
+from straybit.disrupt.files import ALL_FILES, rewrite
+
+from ..faults.conftest import LocalProxy
+
+CLIENT = r"""
+import os, socket, sys
+
+def post(path):
+    host, port = os.environ["BANK_URL"].removeprefix("http://").split(":")
+    body = '{"id": %s, "cents": 1999}' % os.environ[os.environ.get("ID", "STRAYBIT_ID")]
+    with socket.create_connection((host, port), 9) as bank:
+        bank.sendall(f"POST {path} HTTP/1.1\r\nContent-Length: {len(body)}\r\n\r\n{body}".encode())
+        return bank.makefile("rb").read()[9:12] == b"200"
+
+os.environ["PID"] = str(os.getpid())
+for path in os.environ.get("PATHS", "/charges").split():
+    is_done = any(post(path) for _ in range(int(os.environ.get("TRIES", 1))))
+    if not is_done and not os.environ.get("IGNORES"):
+        sys.exit("the charge failed")
+"""
+"""Charges an order. Importing urllib would take most of its time."""
+
+
+class Bank(BaseHTTPRequestHandler):
+    """Writes a line for each charge; `/once` only if it does not have that line."""
+
+    def do_POST(self):
+        order = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
+        line = f"{self.path[1:]} {order['id']} {order['cents']}\n"
+        ledger = self.server.ledger
+        if self.path != "/once" or line not in ledger.read_text():
+            with ledger.open("a") as file:
+                file.write(line)
+        self.send_response(200)
+        self.send_header("Content-Length", "2")
+        self.end_headers()
+        self.wfile.write(b"{}")
+
+    def log_message(self, *_):
+        pass
+
+
+@pytest.fixture
+def disrupt(tmp_path, monkeypatch):
+    """Runs the command on a new bank. The result has the JSON report as `report`, if it exists."""
+    monkeypatch.setattr("straybit.targets.compose.subject.ProxyProcess", LocalProxy)
+    monkeypatch.setattr("straybit.disrupt.explorer.QUIET_S", 0.1)
+    monkeypatch.setattr("straybit.disrupt.driver.LOOK_PAUSE_S", 0.02)
+    monkeypatch.setattr("straybit.disrupt.baseline.SPARE_S", 0.0)
+    monkeypatch.setattr("straybit.disrupt.options.MIN_PATIENCE_S", 0.5)
+    monkeypatch.setattr("straybit.disrupt.options.PATIENCE_FACTOR", 0)
+    monkeypatch.chdir(tmp_path)
+    ledger = tmp_path / "ledger"
+    ledger.touch()
+
+    def run(*options, state="cat ledger", **environment):
+        arguments = ["--through", "BANK_URL", "--budget", "60s", "--out", "out", *options]
+        arguments += ["--state", f"bank={state}"] if state else []
+        environment["BANK_URL"] = "http://{}:{}".format(*server.server_address)
+        done = CliRunner().invoke(
+            command,
+            [*arguments, "--", sys.executable, "-SIc", CLIENT],
+            env=environment,
+            catch_exceptions=False,
+        )
+        file = tmp_path / "out" / "disruptions.json"
+        done.report = json.loads(file.read_text()) if file.exists() else None
+        return done
+
+    with ThreadingHTTPServer(("127.0.0.1", 0), Bank) as server:
+        server.ledger = ledger
+        thread = threading.Thread(target=server.serve_forever, args=(0.01,))
+        thread.start()
+        yield run
+        server.shutdown()
+        thread.join()
+
+
+def verdicts(done):
+    return {one["fault"]: one["verdict"] for one in done.report["disruptions"]}
+
+
+def test_a_retry_without_a_key_is_a_finding_with_all_its_files(disrupt, tmp_path):
+    done = disrupt("--only", "lost", TRIES="2")
+
+    assert done.exit_code == 1
+    assert verdicts(done) == {"reply lost": "duplicated", "request lost": "survived"}
+    assert done.stdout.startswith("An order can happen twice. 1 of 2 disruptions did no harm;")
+    assert "2 new lines instead of 1" in done.stdout
+    assert "idempotency key" in done.stdout
+    finding = done.report["disruptions"][0]
+    assert (finding["caller"], finding["callee"]) == ("test", "bank")
+    assert finding["message"] == "POST /charges"
+    assert finding["recovered_s"] >= 0
+    assert "fault: reply lost" in [event["what"] for event in finding["timeline"]]
+    assert {one["reason"] for one in done.report["untried"]} == {"--only or --repeat left it out"}
+
+    out = tmp_path / "out"
+    assert ET.parse(out / "junit.xml").find(".//failure") is not None
+    assert len(json.loads((out / "result.json").read_text())["trials"][0]["receipts"]) == 2
+    files = {name: (out / name).read_bytes() for name in ALL_FILES}
+    (out / "report.html").unlink()
+    rewrite(out)
+    assert {name: (out / name).read_bytes() for name in ALL_FILES} == files
+    assert b"Messages and faults" in files["report.html"]
+
+
+@pytest.mark.slow
+def test_a_finding_can_be_repeated_and_only_fails_if_the_baseline_lacks_it(disrupt, tmp_path):
+    first = disrupt("--only", "reply lost", "--json", TRIES="2")
+    (tmp_path / "known.json").write_text(first.stdout)
+    words = first.report["disruptions"][0]["repeat"].split()
+
+    again = disrupt(*words[2:4], "--baseline", "known.json", TRIES="2")
+    other = disrupt("--only", "503 after", "--baseline", "known.json", TRIES="2")
+
+    assert (again.exit_code, verdicts(again)) == (0, {"reply lost": "duplicated"})
+    assert other.exit_code == 1
+    assert "Not in the baseline: test -> bank POST /charges, 503 after" in other.stderr
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("environment", "fault", "verdict"),
+    [
+        ({"TRIES": "2", "PATHS": "/once"}, "reply lost", "survived"),
+        ({"IGNORES": "yes"}, "503 before", "lost"),
+        ({"IGNORES": "yes", "PATHS": "/debit /credit"}, "debit 429", "partial"),
+        ({"IGNORES": "yes", "PATHS": "/charges /charges"}, "last 429", "partial"),
+        ({"TRIES": "2"}, "reply cut", "survived"),
+        ({}, "request lost", "failed"),
+        ({}, "down", "failed"),
+        ({}, "reply late", "survived"),
+        ({"PATHS": "/once"}, "reply lost", "survived"),
+        ({}, "reply lost", "unclear"),
+        ({"ID": "PID"}, "reply lost", "unclear"),
+    ],
+    ids=[
+        "a retry with a key",
+        "an ignored error",
+        "one of two writes ignored",
+        "the last of two writes",
+        "a client that only reads the status",
+        "an error and no work",
+        "an outage",
+        "a late reply",
+        "safe to repeat",
+        "unsafe to repeat",
+        "cannot be repeated",
+    ],
+)
+def test_the_verdict_comes_from_the_state(disrupt, environment, fault, verdict):
+    done = disrupt("--only", fault, **environment)
+
+    assert list(verdicts(done).values()) == [verdict]
+    assert done.exit_code == {"lost": 1, "partial": 1, "unclear": 2}.get(verdict, 0)
+
+
+@pytest.mark.slow
+def test_a_test_that_needs_its_reset_is_judged_too(disrupt):
+    """The bank ignores the same order in a second run."""
+    options = ["--reset", "bank=: >ledger", "--only", "before"]
+    done = disrupt(*options, PATHS="/once", ID="FIXED", FIXED="7", IGNORES="yes")
+
+    assert verdicts(done) == {"503 before": "lost", "429 before": "lost"}
+
+
+@pytest.mark.slow
+def test_a_control_finds_nothing_in_a_defective_client(disrupt):
+    done = disrupt("--control", TRIES="2")
+
+    assert done.exit_code == 0
+    assert list(verdicts(done).values()) == ["survived"] * 8
+
+
+@pytest.mark.slow
+def test_the_time_limit_names_what_was_not_tried(disrupt):
+    began = time.monotonic()
+    done = disrupt("--time", "10ms", PATHS="/once")
+
+    assert len(done.report["disruptions"]) == 1
+    assert not done.report["finished"]
+    assert "Not tried, because the time limit was reached" in done.stdout
+    assert time.monotonic() - began < 60
+
+
+@pytest.mark.parametrize(
+    ("state", "message"),
+    [
+        ("", "There is no `state`. Add a command"),
+        ("echo the same", "The test changes nothing that `state` prints."),
+        ("echo x >>ticks; wc -l <ticks", "The state of bank never settles"),
+        ("cat nowhere", "--state bank exited with 1: cat: nowhere"),
+    ],
+)
+def test_a_state_that_cannot_give_an_answer_is_refused_in_one_line(disrupt, state, message):
+    done = disrupt(state=state)
+
+    assert done.exit_code == 2
+    assert message in done.stderr.splitlines()[-1]
+    assert done.report is None
