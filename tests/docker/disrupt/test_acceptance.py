@@ -1,0 +1,126 @@
+"""`straybit disrupt` on the applications in app/, whose defects are known by construction."""
+
+import subprocess
+from dataclasses import dataclass
+from pathlib import Path
+
+import pytest
+
+pytestmark = [pytest.mark.docker, pytest.mark.proof, pytest.mark.timeout(3600)]
+
+APP = Path(__file__).with_name("app")
+BUILD = Path(__file__).parents[2] / "applications" / "build"
+
+BANK = ("--state", "bank=cat /ledger")
+INVOICES = ("--state", "db=psql -U postgres -Atc 'TABLE invoice'")
+NO_INVOICES = ("--reset", "db=psql -U postgres -qc 'DELETE FROM invoice'")
+SALES = ("--state", "redis=sh -c 'redis-cli get revenue; redis-cli lrange sales 0 -1'")
+ACCOUNTS = ("--state", "db=psql -U postgres -Atc 'TABLE account ORDER BY name'")
+OPENING_BALANCES = ("--reset", "db=psql -U postgres -qc 'UPDATE account SET cents = 500000'")
+LEDGER = ("--state", "web=cat /ledger")
+EMPTY_LEDGER = ("--reset", "web=truncate --size 0 /ledger")
+
+# Half of the applications have no reset.
+OPTIONS = {
+    "charge": BANK,
+    "charge-audited": BANK,
+    "count": SALES,
+    "commit": INVOICES,
+    "transfer": ACCOUNTS + OPENING_BALANCES,
+    "fetch": LEDGER + EMPTY_LEDGER,
+    "queue": INVOICES + NO_INVOICES,
+    "queue-patient": INVOICES + NO_INVOICES,
+    "rabbitmq": INVOICES + NO_INVOICES,
+    "grpc": BANK,
+}
+
+
+@dataclass(frozen=True)
+class Defect:
+    """A finding that an application must get."""
+
+    caller: str
+    callee: str
+    fault: str
+    verdict: str
+
+
+DEFECTS = {
+    "charge": Defect("web", "bank", "reply lost", "duplicated"),
+    "count": Defect("web", "redis", "reply lost", "duplicated"),
+    "commit": Defect("web", "db", "reply lost", "duplicated"),
+    "transfer": Defect("web", "db", "reply lost", "partial"),
+    "fetch": Defect("web", "catalogue", "reply cut", "wrong"),
+    "queue": Defect("worker", "redis", "reply lost", "lost"),
+    "rabbitmq": Defect("worker", "db", "request lost", "lost"),
+    "grpc": Defect("web", "bank", "reply lost", "duplicated"),
+}
+
+# RabbitMQ alone can take longer than the default budget to start after a kill.
+TWIN_OPTIONS = ("--budget", "60s", "--time", "20m")
+MIN_CONTROL_RUNS = 100
+
+
+@pytest.fixture(scope="module")
+def images(docker_engine):
+    subprocess.run([BUILD, "../docker/disrupt/app"], check=True)
+
+
+@pytest.fixture
+def start_case(images, start_application):
+    def start(case, *, fixed):
+        variables = {"CASE": case, "COMPOSE_PROFILES": case, "FIXED": "yes" if fixed else "no"}
+        return start_application(APP, **variables)
+
+    return start
+
+
+@pytest.mark.parametrize("case", DEFECTS)
+def test_the_defect_is_found(start_case, case):
+    """The whole plan finds the planted defect, and the application works afterwards."""
+    application = start_case(case, fixed=False)
+
+    answer = application.disrupt(*OPTIONS[case], "--time", "20m")
+
+    findings = {
+        Defect(finding["caller"], finding["callee"], finding["fault"], finding["verdict"])
+        for finding in answer.findings
+    }
+    assert DEFECTS[case] in findings
+    assert application.takes_orders()
+
+
+@pytest.mark.parametrize("case", [*DEFECTS, "charge-audited"])
+def test_the_fixed_twin_has_no_finding(start_case, case):
+    """A correct application gets no finding, three times in a row."""
+    application = start_case(case, fixed=True)
+
+    for _ in range(3):
+        answer = application.disrupt(*OPTIONS[case], *TWIN_OPTIONS)
+        assert answer.findings == []
+        assert "survived" in answer.verdicts
+
+
+@pytest.mark.parametrize(("budget", "verdict"), [("5s", "slow"), ("15s", "survived")])
+def test_late_work_is_not_lost(start_case, budget, verdict):
+    """A worker that pauses for 10 s after an error is slow, unless the budget allows for that."""
+    application = start_case("queue-patient", fixed=True)
+
+    only = ["--only", "worker lost", "--only", "worker cut"]
+    answer = application.disrupt(*OPTIONS["queue-patient"], *only, "--budget", budget)
+
+    assert verdict in answer.verdicts
+    assert answer.verdicts <= {verdict, "survived"}
+
+
+def test_control_runs_have_no_finding(start_case):
+    """Without faults, even the defective applications get no finding in 100 runs."""
+    runs = 0
+    for case in DEFECTS:
+        application = start_case(case, fixed=False)
+        answer = application.disrupt(*OPTIONS[case], "--control", "--budget", "15s")
+        application.compose("stop", "--timeout", "1")
+        assert answer.findings == [], case
+        runs += len(answer.disruptions)
+
+    assert runs >= MIN_CONTROL_RUNS
