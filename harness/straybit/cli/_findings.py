@@ -26,7 +26,7 @@ from straybit.quoting.patterns import MASK
 from straybit.report.facts import replay_command
 from straybit.report.write import load_result
 
-REPEATABLE_COMMANDS = ("replay", "run", "demo", "check", "follow")
+REPEATABLE_COMMANDS = ("replay", "run", "demo", "check", "follow", "disrupt")
 """The commands of straybit that a journal may name for repeating a trial."""
 _REPEAT = "repeat"
 """Folders of repeated trials have this name, or start with it."""

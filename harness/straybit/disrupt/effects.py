@@ -52,7 +52,7 @@ class Effect:
     strays: tuple[str, ...] = ()
 
     def __str__(self) -> str:
-        return "; ".join((*self.differences, *self.strays)[:MAX_DIFFERENCES])
+        return "; ".join((*self.differences, *self.strays)[:MAX_DIFFERENCES]) or "no difference"
 
 
 @dataclass(frozen=True)

@@ -7,6 +7,7 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Callable, Iterator, Sequence
 
 from straybit.disrupt.baseline import IDLE_S, QUIET_S, OrderRecorder, UsualOrder
@@ -19,6 +20,7 @@ from straybit.disrupt.options import DisruptOptions
 from straybit.disrupt.planner import describe_gaps, plan_faults
 from straybit.disrupt.proposal import propose_state
 from straybit.disrupt.recorder import DisruptRecorder
+from straybit.disrupt.recovery import STEADY_RUNS
 from straybit.disrupt.results import describe_plan
 from straybit.disrupt.text import describe_call
 from straybit.experiment.command import SLOWDOWN_FACTOR
@@ -54,6 +56,8 @@ def explore(
     ]
     recorder.begin(plan, chosen, [*describe_gaps(usual), *gaps])
 
+    minutes = math.ceil(len(chosen) * _estimate_s(usual, options) / 60)
+    say(f"Trying {len(chosen)} of {len(plan)} disruptions. That takes {minutes} min or more.")
     driver.network.late_s = usual.settle_s
     driver.runner.limit_s = SLOWDOWN_FACTOR * usual.max_took_s + LATE_S + options.patience_s
 
@@ -75,6 +79,11 @@ def explore(
     limits = ExperimentLimits(time_s=options.time_s)
     run_experiment(driver, probes, judge, limits=limits, on_result=accept)
     recorder.finish()
+
+
+def _estimate_s(usual: UsualOrder, options: DisruptOptions) -> float:
+    """Return how long a disruption without a finding takes: its runs, and some waiting."""
+    return (STEADY_RUNS + 1) * usual.max_took_s + usual.settle_s + options.budget_s / 2
 
 
 def _choose(plan: Sequence[PlannedFault], options: DisruptOptions) -> list[PlannedFault]:

@@ -102,7 +102,9 @@ def toxic_for(
     `receiver_links` are all links of the call's receiver.
     """
     messages = call.replies if fault.hits_reply or not call.requests else call.requests
-    message = _main(messages)
+    # Once a gRPC client has the headers of a reply, it no longer retries the call.
+    is_whole_reply = fault.hits_reply and fault is not CallFault.REPLY_CUT
+    message = messages[0] if is_whole_reply and messages[0].wire == "http2" else _main(messages)
     attributes: dict[str, Any]
     match fault:
         case CallFault.REPLY_LOST | CallFault.REQUEST_LOST:

@@ -64,7 +64,13 @@ class DisruptNetwork:
         toxic = fault.toxic
         attributes = {**toxic.attributes, "control": self._control}
         stream = STREAMS[toxic.direction]
-        self._server.add_toxic(fault.link, toxic.kind, attributes, stream=stream, name=self._name)
+        try:
+            self._server.add_toxic(
+                fault.link, toxic.kind, attributes, stream=stream, name=self._name
+            )
+        except ProxyError as error:  # if the proxy has ended, the next call raises it again
+            fault.miss = f"the proxy refused it ({error})"
+            return
         self._fault = fault
         pool = ThreadPoolExecutor(1, "straybit-disruption")
         self._watcher = pool.submit(self._watch, fault)

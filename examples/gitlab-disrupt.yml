@@ -1,0 +1,15 @@
+# Fails when an order can newly happen twice or get lost. Add this job to .gitlab-ci.yml; it needs a runner with a shell and Docker.
+# Write the baseline once: straybit disrupt --json -- npm run e2e > disruptions.json
+disrupt:
+  tags: [shell]
+  timeout: 30 minutes
+  script:
+    - python3 -m venv .venv && .venv/bin/pip install straybit
+    - docker compose up --wait
+    - .venv/bin/straybit disrupt --baseline disruptions.json --time 20m -- npm run e2e
+  after_script:
+    - docker compose down --volumes
+  artifacts:
+    when: always
+    paths: [straybit-out]
+    reports: {junit: straybit-out/disrupt/junit.xml}
