@@ -260,7 +260,7 @@ def test_a_stopped_application_is_stopped_again_and_can_be_started(application):
     """
     env = application("plain")
     compose("stop", env=env)
-    assert "does not pass without a flip" in refusal(env, test=["false"])
+    assert "does not pass without a fault" in refusal(env, test=["false"])
     assert "running" not in {state for _, state, *_ in containers(env)}
     compose("up", "--no-recreate", "--wait", env=env)
     subprocess.run(ORDER, cwd=APPLICATION, env=env, check=True)

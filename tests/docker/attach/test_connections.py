@@ -52,7 +52,7 @@ def test_a_test_that_fails_anyway_disturbs_nothing(app):
     app.up()
     before = app.starts()
     _, errors = app.straybit("follow", "--", "false", code=2)
-    assert "The test does not pass without a flip" in errors
+    assert "The test does not pass without a fault" in errors
     assert (app.starts(), app.answers()) == (before, True)
 
 

@@ -226,7 +226,7 @@ def test_wrong_arguments_are_reported_in_one_line(tmp_path, arguments, message):
 @pytest.mark.parametrize(
     ("options", "script", "message"),
     [
-        ([], "raise SystemExit('broken')", "The test does not pass without a flip"),
+        ([], "raise SystemExit('broken')", "The test does not pass without a fault"),
         ([], "def fail_with_error(): {}[404]\nfail_with_error()", "KeyError: 404"),
         ([], "raise SystemExit('error \\x1b]0;title')", r"error \x1b]0;title"),
         ([], "", "No message passed through a proxy"),

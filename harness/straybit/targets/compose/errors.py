@@ -14,5 +14,5 @@ class FailingTestError(TargetError):
     """Raised when the test fails without a fault."""
 
     def __init__(self, failure: str, advice: str = "Make it pass every time.") -> None:
-        super().__init__(f"The test does not pass without a flip: {failure}. {advice}")
+        super().__init__(f"The test does not pass without a fault: {failure}. {advice}")
         self.failure = failure
