@@ -52,7 +52,7 @@ DEFECTS = {
     "transfer": Defect("web", "db", "reply lost", "partial"),
     "fetch": Defect("web", "catalogue", "reply cut", "wrong"),
     "queue": Defect("worker", "redis", "reply lost", "lost"),
-    "rabbitmq": Defect("worker", "db", "request lost", "lost"),
+    "rabbitmq": Defect("worker", "broker", "reply lost", "lost"),
     "grpc": Defect("web", "bank", "reply lost", "duplicated"),
 }
 
