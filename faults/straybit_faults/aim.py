@@ -16,9 +16,15 @@ def places_of(content: bytes, data: bytes) -> Iterator[int]:
     Parts of a longer number are skipped: `9.99` is not in `19.99`.
     Letters before and after it do not matter: they may belong to other messages.
     """
-    before = rb"(?<!\d)(?<!\d\.)" if content[:1].isdigit() else b""
-    after = rb"(?!\.?\d)" if content[-1:].isdigit() else b""
-    yield from (found.start() for found in re.finditer(before + re.escape(content) + after, data))
+    if content not in data:
+        return
+    # A pattern that begins with the content is searched for many times faster.
+    pattern = re.escape(content)
+    if content[:1].isdigit():
+        pattern += rb"(?<!\d%s)(?<!\d\.%s)" % (pattern, pattern)
+    if content[-1:].isdigit():
+        pattern += rb"(?!\.?\d)"
+    yield from (found.start() for found in re.finditer(pattern, data))
 
 
 def keep_beginning(content: bytes, data: bytes) -> bytes:

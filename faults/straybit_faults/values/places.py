@@ -7,6 +7,7 @@ from bisect import bisect_right
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from decimal import Decimal
+from functools import lru_cache
 from typing import NamedTuple
 from zlib import crc32
 
@@ -26,6 +27,8 @@ MAX_FLOAT_ERROR = Decimal("0.001")
 """A number is still the same after it was rounded to a float of 32 bits, unless cents change."""
 PART_BYTES = 16
 """Size of the part of a long value at which a flip can be aimed."""
+MAX_INDEXED_TEXTS = 64
+"""Number of texts whose words are remembered, since each is searched for many values."""
 
 _WORD = re.compile(r"\w+(?:[.,-]\w+)*")
 _DECIMAL_IN_TEXT = re.compile(r"(?<![\d.])(?:(?<!\w)-)?\d+[.,]\d+(?!\.?\d)", re.ASCII)
@@ -89,7 +92,7 @@ def _matches_in_text(data: bytes, leaf: Leaf, spans: Sequence[tuple[int, int]]) 
     if not spans:
         return
     raw = leaf.bytes_in(data)
-    word_ends = [word.end() for word in _WORD.finditer(leaf.text)]
+    word_ends = _word_ends(leaf.text)
     for start, stop in spans:
         yield Match(_narrow(raw, leaf, start, stop), leaf, bisect_right(word_ends, start))
 
@@ -124,10 +127,22 @@ def _find_words(text: str, value: str, number: Decimal | None) -> Iterator[tuple
         return
     if str(int(abs(number)))[-3:] not in text:
         return
+    yield from _numbers_in(text).get(number, ())
+
+
+@lru_cache(maxsize=MAX_INDEXED_TEXTS)
+def _numbers_in(text: str) -> dict[Decimal | None, list[tuple[int, int]]]:
+    """Return the places of each number in a text."""
+    spans = defaultdict(list)
     for pattern in (GROUPED_NUMBER, _DECIMAL_IN_TEXT, _INTEGER_IN_TEXT):
         for match in pattern.finditer(text):
-            if to_decimal(match[0]) == number:
-                yield match.span()
+            spans[to_decimal(match[0])].append(match.span())
+    return spans
+
+
+@lru_cache(maxsize=MAX_INDEXED_TEXTS)
+def _word_ends(text: str) -> list[int]:
+    return [word.end() for word in _WORD.finditer(text)]
 
 
 def narrow(data: bytes, leaf: Leaf, start: int, stop: int) -> Leaf:

@@ -31,6 +31,8 @@ MAX_EMPTY_REPLY = 8
 _POPS = re.compile(r"b?[lr]pop|b?l?mpop|b?rpoplpush|b?lmove|b?zpopm..|xreadgroup", re.IGNORECASE)
 _PUSHED_KINDS = frozenset({"deliver", "get_ok", "delivery", "push"})
 _PREPARING_KINDS = frozenset({"parse", "describe", "sync", "flush", "close", "prepare"})
+_DECLARING_KINDS = frozenset({"method", "declare", "bind", "consume"})
+"""What AMQP clients send before they publish or consume."""
 _BRACKETS = frozenset(
     {"BEGIN", "START", "MULTI", "EXEC", "WATCH", "UNWATCH", "SAVEPOINT", "RELEASE", "ROLLBACK"}
     | {"DEALLOCATE", "DISCARD", "RESET", "PING"}
@@ -141,7 +143,8 @@ def find_hit(calls: Sequence[CapturedCall], receipt: Receipt) -> CapturedCall | 
 def _connections(run: Iterable[CapturedMessage]) -> Iterable[list[CapturedMessage]]:
     connections = defaultdict(list)
     for message in run:
-        if not is_setup(message):
+        is_declaration = message.wire == "amqp" and message.kind in _DECLARING_KINDS
+        if not is_setup(message) and not is_declaration:
             connections[message.link, message.connection].append(message)
     return connections.values()
 

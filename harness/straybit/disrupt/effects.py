@@ -202,7 +202,7 @@ class EffectModel:
     def _describe(self, measure: Measure, found: Decimal, expected: Decimal) -> str:
         lines = self._describe_shape(measure.shape)
         if measure.position is not None:
-            return f"{lines}: a number changed by {found:f} instead of {expected:f}"
+            return f"a change of {found:f} instead of {expected:f}, in the line that was {lines}"
         verb = "new" if expected > 0 else "removed"
         count = found if expected > 0 else -found
         noun = "line" if count == 1 else "lines"

@@ -97,6 +97,8 @@ def describe_recovery(report: DisruptReport) -> str:
     if not measured:
         return ""
     slowest = max(measured, key=lambda one: one.recovered_s or 0.0)
+    if not slowest.recovered_s:
+        return f"The application recovered at once; the budget is {report.budget_s:g} s."
     return (
         f"The longest recovery took at most {slowest.recovered_s:.1f} s "
         f"({describe_call(slowest)}); the budget is {report.budget_s:g} s."

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import time
 from collections import Counter
 from collections.abc import Sequence
@@ -33,6 +34,8 @@ PENDING_FACTOR = 3
 """While a queue or its consumer holds the test's data, the wait is this many times as long."""
 MAX_LATE_STEPS = 6
 CHECKS_PER_WAIT = 10
+MIN_DELAY_S = 0.3
+"""A message that comes this long after the test is late work, also if its kind came before."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -142,7 +145,8 @@ def _await_usual_work(driver: FollowDriver, watch: _Watch, first: _Watch, late_s
     expected = requests | Counter(set(map(kind_of, steps)))
     limit_s = steps[-1].at - steps[0].at + late_s
     for _ in range(CHECKS_PER_WAIT):
-        if expected <= Counter(map(kind_of, watch.with_data)):
+        has_all_steps = expected <= Counter(map(kind_of, watch.with_data))
+        if has_all_steps and first.background_kinds <= watch.background_kinds:
             break
         watch.extend(driver, limit_s / CHECKS_PER_WAIT)
 
@@ -158,6 +162,13 @@ class _Watch:
     @property
     def kinds(self) -> set[Kind]:
         return set(map(kind_of, self.with_data))
+
+    @property
+    def background_kinds(self) -> set[Kind]:
+        """The kinds of messages with data that came after the test's last message."""
+        test_times = (sent.at for sent in self.run.messages if TEST in ends_of(sent))
+        test_end = max(test_times, default=math.inf)
+        return {kind_of(sent) for sent in self.with_data if sent.at > test_end + MIN_DELAY_S}
 
     def count_in_states(self) -> int:
         """Count the places of the test's values in the states."""

@@ -175,8 +175,8 @@ def _candidates(
                 yield _Candidate(text, message, leaf)
             elif index < len(earlier.get(spot, ())):
                 varying = VaryingValue.at(leaf.name.removesuffix(_KOMBU_WRAPPER), *spot, index)
-                before = value_in_run(varying, runs[-2].messages)
-                if isinstance(text, Excerpt) and text == before:  # uploads of the same size
+                is_upload = isinstance(text, Excerpt)
+                if is_upload and text == value_in_run(varying, runs[-2].messages):  # the same size
                     varying = VaryingValue.at(text, *spot, index)
                 yield _Candidate(varying, message, leaf)
 

@@ -12,6 +12,7 @@ import struct
 from collections.abc import Callable, Iterator
 from contextlib import suppress
 from decimal import Decimal, InvalidOperation
+from functools import lru_cache
 from urllib.parse import quote, quote_plus, unquote_plus
 
 import msgspec
@@ -28,6 +29,8 @@ EXCERPT_BYTES = PART_BYTES
 """Number of bytes by which a long value is recognised."""
 RECORDED_BYTES = 32_768
 """Number of bytes of a long value that are certainly recorded."""
+
+MAX_REMEMBERED_VALUES = 256
 
 MIN_BINARY_INTEGER = 256
 """Smaller integers are not searched for in binary form: too many bytes look like them."""
@@ -95,6 +98,11 @@ def spellings_of(value: str) -> Iterator[Spelling]:
                 yield Spelling(name, data, _reader(order + code, 0 if is_float else places, places))
 
 
+@lru_cache(maxsize=MAX_REMEMBERED_VALUES)
+def _known_spellings(value: str) -> tuple[Spelling, ...]:
+    return tuple(spellings_of(value))
+
+
 def _from_url(data: bytes) -> str:
     return unquote_plus(data.decode())
 
@@ -113,24 +121,28 @@ def find_value(value: str, data: bytes) -> Iterator[tuple[int, Spelling]]:
         changed = Spelling("text", value.data, lambda _: "a changed byte")
         yield from ((at, changed) for at in places_of(value.data, data))
         return
-    for spelling in spellings_of(value):
+    for spelling in _known_spellings(value):
         if spelling.name.startswith("text"):
             yield from ((at, spelling) for at in places_of(spelling.data, data))
         elif spelling.data in data:
             yield data.find(spelling.data), spelling
-    yield from _in_base64(value.encode(), data)
+    for spelling in _in_base64(value.encode()):
+        if spelling.data in data:
+            yield data.find(spelling.data), spelling
 
 
-def _in_base64(text: bytes, data: bytes) -> Iterator[tuple[int, Spelling]]:
-    """Find a text in base64.
+@lru_cache(maxsize=MAX_REMEMBERED_VALUES)
+def _in_base64(text: bytes) -> tuple[Spelling, ...]:
+    """Return the ways to write a text in base64.
 
-    Three bytes become four characters, so it may be written in three ways.
+    Three bytes become four characters, so there are three.
     """
+    spellings = []
     for shift in range(3):
         coded = base64.b64encode(bytes(shift) + text + bytes(-(shift + len(text)) % 3))
         first = -(-8 * shift // 6)  # characters that depend on the text alone
         own = coded[first : 8 * (shift + len(text)) // 6]
-        if len(own) < 5 or own not in data:
+        if len(own) < 5:
             continue
 
         def read(
@@ -139,7 +151,8 @@ def _in_base64(text: bytes, data: bytes) -> Iterator[tuple[int, Spelling]]:
             whole = coded[:first] + changed + coded[first + len(changed) :]
             return base64.b64decode(whole, validate=True)[shift : shift + len(text)].decode()
 
-        yield data.find(own), Spelling("base64", own, read)
+        spellings.append(Spelling("base64", own, read))
+    return tuple(spellings)
 
 
 def plausible_flips(value: str, spelling: Spelling) -> list[tuple[int, str]]:

@@ -80,7 +80,7 @@ def test_orders_are_counted_in_rows_and_in_sums(order, count, extent, later_orde
 def test_half_of_a_transfer_is_a_part():
     effect = effect_of(transfer, lambda books, _: books.add("account|1|", -1999))
     assert effect.extent is Extent.PART
-    assert "changed by 0 instead of 1999" in str(effect)
+    assert "a change of 0 instead of 1999" in str(effect)
 
 
 def test_a_doubled_counter_is_found_beside_a_list_of_numbers():

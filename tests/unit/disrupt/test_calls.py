@@ -1,0 +1,99 @@
+"""Which calls a run has, and the message at which each fault is aimed."""
+
+from straybit.capture.messages import CapturedMessage
+from straybit.disrupt.calls import BackgroundTraffic, calls_in
+from straybit.disrupt.faults import CallFault, faults_for, toxic_for
+from straybit_faults.wire import Direction
+
+
+def conversation(wire, *lines):
+    """Each line is `> KINDS: IDENTITY` or `< KINDS: IDENTITY`, and may end in `= DATA`."""
+    messages = []
+    for line in lines:
+        kinds, _, rest = line[2:].partition(": ")
+        identity, _, data = rest.partition(" = ")
+        for kind in kinds.split():
+            message = CapturedMessage(
+                link="app:server",
+                wire=wire,
+                connection=0,
+                direction=Direction.UP if line[0] == ">" else Direction.DOWN,
+                kind=kind,
+                identity=identity,
+                data=data.encode() or b"-",
+                fields=(),
+                at=len(messages),
+                turn=len(messages),
+            )
+            messages.append(message)
+    return messages
+
+
+def query(text):
+    return f"> query: {text}", f"< command_complete ready_for_query: {text}"
+
+
+def names(run, idle=()):
+    return [call.key[1:] for call in calls_in(run, BackgroundTraffic(idle))]
+
+
+def test_a_commit_is_named_after_its_write_and_that_of_a_read_is_left_out():
+    statements = ["BEGIN", "SELECT ... FROM user", "COMMIT", "BEGIN", "UPDATE stock", "COMMIT"]
+    run = conversation("postgres", *(line for text in statements for line in query(text)))
+
+    assert names(run) == [
+        ("SELECT ... FROM user", "", False),
+        ("UPDATE stock", "", False),
+        ("COMMIT", "UPDATE stock", False),
+    ]
+    [*_, commit] = calls_in(run, BackgroundTraffic(()))
+    assert toxic_for(CallFault.REPLY_LOST, commit, run, ()).attributes["ordinal"] == 1
+
+
+def test_the_reply_that_is_lost_is_that_to_the_execution_of_a_prepared_statement():
+    run = conversation(
+        "postgres",
+        "> parse describe sync: INSERT INTO invoice",
+        "< parse_complete ready_for_query: INSERT INTO invoice",
+        "> bind execute sync: INSERT INTO invoice",
+        "< bind_complete command_complete ready_for_query: INSERT INTO invoice",
+    )
+    [call] = calls_in(run, BackgroundTraffic(()))
+
+    toxic = toxic_for(CallFault.REPLY_LOST, call, run, ())
+    assert (toxic.direction, toxic.attributes["message"]) == (Direction.DOWN, "command_complete")
+
+
+def test_only_the_poll_that_brings_a_job_is_disrupted():
+    empty = ("> command: BRPOP jobs", "< reply: BRPOP jobs = *-1")
+    run = conversation("resp", *empty, empty[0], "< reply: BRPOP jobs = a job for 19.99", *empty)
+    [call] = calls_in(run, BackgroundTraffic(()))
+
+    aim = toxic_for(CallFault.REPLY_LOST, call, run, ()).attributes
+    assert (aim["ordinal"], aim["min_size"]) == (0, 9)
+    assert CallFault.REQUEST_LOST not in faults_for(call, may_kill=True)
+
+
+def test_health_checks_and_heartbeats_are_left_out():
+    def request(name):
+        return f"> request: {name}", f"< reply: {name}"
+
+    idle = conversation("http1", *request("POST /beat"))
+    lines = [*request("GET /healthz"), *request("POST /beat"), *request("POST /orders")]
+
+    assert names(conversation("http1", *lines), idle) == [("POST /orders", "", False)]
+
+
+def test_a_publication_is_one_call_with_its_confirmation():
+    run = conversation(
+        "amqp",
+        "> method: method",
+        "< method: method",
+        "> publish header body: publish shop orders",
+        "< ack: ack",
+        "< deliver header body: deliver shop orders",
+    )
+    publication, delivery = calls_in(run, BackgroundTraffic(()))
+
+    assert [reply.kind for reply in publication.replies] == ["ack"]
+    assert toxic_for(CallFault.KILLED, delivery, run, ()).attributes["message"] == "body"
