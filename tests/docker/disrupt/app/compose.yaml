@@ -46,4 +46,4 @@ services:
     image: straybit-application-rabbitmq
     profiles: [rabbitmq]
     init: true
-    healthcheck: {test: [CMD, bash, -c, "</dev/tcp/127.0.0.1/5672"], interval: 3s, retries: 60}
+    healthcheck: {test: [CMD, bash, -c, "</dev/tcp/127.0.0.1/5672"], interval: 3s, retries: 200}
