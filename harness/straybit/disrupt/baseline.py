@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import operator
 import time
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
 from functools import reduce
 
@@ -54,7 +54,11 @@ class UsualOrder:
 class OrderRecorder:
     """Runs the test without a fault. Methods raise FailingTestError and DisruptError."""
 
-    def __init__(self, driver: DisruptDriver, *, idle_s: float, quiet_s: float) -> None:
+    def __init__(
+        self, driver: DisruptDriver, say: Callable[[str], None], *, idle_s: float, quiet_s: float
+    ) -> None:
+        self._say = say
+        self._count = 0
         self._driver = driver
         self._idle_s = idle_s
         self._quiet_s = quiet_s
@@ -70,7 +74,7 @@ class OrderRecorder:
         if driver.services is not None:
             driver.services.forget_finished()
 
-        run = _passing(driver.order(resets=True))
+        run = _passing(self._order(resets=True))
         changed_at = run.ended
         previous = run
         looks = []
@@ -126,8 +130,13 @@ class OrderRecorder:
             is_repeatable=_is_repeatable(third, calls, has_reset=has_reset),
         )
 
+    def _order(self, *, resets: bool) -> MoveResult:
+        self._count += 1
+        self._say(f"Run {self._count} without a fault.")
+        return self._driver.order(resets=resets)
+
     def _settled_run(self, *, resets: bool) -> MoveResult:
-        run = self._driver.order(resets=resets)
+        run = self._order(resets=resets)
         moves = [run, self._driver.look()]
         while moves[-1].at < run.ended + self._settle_s:
             moves.append(self._driver.look())

@@ -28,20 +28,22 @@ from straybit_faults.wire import Direction
 MAX_EMPTY_REPLY = 8
 """Size in bytes of the longest reply with which Redis says that a queue is empty."""
 
-_POPS = re.compile(r"b?[lr]pop|b?l?mpop|b?rpoplpush|b?lmove|b?zpopm..|xreadgroup", re.IGNORECASE)
+POPS = re.compile(r"b?[lr]pop|b?l?mpop|b?rpoplpush|b?lmove|b?zpopm..|xreadgroup", re.IGNORECASE)
 _PUSHED_KINDS = frozenset({"deliver", "get_ok", "delivery", "push"})
 _PREPARING_KINDS = frozenset({"parse", "describe", "sync", "flush", "close", "prepare"})
 _DECLARING_KINDS = frozenset({"method", "declare", "bind", "consume"})
 """What AMQP clients send before they publish or consume."""
 _BRACKETS = frozenset(
     {"BEGIN", "START", "MULTI", "EXEC", "WATCH", "UNWATCH", "SAVEPOINT", "RELEASE", "ROLLBACK"}
-    | {"DEALLOCATE", "DISCARD", "RESET", "PING"}
+    | {"DEALLOCATE", "DISCARD", "RESET", "PING", "INFO", "COMMAND", "CONFIG", "TIME", "QUIT"}
+    | {"SUBSCRIBE", "UNSUBSCRIBE", "PSUBSCRIBE", "PUNSUBSCRIBE", "SCRIPT"}
 )
-"""Commands that only stand around others."""
+"""Commands that only stand around others, or that are about the server."""
 _READS = re.compile(
-    r"/[\w.]+/(?:Get|List|Find|Search|Check|Watch)|(?i:[lx]range|lindex|[lx]len|ttl)"
+    r"/[\w.]+/(?:Get|List|Find|Search|Check|Watch)"
+    r"|(?i:[lx]range|lindex|[lxh]len|p?ttl|type|[sz]card|smembers|zcount|hkeys|hvals)\b"
 )
-"""Reads that `is_lookup` does not know: gRPC methods by their names, and those of Redis' lists."""
+"""Reads that `is_lookup` does not know: gRPC methods by their names, and more of Redis."""
 _HEALTH_CHECK = re.compile(r"/(?:health\w*|ready\w*|live(?:z|ness)|ping|metrics)\b|Health/")
 
 
@@ -103,7 +105,7 @@ class BackgroundTraffic:
     def largest_empty_reply(self, reply: CapturedMessage) -> int | None:
         """Return the size of the reply to a poll that brings nothing; None if this is no poll."""
         name = general_name(reply.identity)
-        if _POPS.fullmatch(verb_of(reply)):
+        if POPS.fullmatch(verb_of(reply)):
             return MAX_EMPTY_REPLY
         if (reply.link, name) not in self._polls or _HEALTH_CHECK.search(name):
             return None
@@ -111,7 +113,7 @@ class BackgroundTraffic:
 
     def has(self, call: CapturedCall) -> bool:
         """Return whether a request is a poll, a heartbeat or a health check."""
-        is_poll = _POPS.fullmatch(verb_of(call.requests[0])) is not None
+        is_poll = POPS.fullmatch(verb_of(call.requests[0])) is not None
         return is_poll or call.key in self.keys or _HEALTH_CHECK.search(call.key.name) is not None
 
 
@@ -219,7 +221,7 @@ def _deliveries(
 ) -> Iterator[CapturedCall]:
     for _, burst in _bursts(messages):
         first = burst[0]
-        if not _is_down(first):
+        if not _is_down(first) or verb_of(first).upper() in _BRACKETS:
             continue
         if first.kind in _PUSHED_KINDS:
             key = CallKey(first.link, general_name(first.identity), is_delivery=True)

@@ -45,11 +45,15 @@ class Extent(Enum):
 
 @dataclass(frozen=True)
 class Effect:
-    """`differences` compares the state with that after one order. `strays` are unknown lines."""
+    """`differences` compares the state with that after one order. `strays` are unknown lines.
+
+    `done` has examples of the lines that are there as usual.
+    """
 
     extent: Extent
     differences: tuple[str, ...] = ()
     strays: tuple[str, ...] = ()
+    done: tuple[str, ...] = ()
 
     def __str__(self) -> str:
         return "; ".join((*self.differences, *self.strays)[:MAX_DIFFERENCES]) or "no difference"
@@ -169,7 +173,9 @@ class EffectModel:
         ratios = {measure: found / expected for measure, (found, expected) in counts.items()}
         differences = (self._describe(m, *counts[m]) for m in counts if ratios[m] != 1)
         strays = tuple(self._strays(change, measured))
-        return Effect(self._extent(ratios, has_strays=bool(strays)), tuple(differences), strays)
+        done = dict.fromkeys(self._describe_shape(m.shape) for m in counts if ratios[m] > 0)
+        extent = self._extent(ratios, has_strays=bool(strays))
+        return Effect(extent, tuple(differences), strays, tuple(done)[:MAX_DIFFERENCES])
 
     def _extent(self, ratios: Mapping[Measure, Decimal], *, has_strays: bool) -> Extent:
         off = {measure: ratio for measure, ratio in ratios.items() if ratio != 1}

@@ -29,11 +29,13 @@ from straybit.experiment.model import Probe
 from straybit.targets.compose.traffic import TEST
 
 
-def record_order(driver: DisruptDriver, options: DisruptOptions) -> UsualOrder:
+def record_order(
+    driver: DisruptDriver, options: DisruptOptions, say: Callable[[str], None]
+) -> UsualOrder:
     """Run the test without a fault. Raises FailingTestError and DisruptError."""
     # Without containers, only the command's own links are seen, and they end with it.
     idle_s = 0.0 if driver.services is None else IDLE_S
-    recorder = OrderRecorder(driver, idle_s=idle_s, quiet_s=options.wait_s or QUIET_S)
+    recorder = OrderRecorder(driver, say, idle_s=idle_s, quiet_s=options.wait_s or QUIET_S)
     if not driver.stores.hints.state:
         raise NoStateError(propose_state(recorder.first_run().messages))
     return recorder.record()
@@ -48,7 +50,11 @@ def explore(
 ) -> None:
     """Try the planned faults within the time limit. Raises DisruptError."""
     services = driver.services
-    plan = plan_faults(usual, lambda name: services is not None and services.may_restart(name))
+    plan = plan_faults(
+        usual,
+        may_kill=lambda name: services is not None and services.may_restart(name),
+        state_commands=" ".join(driver.stores.hints.state.values()),
+    )
     chosen = _choose(plan, options)
     unproxied = [] if services is None else services.proxies.unproxied_links()
     gaps = [
@@ -56,8 +62,7 @@ def explore(
     ]
     recorder.begin(plan, chosen, [*describe_gaps(usual), *gaps])
 
-    minutes = math.ceil(len(chosen) * _estimate_s(usual, options) / 60)
-    say(f"Trying {len(chosen)} of {len(plan)} disruptions. That takes {minutes} min or more.")
+    say(_announce(len(chosen), usual, options))
     driver.network.late_s = usual.settle_s
     driver.runner.limit_s = SLOWDOWN_FACTOR * usual.max_took_s + LATE_S + options.patience_s
 
@@ -81,9 +86,14 @@ def explore(
     recorder.finish()
 
 
-def _estimate_s(usual: UsualOrder, options: DisruptOptions) -> float:
-    """Return how long a disruption without a finding takes: its runs, and some waiting."""
-    return (STEADY_RUNS + 1) * usual.max_took_s + usual.settle_s + options.budget_s / 2
+def _announce(count: int, usual: UsualOrder, options: DisruptOptions) -> str:
+    """Return a line that says how long the disruptions take if there is no finding."""
+    each_s = (STEADY_RUNS + 1) * usual.max_took_s + usual.settle_s + options.budget_s / 2
+    if options.time_s is not None and options.time_s < count * each_s:
+        fitting = math.ceil(options.time_s / each_s)
+        return f"About {fitting} of the {count} disruptions fit into the time limit."
+    noun = "disruption" if count == 1 else "disruptions"
+    return f"Trying {count} {noun}. That takes {math.ceil(count * each_s / 60)} min or more."
 
 
 def _choose(plan: Sequence[PlannedFault], options: DisruptOptions) -> list[PlannedFault]:

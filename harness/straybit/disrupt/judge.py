@@ -117,6 +117,8 @@ class _Trial:
     pending_at: float | None = None
     """When the order was last seen not to be done."""
     done_at: float = 0.0
+    _due_at: float = 0.0
+    """When the order would be done if the application recovered at once."""
 
     def __post_init__(self) -> None:
         self._usual = self.judge.usual
@@ -138,6 +140,9 @@ class _Trial:
 
         received = [call for call in self._calls if call is not hit or applied.receipt.control]
         promise = self._promise_in(received, self.run)
+        self._due_at = max(applied.ended, self.run.began + self._usual.max_took_s)
+        self._due_at += self._usual.settle_s
+        self._note_if_pending(self.run)
         if not waits_first:
             yield from self._recover(Move.ORDER)
         is_stuck = not waits_first and not self._has_recovered
@@ -149,6 +154,10 @@ class _Trial:
         if is_in_doubt and not is_stuck:
             self.recovery = self._measure(applied)
             reason = "later orders failed, and left the state unclear"
+            return FaultResult(planned=self.planned, verdict=None, reason=reason)
+        if not waits_first and not is_stuck and self._may_be_late(applied, effect):
+            self.recovery = self._measure(applied)
+            reason = "the state was read too seldom to time the order"
             return FaultResult(planned=self.planned, verdict=None, reason=reason)
 
         after_repeat = None
@@ -167,7 +176,7 @@ class _Trial:
             effect=effect,
             after_repeat=after_repeat,
             waited_s=waited_s,
-            recovery=self._with_late_work(applied, effect),
+            recovery=self._with_late_work(effect),
             last_failure=self.later_runs[-1].failure,
             has_restarted=self.planned.fault is CallFault.KILLED
             or any(move.exits for move in self.moves),
@@ -216,8 +225,7 @@ class _Trial:
                 return
 
     def _account_for(self, run: MoveResult, state_before: State) -> None:
-        if self._effect_in(run.state, others=[]).extent in _MISSING:
-            self.pending_at = run.at
+        self._note_if_pending(run)
         calls = calls_in(run.messages, self._usual.background)
         if self._promise_in(calls, run) is Promise.ALL:
             self.later_orders.append(data_of(calls))
@@ -225,14 +233,27 @@ class _Trial:
         self.has_refused_order = True
         self.is_muddled |= bool(self._usual.effects.summarise(StateChange(state_before, run.state)))
 
+    def _note_if_pending(self, run: MoveResult) -> None:
+        if run.at > self._due_at and self._effect_in(run.state, others=[]).extent in _MISSING:
+            self.pending_at = run.at
+
     def _measure(self, applied: AppliedFault) -> RecoveryBounds:
         return measure_recovery([self.run, *self.later_runs], applied.ended, self._usual)
 
-    def _with_late_work(self, applied: AppliedFault, effect: Effect) -> RecoveryBounds | None:
+    def _with_late_work(self, effect: Effect) -> RecoveryBounds | None:
         if self.recovery is None or self.pending_at is None or effect.extent is not Extent.ONCE:
             return self.recovery
-        usual_end = applied.ended + self._usual.settle_s
-        return self.recovery.with_late_work(self.pending_at - usual_end, self.done_at - usual_end)
+        return self.recovery.with_late_work(
+            self.pending_at - self._due_at, self.done_at - self._due_at
+        )
+
+    def _may_be_late(self, applied: AppliedFault, effect: Effect) -> bool:
+        """Return whether the order was done at some time between two reads around the budget."""
+        if self.pending_at is None or effect.extent is not Extent.ONCE:
+            return False
+        limit = self._due_at + self.judge.budget_s
+        is_proven = self._measure(applied).at_least_s > self.judge.budget_s
+        return self.pending_at <= limit < self.done_at and not is_proven
 
     def _restored(self, result: FaultResult) -> Turns[FaultResult]:
         """Restart services if the test keeps failing."""

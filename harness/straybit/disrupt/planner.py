@@ -6,6 +6,7 @@ This module does no I/O.
 from __future__ import annotations
 
 import operator
+import re
 from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
 from functools import reduce
@@ -18,12 +19,16 @@ from straybit.targets.compose.conversation import DATABASE_WIRES, is_page_asset
 from straybit.targets.compose.traffic import TEST
 
 MAX_NAMED = 5
+_TABLE_WIRES = ("postgres", "mysql", "mongodb")
 _STORE_WIRES = (*DATABASE_WIRES, "amqp", "nats")
 
 
-def plan_faults(usual: UsualOrder, may_kill: Callable[[str], bool]) -> list[PlannedFault]:
+def plan_faults(
+    usual: UsualOrder, may_kill: Callable[[str], bool], state_commands: str
+) -> list[PlannedFault]:
     """Return the faults in the order in which they are tried.
 
+    Writes to a table that `state_commands` do not name come after the other writes.
     Databases and brokers are not killed: whether they keep their data is another question.
     """
     repeated = _repeated_writes(usual)
@@ -34,9 +39,15 @@ def plan_faults(usual: UsualOrder, may_kill: Callable[[str], bool]) -> list[Plan
         is_to_store = bool(call.requests) and call.messages[0].wire in _STORE_WIRES
         receiver = receiver_of(call)
         can_die = not is_to_store and receiver != TEST and may_kill(receiver)
+        is_aside = _writes_other_table(call, state_commands)
         for fault in faults_for(call, may_kill=can_die):
             # Few tests retry, so faults on their own requests find the least.
-            group = (not call.is_write, call.key.caller == TEST, [*CallFault].index(fault))
+            group = (
+                not call.is_write,
+                call.key.caller == TEST,
+                is_aside,
+                [*CallFault].index(fault),
+            )
             ranks[PlannedFault(call.key, fault, is_last)] = (group, not _ends_work(call))
     return sorted(ranks, key=ranks.__getitem__)
 
@@ -46,6 +57,13 @@ def _repeated_writes(usual: UsualOrder) -> Counter[CallKey]:
     counts = (Counter(call.key for call in calls if call.is_write) for calls in usual.calls)
     common = reduce(operator.and_, counts)
     return Counter({key: count for key, count in common.items() if count > 1})
+
+
+def _writes_other_table(call: CapturedCall, state_commands: str) -> bool:
+    if not call.requests or call.requests[0].wire not in _TABLE_WIRES:
+        return False
+    table = re.findall(r"\w+", call.key.after or call.key.name)[-1:]
+    return not set(table) <= set(re.findall(r"\w+", state_commands))
 
 
 def _ends_work(call: CapturedCall) -> bool:

@@ -12,6 +12,7 @@ from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator, Sequence
 
 from straybit.capture.messages import CapturedMessage
+from straybit.disrupt.calls import POPS
 from straybit.targets.compose.conversation import general_name, target_of, verb_of
 from straybit.targets.compose.traffic import link_ends
 from straybit_faults.wire import Direction
@@ -34,7 +35,9 @@ def propose_state(run: Iterable[CapturedMessage]) -> dict[str, str]:
     """Return a command for each database, which runs in a container of its official image."""
     requests = defaultdict(list)
     for message in run:
-        if message.direction is Direction.UP and not _PASSING.search(target_of(message)):
+        # A consumer may have asked for its job before the run began.
+        is_wanted = message.direction is Direction.UP or POPS.fullmatch(verb_of(message))
+        if is_wanted and not _PASSING.search(target_of(message)):
             requests[link_ends(message.link)[1], message.wire].append(message)
     writers: dict[str, Callable[[Sequence[CapturedMessage]], str]] = {
         "postgres": _for_postgres,
@@ -94,10 +97,15 @@ def _for_mongodb(requests: Sequence[CapturedMessage]) -> str:
 
 def _for_redis(requests: Sequence[CapturedMessage]) -> str:
     loops = {}
+    queues = {
+        general_name(request.identity).partition(" ")[2]
+        for request in requests
+        if POPS.fullmatch(verb_of(request))
+    }
     for request in requests:
         verb, _, pattern = general_name(request.identity).partition(" ")
         for verbs, reader in _REDIS_READERS.items():
-            if pattern and re.fullmatch(verbs, verb, re.IGNORECASE):
+            if pattern and pattern not in queues and re.fullmatch(verbs, verb, re.IGNORECASE):
                 read = reader.format('"$k"')
                 loops[pattern] = (
                     f"redis-cli --scan --pattern {shlex.quote(pattern)} | while read -r k; do "

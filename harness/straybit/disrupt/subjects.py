@@ -33,7 +33,7 @@ def open_subject(options: DisruptOptions, say: Say) -> Iterator[tuple[DisruptDri
             network = DisruptNetwork(servers.traffic, None, control=options.control)
             runner = _runner(options, servers.environment)
             driver = DisruptDriver(runner, network, LocalStores(options.hints), None)
-            yield driver, record_order(driver, options)
+            yield driver, record_order(driver, options, say)
     else:
         with _in_containers(options, say) as subject:
             yield subject
@@ -53,10 +53,9 @@ def _in_containers(options: DisruptOptions, say: Say) -> Iterator[tuple[DisruptD
 
             def record() -> tuple[DisruptDriver, UsualOrder]:
                 driver = DisruptDriver(_runner(options, {}), network, services, services)
-                return driver, record_order(driver, options)
+                return driver, record_order(driver, options, say)
 
             try:
-                say("Running the test without a fault.")
                 subject = session.repeat_if_excused(record)
                 session.proxies.check_outside()
                 say(f"{_WARNING} {name_data(application.volumes())}. Services are killed, too.")

@@ -99,6 +99,12 @@ def describe_recovery(report: DisruptReport) -> str:
     slowest = max(measured, key=lambda one: one.recovered_s or 0.0)
     if not slowest.recovered_s:
         return f"The application recovered at once; the budget is {report.budget_s:g} s."
+    if slowest.recovered_s > report.budget_s and slowest.verdict is not OrderVerdict.SLOW:
+        return (
+            f"One recovery was only seen after {slowest.recovered_s:.1f} s "
+            f"({describe_call(slowest)}). "
+            f"That includes the test's own waiting; the budget is {report.budget_s:g} s."
+        )
     return (
         f"The longest recovery took at most {slowest.recovered_s:.1f} s "
         f"({describe_call(slowest)}); the budget is {report.budget_s:g} s."

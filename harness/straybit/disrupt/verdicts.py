@@ -73,7 +73,8 @@ def _after_failure(effect: Effect, facts: OrderFacts) -> Ruling:
         return OrderVerdict.FAILED, "the test failed, and nothing was done"
     if effect.extent is Extent.ONCE:
         return OrderVerdict.UNCLEAR, "the test got an error, but the work was done"
-    return OrderVerdict.UNCLEAR, f"the test failed, and left this: {effect}"
+    left = f" after it wrote lines like {', '.join(effect.done)}" if effect.done else ""
+    return OrderVerdict.UNCLEAR, f"the test failed{left}: {effect}"
 
 
 def _after_success(effect: Effect, facts: OrderFacts) -> Ruling:

@@ -20,7 +20,6 @@ from straybit_faults.receipt import Receipt
 from straybit_faults.wire import Direction
 
 TEST_S = 0.5
-TIMEOUT_S = 3.0
 IDLE = BackgroundTraffic(())
 
 
@@ -49,6 +48,7 @@ class Shop:
     billed_after: tuple = (0.0,)
     sleeps_s: float = 0.0
     refuses_s: float = 0.0
+    timeout_s: float = 3.0
     bills_refused_orders: bool = False
     can_restart: bool = True
     variants: dict = field(default_factory=dict)
@@ -85,7 +85,7 @@ class Shop:
         if is_refused and not self.bills_refused_orders:
             times = []
         self.billing_times += [(at, next(self.ids)) for at in times]
-        wait_s = 0.0 if is_refused else min([TIMEOUT_S, *(at - began for at in times)])
+        wait_s = 0.0 if is_refused else min([self.timeout_s, *(at - began for at in times)])
         self.now += wait_s + TEST_S
         return MoveResult(
             at=self.now,
@@ -93,7 +93,7 @@ class Shop:
             state_before=before,
             began=began,
             ended=self.now,
-            failure="refused" if is_refused else "timed out" if wait_s == TIMEOUT_S else "",
+            failure="refused" if is_refused else "timed out" if wait_s == self.timeout_s else "",
             messages=messages_at(began, is_accepted=not is_refused),
             applied=applied,
         )
@@ -127,6 +127,7 @@ def judge(shop, *, budget_s=5.0, accumulates=True):
         ({"billed_after": (0.0, 4.0)}, "duplicated"),
         ({"billed_after": (10.0,)}, "slow"),
         ({"billed_after": (10.0,), "sleeps_s": 10.0}, "slow"),
+        ({"billed_after": (10.0,), "sleeps_s": 10.0, "timeout_s": 4.9}, "slow"),
         ({"refuses_s": 2.0}, "survived"),
         ({"refuses_s": 1e6}, "stuck"),
         ({"refuses_s": 2.0, "bills_refused_orders": True}, "survived"),

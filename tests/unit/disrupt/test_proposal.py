@@ -33,7 +33,12 @@ def requests(wire, *identities):
             "mariadb",
             "-uroot|-N|-e|select 'order', t.* from `order` t|",
         ),
-        ("resp", ["INCRBY total:7", "GET price"], "redis-cli", "total:7 get|total:7|"),
+        (
+            "resp",
+            ["INCRBY total:7", "LPUSH jobs", "BRPOP jobs"],
+            "redis-cli",
+            "total:7 get|total:7|",
+        ),
     ],
 )
 def test_the_pasted_lines_print_what_was_written(wire, identities, program, arguments, tmp_path):
