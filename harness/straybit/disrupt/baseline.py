@@ -15,7 +15,7 @@ from straybit.disrupt.driver import DisruptDriver
 from straybit.disrupt.effects import EffectModel, OrderSample
 from straybit.disrupt.errors import DisruptError
 from straybit.disrupt.model import MoveResult
-from straybit.disrupt.orders import Answers, answers_in, data_of, writes_of_test
+from straybit.disrupt.orders import Answers, answers_in, data_of, until_done, writes_of_test
 from straybit.quoting import gate
 from straybit.targets.compose.errors import FailingTestError
 
@@ -118,10 +118,12 @@ class OrderRecorder:
 
         driver.clean_runs = [*(run.messages for run in runs), third.messages]
         calls = tuple(calls_in(run.messages, driver.background) for run in runs)
+        state_commands = " ".join(driver.stores.hints.state.values())
+        answers = (answers_in(until_done(one, state_commands)) for one in calls)
         return UsualOrder(
             calls=calls,
             background=driver.background,
-            answers=reduce(operator.and_, map(answers_in, calls)),
+            answers=reduce(operator.and_, answers),
             effects=effects,
             took_s=min(run.took_s for run in runs),
             max_took_s=max(run.took_s for run in runs),

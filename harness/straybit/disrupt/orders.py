@@ -18,6 +18,7 @@ from straybit.targets.compose.traffic import TEST
 Answers = Counter[tuple[str, bytes]]
 """Counts the test's writes that were answered with success, by name and status."""
 
+_TABLE_WIRES = ("postgres", "mysql", "mongodb")
 _LOGIN = re.compile(r"log_?in|sign_?in|token|session|oauth|/auth", re.IGNORECASE)
 
 
@@ -33,6 +34,30 @@ def writes_of_test(calls: Iterable[CapturedCall]) -> list[CapturedCall]:
     """Return the test's requests that change something. A login only counts if it is alone."""
     writes = [call for call in calls if call.key.caller == TEST and call.requests and call.is_write]
     return [call for call in writes if not _LOGIN.search(call.key.name)] or writes
+
+
+def writes_other_table(call: CapturedCall, state_commands: str) -> bool:
+    """Return whether a call is about a table that no `state` command names."""
+    if not call.requests or call.requests[0].wire not in _TABLE_WIRES:
+        return False
+    table = re.findall(r"\w+", call.key.after or call.key.name)[-1:]
+    return not set(table) <= set(re.findall(r"\w+", state_commands))
+
+
+def until_done(calls: Sequence[CapturedCall], state_commands: str) -> Sequence[CapturedCall]:
+    """Return the calls of a baseline run without those that only clean up, such as a logout.
+
+    If the application runs inside the test's command, its order is placed once a job is delivered.
+    """
+    inner_writes = [
+        index
+        for index, call in enumerate(calls)
+        if call.key.caller != TEST
+        and call.is_write
+        and not writes_other_table(call, state_commands)
+    ]
+    deliveries = (index for index, call in enumerate(calls) if call.key.is_delivery)
+    return calls[: inner_writes[-1] if inner_writes else next(deliveries, len(calls))]
 
 
 def data_of(calls: Iterable[CapturedCall]) -> OrderData:

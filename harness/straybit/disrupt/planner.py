@@ -6,7 +6,6 @@ This module does no I/O.
 from __future__ import annotations
 
 import operator
-import re
 from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
 from functools import reduce
@@ -15,11 +14,11 @@ from straybit.disrupt.baseline import UsualOrder
 from straybit.disrupt.calls import CallKey, CapturedCall
 from straybit.disrupt.faults import CallFault, faults_for, receiver_of
 from straybit.disrupt.model import PlannedFault
+from straybit.disrupt.orders import writes_other_table
 from straybit.targets.compose.conversation import DATABASE_WIRES, is_page_asset
 from straybit.targets.compose.traffic import TEST
 
 MAX_NAMED = 5
-_TABLE_WIRES = ("postgres", "mysql", "mongodb")
 _STORE_WIRES = (*DATABASE_WIRES, "amqp", "nats")
 
 
@@ -39,7 +38,7 @@ def plan_faults(
         is_to_store = bool(call.requests) and call.messages[0].wire in _STORE_WIRES
         receiver = receiver_of(call)
         can_die = not is_to_store and receiver != TEST and may_kill(receiver)
-        is_aside = _writes_other_table(call, state_commands)
+        is_aside = writes_other_table(call, state_commands)
         for fault in faults_for(call, may_kill=can_die):
             # Few tests retry, so faults on their own requests find the least.
             group = (
@@ -57,13 +56,6 @@ def _repeated_writes(usual: UsualOrder) -> Counter[CallKey]:
     counts = (Counter(call.key for call in calls if call.is_write) for calls in usual.calls)
     common = reduce(operator.and_, counts)
     return Counter({key: count for key, count in common.items() if count > 1})
-
-
-def _writes_other_table(call: CapturedCall, state_commands: str) -> bool:
-    if not call.requests or call.requests[0].wire not in _TABLE_WIRES:
-        return False
-    table = re.findall(r"\w+", call.key.after or call.key.name)[-1:]
-    return not set(table) <= set(re.findall(r"\w+", state_commands))
 
 
 def _ends_work(call: CapturedCall) -> bool:

@@ -3,10 +3,11 @@
 from straybit.capture.messages import CapturedMessage
 from straybit.disrupt.calls import BackgroundTraffic, calls_in
 from straybit.disrupt.faults import CallFault, faults_for, toxic_for
+from straybit.disrupt.orders import answers_in, until_done
 from straybit_faults.wire import Direction
 
 
-def conversation(wire, *lines):
+def conversation(wire, *lines, link="app:server", at=0):
     """Each line is `> KINDS: IDENTITY` or `< KINDS: IDENTITY`, and may end in `= DATA`."""
     messages = []
     for line in lines:
@@ -14,7 +15,7 @@ def conversation(wire, *lines):
         identity, _, data = rest.partition(" = ")
         for kind in kinds.split():
             message = CapturedMessage(
-                link="app:server",
+                link=link,
                 wire=wire,
                 connection=0,
                 direction=Direction.UP if line[0] == ">" else Direction.DOWN,
@@ -22,7 +23,7 @@ def conversation(wire, *lines):
                 identity=identity,
                 data=data.encode() or b"-",
                 fields=(),
-                at=len(messages),
+                at=at + len(messages),
                 turn=len(messages),
             )
             messages.append(message)
@@ -97,3 +98,19 @@ def test_a_publication_is_one_call_with_its_confirmation():
 
     assert [reply.kind for reply in publication.replies] == ["ack"]
     assert toxic_for(CallFault.KILLED, delivery, run, ()).attributes["message"] == "body"
+
+
+def test_an_order_is_accepted_before_the_test_cleans_up():
+    def post(path, at):
+        lines = (f"> request: POST {path}", f"< reply: POST {path}")
+        return conversation("http1", *lines, link=f"test:web..{at}", at=at)
+
+    run = [
+        *post("/orders", 0),
+        *conversation("postgres", *query("INSERT INTO invoice"), at=10),
+        *post("/leave", 20),
+        *conversation("postgres", *query("UPDATE visitor"), link="web:db", at=30),
+    ]
+    calls = until_done(calls_in(run, BackgroundTraffic(())), "select * from invoice")
+
+    assert [name for name, _ in answers_in(calls)] == ["POST /orders"]
