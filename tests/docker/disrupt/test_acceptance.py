@@ -56,8 +56,8 @@ DEFECTS = {
     "grpc": Defect("web", "bank", "reply lost", "duplicated"),
 }
 
-# RabbitMQ alone can take longer than the default budget to start after a kill.
-TWIN_OPTIONS = ("--budget", "60s", "--time", "20m")
+# On a busy machine, a killed service can take longer than the default budget to start.
+TWIN_OPTIONS = ("--budget", "15s")
 MIN_CONTROL_RUNS = 100
 
 
@@ -80,7 +80,7 @@ def test_the_defect_is_found(start_case, case):
     """The whole plan finds the planted defect, and the application works afterwards."""
     application = start_case(case, fixed=False)
 
-    answer = application.disrupt(*OPTIONS[case], "--time", "20m")
+    answer = application.disrupt(*OPTIONS[case])
 
     findings = {
         Defect(finding["caller"], finding["callee"], finding["fault"], finding["verdict"])
@@ -106,11 +106,10 @@ def test_late_work_is_not_lost(start_case, budget, verdict):
     """A worker that pauses for 10 s after an error is slow, unless the budget allows for that."""
     application = start_case("queue-patient", fixed=True)
 
-    only = ["--only", "worker lost", "--only", "worker cut"]
+    only = ["--only", "BLMOVE reply lost"]
     answer = application.disrupt(*OPTIONS["queue-patient"], *only, "--budget", budget)
 
-    assert verdict in answer.verdicts
-    assert answer.verdicts <= {verdict, "survived"}
+    assert answer.verdicts == {verdict}
 
 
 def test_control_runs_have_no_finding(start_case):
