@@ -139,7 +139,29 @@ def find_hit(calls: Sequence[CapturedCall], receipt: Receipt) -> CapturedCall | 
         is_unanswered = receipt.direction is Direction.DOWN and not call.replies
         if is_unanswered and call.key[:2] == (receipt.proxy, name):
             distances[index] = abs(call.requests[-1].at - sent)
-    return calls[min(distances, key=distances.__getitem__)] if distances else None
+    # Each new connection has a message at offset 0, so a retry may stand in the same place.
+    nearest = min(distances, key=distances.__getitem__, default=None)
+    if receipt.direction is Direction.UP and nearest is None:
+        return _incomplete_call(receipt)
+    return None if nearest is None else calls[nearest]
+
+
+def _incomplete_call(receipt: Receipt) -> CapturedCall | None:
+    """Return an HTTP request whose connection was closed before its body came."""
+    if receipt.message != "request" or receipt.identity is None:
+        return None
+    request = CapturedMessage(
+        link=receipt.proxy,
+        wire="http1",
+        connection=receipt.connection,
+        direction=Direction.UP,
+        kind="request",
+        identity=receipt.identity,
+        data=b"",
+        fields=(),
+        at=receipt.sent or 0.0,
+    )
+    return CapturedCall(CallKey(receipt.proxy, general_name(receipt.identity)), (request,), ())
 
 
 def _connections(run: Iterable[CapturedMessage]) -> Iterable[list[CapturedMessage]]:

@@ -33,7 +33,12 @@ class Promise(Enum):
 def writes_of_test(calls: Iterable[CapturedCall]) -> list[CapturedCall]:
     """Return the test's requests that change something. A login only counts if it is alone."""
     writes = [call for call in calls if call.key.caller == TEST and call.requests and call.is_write]
-    return [call for call in writes if not _LOGIN.search(call.key.name)] or writes
+    return [call for call in writes if not is_login(call)] or writes
+
+
+def is_login(call: CapturedCall) -> bool:
+    """Return whether the name of a call says that it is about a session."""
+    return _LOGIN.search(call.key.name) is not None
 
 
 def writes_other_table(call: CapturedCall, state_commands: str) -> bool:

@@ -14,7 +14,7 @@ from straybit.disrupt.baseline import UsualOrder
 from straybit.disrupt.calls import CallKey, CapturedCall
 from straybit.disrupt.faults import CallFault, faults_for, receiver_of
 from straybit.disrupt.model import PlannedFault
-from straybit.disrupt.orders import writes_other_table
+from straybit.disrupt.orders import is_login, writes_other_table
 from straybit.targets.compose.conversation import DATABASE_WIRES, is_page_asset
 from straybit.targets.compose.traffic import TEST
 
@@ -27,7 +27,7 @@ def plan_faults(
 ) -> list[PlannedFault]:
     """Return the faults in the order in which they are tried.
 
-    Writes to a table that `state_commands` do not name come after the other writes.
+    Logins, and writes to a table that `state_commands` do not name, come after the other writes.
     Databases and brokers are not killed: whether they keep their data is another question.
     """
     repeated = _repeated_writes(usual)
@@ -38,7 +38,7 @@ def plan_faults(
         is_to_store = bool(call.requests) and call.messages[0].wire in _STORE_WIRES
         receiver = receiver_of(call)
         can_die = not is_to_store and receiver != TEST and may_kill(receiver)
-        is_aside = writes_other_table(call, state_commands)
+        is_aside = is_login(call) or writes_other_table(call, state_commands)
         for fault in faults_for(call, may_kill=can_die):
             # Few tests retry, so faults on their own requests find the least.
             group = (

@@ -28,7 +28,8 @@ def timeline_of(
     moves: Sequence[MoveResult],
 ) -> tuple[TimelineEvent, ...]:
     """Return the writes around the call that was `hit`, the fault, and the runs of the test."""
-    writes = [call for call in calls if call.is_write or call is hit]
+    writes = [hit, *(call for call in calls if call.is_write and call is not hit)]
+    writes.sort(key=lambda call: call.messages[0].at)
     index = next(number for number, call in enumerate(writes) if call is hit)
     shown = writes[max(0, index - WRITES_BEFORE) : index + WRITES_AFTER + 1]
     # Messages have the times of the proxy, which may run on another machine.

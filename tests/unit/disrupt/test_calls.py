@@ -1,9 +1,10 @@
 """Which calls a run has, and the message at which each fault is aimed."""
 
 from straybit.capture.messages import CapturedMessage
-from straybit.disrupt.calls import BackgroundTraffic, calls_in
+from straybit.disrupt.calls import BackgroundTraffic, calls_in, find_hit
 from straybit.disrupt.faults import CallFault, faults_for, toxic_for
 from straybit.disrupt.orders import answers_in, until_done
+from straybit_faults.receipt import Receipt
 from straybit_faults.wire import Direction
 
 
@@ -114,3 +115,10 @@ def test_an_order_is_accepted_before_the_test_cleans_up():
     calls = until_done(calls_in(run, BackgroundTraffic(())), "select * from invoice")
 
     assert [name for name, _ in answers_in(calls)] == ["POST /orders"]
+
+
+def test_a_request_that_was_cut_off_before_its_body_is_known_by_its_receipt():
+    place = {"link": "a:b", "proxy": "a:b", "direction": Direction.UP}
+    receipt = Receipt(message="request", identity="POST /orders/7", **place)
+
+    assert find_hit([], receipt).key[:2] == ("a:b", "POST /orders/*")
