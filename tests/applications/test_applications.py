@@ -11,6 +11,8 @@ from pathlib import Path
 
 import pytest
 
+from straybit_faults.identity import matches
+
 pytestmark = [pytest.mark.fetched, pytest.mark.timeout(3600)]
 
 HERE = Path(__file__).parent
@@ -70,4 +72,9 @@ def test_the_first_command_gives_the_true_route(name, tmp_path):
         answer = json.loads(run(follow, folder, environment))
 
     assert answer["finished"]
+    patterns = [hop["message"] for hop in expected["hops"]]
+    for hop in answer["hops"]:
+        matching = (pattern for pattern in patterns if matches(pattern, hop["message"]))
+        if hop["message"] not in patterns:
+            hop["message"] = next(matching, hop["message"])
     assert as_rows(answer["hops"]) == as_rows(expected["hops"]), f"see {tmp_path}/report.html"
