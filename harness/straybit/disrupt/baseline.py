@@ -8,7 +8,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
 from functools import reduce
 
-from straybit.capture.messages import CapturedMessage
+from straybit.capture.messages import CapturedMessage, is_setup
 from straybit.disrupt.calls import BackgroundTraffic, CapturedCall, calls_in
 from straybit.disrupt.changes import StateChange, Vocabulary
 from straybit.disrupt.driver import DisruptDriver
@@ -59,6 +59,8 @@ class OrderRecorder:
     ) -> None:
         self._say = say
         self._count = 0
+        self.logins: list[CapturedMessage] = []
+        """The messages that set up connections before the first run."""
         self._driver = driver
         self._idle_s = idle_s
         self._quiet_s = quiet_s
@@ -67,7 +69,7 @@ class OrderRecorder:
     def first_run(self) -> MoveResult:
         """Learn the background traffic, and how long the work of an order takes."""
         driver = self._driver
-        driver.network.exchange()  # discards the traffic of the application's start
+        self.logins += filter(is_setup, driver.network.exchange().messages)
         time.sleep(self._idle_s)  # no event signals that the services are idle
         idle = driver.network.exchange().messages
         driver.background = BackgroundTraffic(idle)

@@ -16,7 +16,7 @@ from straybit.disrupt.changes import Measure, Shape, StateChange, Vocabulary
 from straybit_faults.values.flips import to_decimal
 
 MAX_EXAMPLE_LENGTH = 60
-MAX_DIFFERENCES = 3
+MAX_DIFFERENCES = 2
 MIN_DISTINCTIVE_LENGTH = 3
 """Shorter values of the test, such as a quantity of 1, are in many lines by chance."""
 
@@ -47,7 +47,7 @@ class Extent(Enum):
 class Effect:
     """`differences` compares the state with that after one order. `strays` are unknown lines.
 
-    `done` has examples of the lines that are there as usual.
+    `done` has an example of the lines that are there as usual.
     """
 
     extent: Extent
@@ -137,8 +137,8 @@ class EffectModel:
             if measure.position is None:
                 is_data = any(text in self._examples[measure.shape] for text in sent)
             else:
-                amounts = filter(None, map(to_decimal, sent))
-                is_data = any(_has_same_digits(amount, steps[0]) for amount in amounts)
+                numbers = filter(None, map(to_decimal, sent))
+                is_data = any(_has_same_digits(number, steps[0]) for number in numbers)
             return _Rule(steps[0], is_data=is_data)
         for place in samples[-1].data if measure.position else ():
             amounts = [to_decimal(sample.data.get(place, "")) for sample in samples]
@@ -175,7 +175,7 @@ class EffectModel:
         strays = tuple(self._strays(change, measured))
         done = dict.fromkeys(self._describe_shape(m.shape) for m in counts if ratios[m] > 0)
         extent = self._extent(ratios, has_strays=bool(strays))
-        return Effect(extent, tuple(differences), strays, tuple(done)[:MAX_DIFFERENCES])
+        return Effect(extent, tuple(differences), strays, tuple(done)[:1])
 
     def _extent(self, ratios: Mapping[Measure, Decimal], *, has_strays: bool) -> Extent:
         off = {measure: ratio for measure, ratio in ratios.items() if ratio != 1}

@@ -37,7 +37,8 @@ def record_order(
     idle_s = 0.0 if driver.services is None else IDLE_S
     recorder = OrderRecorder(driver, say, idle_s=idle_s, quiet_s=options.wait_s or QUIET_S)
     if not driver.stores.hints.state:
-        raise NoStateError(propose_state(recorder.first_run().messages))
+        run = recorder.first_run()
+        raise NoStateError(propose_state([*recorder.logins, *run.messages]))
     return recorder.record()
 
 

@@ -57,7 +57,7 @@ def load_report(folder: Path) -> DisruptReport | None:
     """Return the report in the folder's journal, or None if the run had no plan."""
     report: dict[str, Any] = {}
     disruptions = []
-    untried = {}
+    untried: dict[str, Any] = {}
     with suppress(JournalRefused):  # `load_result` reports this error
         for record in intact_records(folder / JOURNAL):
             if not isinstance(record, Detail) or record.of != DETAIL_OF:

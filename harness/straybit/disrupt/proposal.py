@@ -28,6 +28,8 @@ _REDIS_READERS = {
 }
 _PASSING = re.compile(r"session|cache|lock|token|csrf|heartbeat", re.IGNORECASE)
 """Names of data that is no result of an order."""
+_STARTUP_HEAD = 8
+"""Size of the length and the version in PostgreSQL's first message."""
 _TABLE = re.compile(r"""[\w."`]+""")
 
 
@@ -74,7 +76,18 @@ def _selects(requests: Iterable[CapturedMessage]) -> Iterator[str]:
 
 def _for_postgres(requests: Sequence[CapturedMessage]) -> str:
     options = " ".join(f"-c {_in_double_quotes(query)}" for query in _selects(requests))
-    return options and f'psql -U "${{POSTGRES_USER:-postgres}}" $POSTGRES_DB -At {options}'
+    return options and f"psql {_postgres_login(requests)} -At {options}"
+
+
+def _postgres_login(requests: Sequence[CapturedMessage]) -> str:
+    """Return the application's user and database, or else those of the official image."""
+    for request in requests:
+        if request.kind == "startup":
+            words = request.data[_STARTUP_HEAD:].decode(errors="replace").split("\0")
+            settings = dict(zip(words[::2], words[1::2], strict=False))
+            user = settings.get("user", "postgres")
+            return shlex.join(["-U", user, "-d", settings.get("database", user)])
+    return '-U "${POSTGRES_USER:-postgres}" $POSTGRES_DB'
 
 
 def _for_mysql(requests: Sequence[CapturedMessage]) -> str:

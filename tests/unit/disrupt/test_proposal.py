@@ -3,6 +3,7 @@
 import os
 import subprocess
 
+import msgspec
 import pytest
 
 from straybit.capture.messages import CapturedMessage
@@ -58,3 +59,11 @@ def test_the_pasted_lines_print_what_was_written(wire, identities, program, argu
 
 def test_a_table_name_cannot_run_a_command():
     assert propose_state(requests("postgres", "INSERT INTO $(reboot)", "UPDATE a;b")) == {}
+
+
+def test_the_database_is_the_one_that_the_application_logs_in_to():
+    [startup, insert] = requests("postgres", "STARTUP", "INSERT INTO room")
+    data = bytes(8) + b"user\0chat\0database\0my rooms\0\0"
+    startup = msgspec.structs.replace(startup, kind="startup", data=data)
+
+    assert propose_state([startup, insert])["db"].startswith("psql -U chat -d 'my rooms' -At")

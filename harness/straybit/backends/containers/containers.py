@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 import signal
+import textwrap
 import threading
 import time
 from collections.abc import Iterable, Iterator, Mapping, Sequence
@@ -19,6 +20,7 @@ from straybit.backends.exit_tracker import ExitTracker
 
 GRACE_S = 3
 """Grace period between SIGTERM and SIGKILL."""
+MAX_QUOTED_COMMAND = 200
 KILL_TIMEOUT_S = 10.0
 """How long to wait after SIGKILL for the engine to report the container's exit."""
 EXIT_POLL_INTERVAL_S = 1.0
@@ -207,7 +209,8 @@ class Containers(ExitTracker):
 
         If `check` is true, raises EngineError when the command fails.
         """
-        failure = f"{words[-1]!r} failed in {name}"
+        command = textwrap.shorten(words[-1], MAX_QUOTED_COMMAND, placeholder=" ...")
+        failure = f"{command!r} failed in {name}"
         if name not in self._containers:
             raise EngineError(f"{failure}: it has no container; start it")
         id = self._containers[name]
