@@ -11,7 +11,7 @@ import click
 
 from straybit.cli._applications import say
 from straybit.cli._errors import one_line
-from straybit.cli._options import DURATION, is_given, time_option
+from straybit.cli._options import DURATION, is_given, seed_option, time_option
 from straybit.cli._subjects import is_same_file, recording_errors, remove_old_files, subject_options
 from straybit.disrupt.errors import DisruptError, NoStateError
 from straybit.disrupt.explorer import explore
@@ -66,6 +66,7 @@ REPEAT_FOLDER = Path("straybit-out/disrupt-repeat")
 )
 @click.option("--repeat", metavar="ID", help="Try only this one; reports show the whole command.")
 @click.option("--control", is_flag=True, help="Apply no fault. Any finding is a false alarm.")
+@seed_option
 @time_option
 @click.option("--json", "prints_json", is_flag=True, help=f"Print only {REPORT_FILE}.")
 @click.option(
@@ -91,6 +92,7 @@ def command(
     only: tuple[str, ...],
     repeat: str | None,
     control: bool,
+    seed: int,
     time_s: float | None,
     prints_json: bool,
     out: Path,
@@ -116,6 +118,7 @@ def command(
         hints=Hints(dict(reset), dict(state), may_damage=may_damage, may_restart=may_restart),
         budget_s=budget_s,
         wait_s=wait_s,
+        seed=seed,
         time_s=time_s,
         only=only,
         repeat=repeat,

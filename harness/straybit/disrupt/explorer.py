@@ -55,6 +55,7 @@ def explore(
         usual,
         may_kill=lambda name: services is not None and services.may_restart(name),
         state_commands=" ".join(driver.stores.hints.state.values()),
+        seed=options.seed,
     )
     chosen = _choose(plan, options)
     unproxied = [] if services is None else services.proxies.unproxied_links()

@@ -20,6 +20,7 @@ class DisruptOptions(SubjectOptions):
 
     budget_s: float = BUDGET_S
     wait_s: float | None = None
+    seed: int = 0
     time_s: float | None = None
     only: Sequence[str] = ()
     repeat: str | None = None
@@ -47,6 +48,8 @@ class DisruptOptions(SubjectOptions):
             yield from ("--budget", f"{self.budget_s:g}s")
         if self.wait_s is not None:
             yield from ("--wait", f"{self.wait_s:g}s")
+        if self.seed:
+            yield from ("--seed", str(self.seed))
         if self.control:
             yield "--control"
         for text in self.only:

@@ -9,6 +9,7 @@ import operator
 from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
 from functools import reduce
+from random import Random
 
 from straybit.disrupt.baseline import UsualOrder
 from straybit.disrupt.calls import CallKey, CapturedCall
@@ -23,16 +24,18 @@ _STORE_WIRES = (*DATABASE_WIRES, "amqp", "nats")
 
 
 def plan_faults(
-    usual: UsualOrder, may_kill: Callable[[str], bool], state_commands: str
+    usual: UsualOrder, may_kill: Callable[[str], bool], state_commands: str, seed: int = 0
 ) -> list[PlannedFault]:
     """Return the faults in the order in which they are tried.
 
     Logins, and writes to a table that `state_commands` do not name, come after the other writes.
+    A `seed` other than 0 shuffles the faults within these groups.
     Databases and brokers are not killed: whether they keep their data is another question.
     """
     repeated = _repeated_writes(usual)
     calls = [(call, False) for call in _regular_calls(usual)]
     calls += [(call, True) for call, _ in calls if call.key in repeated]
+    random = Random(seed)
     ranks = {}
     for call, is_last in calls:
         is_to_store = bool(call.requests) and call.messages[0].wire in _STORE_WIRES
@@ -41,13 +44,9 @@ def plan_faults(
         is_aside = is_login(call) or writes_other_table(call, state_commands)
         for fault in faults_for(call, may_kill=can_die):
             # Few tests retry, so faults on their own requests find the least.
-            group = (
-                not call.is_write,
-                call.key.caller == TEST,
-                is_aside,
-                [*CallFault].index(fault),
-            )
-            ranks[PlannedFault(call.key, fault, is_last)] = (group, not _ends_work(call))
+            group = (not call.is_write, call.key.caller == TEST, is_aside)
+            priority = random.random() if seed else [*CallFault].index(fault)
+            ranks[PlannedFault(call.key, fault, is_last)] = (group, priority, not _ends_work(call))
     return sorted(ranks, key=ranks.__getitem__)
 
 

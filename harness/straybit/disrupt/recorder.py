@@ -53,12 +53,12 @@ class DisruptRecorder:
         self._has_verdict = False
         started = describe_run(
             "disrupt",
-            id=run_id("disrupt", 0),
+            id=run_id("disrupt", options.seed),
             target="servers" if options.through else "compose",
             backend="process" if options.through else "docker",
             command=options.command_line(),
             defended="the application's own retries",
-            seed=0,
+            seed=options.seed,
         )
         journal.write(started)
         self._write_detail()

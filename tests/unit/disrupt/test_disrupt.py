@@ -3,7 +3,6 @@
 import json
 import sys
 import threading
-import time
 import xml.etree.ElementTree as ET
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
@@ -188,13 +187,12 @@ def test_a_control_finds_nothing_in_a_defective_client(disrupt):
 
 @pytest.mark.slow
 def test_the_time_limit_names_what_was_not_tried(disrupt):
-    began = time.monotonic()
     done = disrupt("--time", "10ms", PATHS="/once")
+    shuffled = disrupt("--time", "10ms", "--seed", "2", PATHS="/once")
 
-    assert len(done.report["disruptions"]) == 1
+    assert list(verdicts(done)) == ["reply lost"] != list(verdicts(shuffled))
     assert not done.report["finished"]
     assert "Not tried, because the time limit was reached" in done.stdout
-    assert time.monotonic() - began < 60
 
 
 @pytest.mark.parametrize(

@@ -38,7 +38,7 @@ class Shop(System):
             fronted=False,
             server=str,
         )
-        self.toxic = SimpleNamespace(link="a:b", wire=wire)
+        self.toxic = SimpleNamespace(link="a:b", wire=wire, kind="bitflip")
 
     def notices(self):
         told, self.told = self.told, []
@@ -360,7 +360,9 @@ def test_the_receipt_names_the_receiver_on_a_shared_link(shop):
     shop.state = lambda: {"a": {"price": 5}, "c": {"price": 5}}
     shop.book = [receipt_of(direction="down")]
     shop.backend.proxy.receipts = lambda link=None: shop.book
-    collector = Collector(shop, {"t": SimpleNamespace(link="any:b", wire="gossip")}, ["any"])
+    collector = Collector(
+        shop, {"t": SimpleNamespace(link="any:b", wire="gossip", kind="bitflip")}, ["any"]
+    )
     collector.begin()
     collector.refresh()
     shop.state = lambda: {"a": {"price": 7}, "c": {"price": 7}}
