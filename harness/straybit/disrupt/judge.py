@@ -209,7 +209,8 @@ class _Trial:
 
     @property
     def _has_recovered(self) -> bool:
-        return bool(self.later_runs) and is_steady([self.run, *self.later_runs])
+        # A test that passed shows no recovery if a service exited meanwhile.
+        return is_steady(self.later_runs if self.run.exits else [self.run, *self.later_runs])
 
     def _recover(self, move: Move) -> Turns[None]:
         """Run the test for new orders until it passes steadily, or until patience runs out."""

@@ -51,6 +51,7 @@ class Shop:
     timeout_s: float = 3.0
     bills_refused_orders: bool = False
     can_restart: bool = True
+    exits: tuple = ()
     variants: dict = field(default_factory=dict)
     now: float = 100.0
     fault_at: float = -1e9
@@ -96,6 +97,7 @@ class Shop:
             failure="refused" if is_refused else "timed out" if wait_s == self.timeout_s else "",
             messages=messages_at(began, is_accepted=not is_refused),
             applied=applied,
+            exits=self.exits if is_disrupted else (),
         )
 
 
@@ -144,6 +146,11 @@ def test_a_patient_worker_survives_with_a_larger_budget():
     result = judge(Shop(billed_after=(10.0,), sleeps_s=10.0), budget_s=15.0)
     assert result.verdict == "survived"
     assert 10.0 <= result.recovered_s <= 12.0
+
+
+def test_a_service_that_exits_after_its_work_has_only_recovered_with_the_next_run():
+    assert judge(Shop()).recovered_s == 0.0
+    assert judge(Shop(exits=("worker",))).recovered_s == TEST_S
 
 
 def test_an_outage_of_the_front_door_is_measured():
