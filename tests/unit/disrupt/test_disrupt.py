@@ -61,6 +61,7 @@ def disrupt(tmp_path, monkeypatch):
     monkeypatch.setattr("straybit.disrupt.baseline.SPARE_S", 0.0)
     monkeypatch.setattr("straybit.disrupt.options.MIN_PATIENCE_S", 0.5)
     monkeypatch.setattr("straybit.disrupt.options.PATIENCE_FACTOR", 0)
+    monkeypatch.setattr("straybit.disrupt.explorer.LATE_S", 60.0)  # only for the test's timeout
     monkeypatch.chdir(tmp_path)
     ledger = tmp_path / "ledger"
     ledger.touch()
@@ -187,8 +188,8 @@ def test_a_control_finds_nothing_in_a_defective_client(disrupt):
 
 @pytest.mark.slow
 def test_the_time_limit_names_what_was_not_tried(disrupt):
-    done = disrupt("--time", "10ms", PATHS="/once")
-    shuffled = disrupt("--time", "10ms", "--seed", "2", PATHS="/once")
+    done = disrupt("--time", "200ms", PATHS="/once")
+    shuffled = disrupt("--time", "200ms", "--seed", "2", PATHS="/once")
 
     assert list(verdicts(done)) == ["reply lost"] != list(verdicts(shuffled))
     assert not done.report["finished"]
