@@ -114,7 +114,8 @@ class BackgroundTraffic:
     def has(self, call: CapturedCall) -> bool:
         """Return whether a request is a poll, a heartbeat or a health check."""
         is_poll = POPS.fullmatch(verb_of(call.requests[0])) is not None
-        return is_poll or call.key in self.keys or _HEALTH_CHECK.search(call.key.name) is not None
+        is_health_check = not call.is_write and _HEALTH_CHECK.search(call.key.name) is not None
+        return is_poll or is_health_check or call.key in self.keys
 
 
 def calls_in(run: Sequence[CapturedMessage], background: BackgroundTraffic) -> list[CapturedCall]:

@@ -129,6 +129,12 @@ class EffectModel:
         """Examples of the lines that change differently in each run."""
         return sorted(map(self._describe_shape, self._uncompared))
 
+    @property
+    def logs(self) -> list[str]:
+        """Examples of the lines that are not compared, because they seem to record attempts."""
+        logs = set(filter(self._is_log, self.shapes))
+        return [] if logs == self.shapes else sorted(map(self._describe_shape, logs))
+
     def _rule_for(
         self, measure: Measure, steps: Sequence[Decimal], samples: Sequence[OrderSample]
     ) -> _Rule | None:

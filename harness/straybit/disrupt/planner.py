@@ -81,6 +81,8 @@ def describe_gaps(usual: UsualOrder) -> Iterator[str]:
         yield f"Only the first and the last of several were tried: {_list(repeated)}."
     if background := sorted(usual.background.keys):
         yield f"Left out, because they are also sent while no test runs: {_list(background)}."
+    if logs := usual.effects.logs:
+        yield f"Not compared, because their names suggest a log of attempts: {_join(logs)}."
     if uncompared := usual.effects.uncompared:
         yield f"Not compared, because each run changes them differently: {_join(uncompared)}."
 

@@ -86,6 +86,12 @@ def test_health_checks_and_heartbeats_are_left_out():
     assert names(conversation("http1", *lines), idle) == [("POST /orders", "", False)]
 
 
+def test_a_write_is_no_health_check_whatever_its_name():
+    run = conversation("http1", "> request: POST /orders/ready", "< reply: POST /orders/ready")
+
+    assert names(run) == [("POST /orders/ready", "", False)]
+
+
 def test_a_publication_is_one_call_with_its_confirmation():
     run = conversation(
         "amqp",

@@ -133,3 +133,8 @@ def test_a_sum_that_cannot_be_predicted_is_named():
         books.add("points ", points)
         samples.append(OrderSample(StateChange(before, books.state()), {}))
     assert EffectModel(samples[1:]).uncompared == ['"points 296" in db']
+
+
+def test_lines_that_are_taken_for_a_log_are_named():
+    change = StateChange({}, {"db": "invoice|19.99\npayment_log|19.99"})
+    assert EffectModel([OrderSample(change, {})]).logs == ['"payment_log|19.99" in db']
