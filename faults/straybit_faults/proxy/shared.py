@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import random
+from abc import ABC, abstractmethod
 from collections.abc import Callable
 from concurrent.futures import Future, ThreadPoolExecutor
 
@@ -16,7 +17,7 @@ from straybit_faults.toxics import Matcher
 _RESOLVERS = 4  # threads that resolve host names
 
 
-class Shared:
+class Shared(ABC):
     """The loop, logs, pipes, random numbers and name resolution."""
 
     def __init__(self, loop: Loop, *, seed: int = 0) -> None:
@@ -39,9 +40,9 @@ class Shared:
         answer = self._resolvers.submit(resolve, host)
         answer.add_done_callback(lambda _: self.loop.submit(lambda: found(answer)))
 
+    @abstractmethod
     def start_outage(self, matcher: Matcher) -> None:
         """Start the outage that the toxic `matcher` describes, on all of its links."""
-        raise NotImplementedError  # only the server knows all proxies
 
     def close(self) -> None:
         """Close all descriptors."""

@@ -67,10 +67,10 @@ class Lanes:
 
     def close(self) -> None:
         """Stop the workers and their systems."""
-        raise NotImplementedError
+        raise NotImplementedError  # implemented by each kind of lanes
 
     def _executor(self, backend: str) -> Executor:
-        raise NotImplementedError
+        raise NotImplementedError  # implemented by each kind of lanes
 
 
 class InlineLane(Lanes):

@@ -149,16 +149,9 @@ class _Trial:
         effect = self._effect_in(self.run.state, others=[])
         if not is_stuck:
             effect = yield from self._await_work(applied, is_promised=promise is Promise.ALL)
-        clear = (Extent.ONCE,) if promise is Promise.ALL else (Extent.ONCE, Extent.NOTHING)
-        is_in_doubt = self.is_muddled or (self.has_refused_order and effect.extent not in clear)
-        if is_in_doubt and not is_stuck:
-            self.recovery = self._measure(applied)
-            reason = "later orders failed, and left the state unclear"
-            return FaultResult(planned=self.planned, verdict=None, reason=reason)
-        if not waits_first and not is_stuck and self._may_be_late(applied, effect):
-            self.recovery = self._measure(applied)
-            reason = "the state was read too seldom to time the order"
-            return FaultResult(planned=self.planned, verdict=None, reason=reason)
+            if not waits_first and (reason := self._why_wait_first(applied, effect, promise)):
+                self.recovery = self._measure(applied)
+                return FaultResult(planned=self.planned, verdict=None, reason=reason)
 
         after_repeat = None
         may_repeat = self._usual.is_repeatable and promise is Promise.NONE and not is_stuck
@@ -182,6 +175,15 @@ class _Trial:
             or any(move.exits for move in self.moves),
         )
         return (yield from self._restored(self._result_of(facts, applied, hit)))
+
+    def _why_wait_first(self, applied: AppliedFault, effect: Effect, promise: Promise) -> str:
+        """Return how the later orders have hidden the fate of the disrupted one, or ""."""
+        clear = (Extent.ONCE,) if promise is Promise.ALL else (Extent.ONCE, Extent.NOTHING)
+        if self.is_muddled or (self.has_refused_order and effect.extent not in clear):
+            return "later orders failed, and left the state unclear"
+        if self._may_be_late(applied, effect):
+            return "the state was not read often enough to time the order"
+        return ""
 
     def _result_of(
         self, facts: OrderFacts, applied: AppliedFault, hit: CapturedCall

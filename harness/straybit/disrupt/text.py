@@ -25,7 +25,7 @@ _PHRASES = {
 
 
 class Cause(NamedTuple):
-    """Findings that one change to the application may mend."""
+    """Findings that one change to the application may fix."""
 
     advice: str
     findings: list[Disruption]

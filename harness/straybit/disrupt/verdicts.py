@@ -105,7 +105,10 @@ def _after_repeat(first: Effect, repeated: Effect, facts: OrderFacts) -> Ruling:
             return OrderVerdict.FAILED, "nothing was done, and the same order worked afterwards"
         return OrderVerdict.SURVIVED, "the test failed, and the same order then happened once"
     if first.extent is Extent.PART and repeated.extent is not Extent.DOUBTFUL:
-        return OrderVerdict.PARTIAL, f"only a part was done, and a repeat did not mend it: {first}"
+        return (
+            OrderVerdict.PARTIAL,
+            f"only a part was done, and a repeat did not complete it: {first}",
+        )
     if repeated.extent is Extent.TWICE:
         # No protocol can rule out an error after the work was done.
         return OrderVerdict.UNCLEAR, "the test got an error, and the order is unsafe to repeat"
