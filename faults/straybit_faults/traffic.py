@@ -17,6 +17,7 @@ class TrafficEvent(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True
 
     `open`: a client connected. `data`: these bytes arrived from the sender of `direction`.
     After them, `omitted` more bytes of the same message arrived, which were not recorded.
+    If `omitted_rows` is not 0, these bytes are that many whole rows instead; see `sampling`.
     `end`: the sender of `direction` closed its half. `gone`: the connection is closed.
     `t` is CLOCK_MONOTONIC seconds of the proxy's machine;
     `connection` counts from 0 for each proxy.
@@ -30,6 +31,7 @@ class TrafficEvent(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True
     direction: Direction
     data: bytes = b""
     omitted: int = 0
+    omitted_rows: int = 0
 
 
 class ObservedTraffic(msgspec.Struct, frozen=True):
