@@ -74,7 +74,9 @@ def holds(result: RunResult, defences: str) -> tuple[bool, str]:
         return result.verdict is Verdict.NOT_MET and story.met, f"{result.verdict}; {story.detail}"
     missed = [f"{e.text} ({e.detail})" for e in result.expectations if not e.met]
     missed += result.reasons
-    missed += [f"trial {t.id} is INVALID" for t in result.trials if t.outcome is Outcome.INVALID]
+    missed += [
+        f"trial {t.id} has no verdict" for t in result.trials if t.outcome is Outcome.INVALID
+    ]
     return result.verdict is Verdict.MET and not missed, "; ".join([str(result.verdict), *missed])
 
 

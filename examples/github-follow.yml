@@ -1,4 +1,4 @@
-# Fails when damage to a value is no longer noticed. Copy this file to .github/workflows/follow.yml.
+# Fails when damage to a value is no longer detected. Copy this file to .github/workflows/follow.yml.
 # Write the baseline once: straybit follow --json -- npm run e2e > way.json
 name: Follow a value
 

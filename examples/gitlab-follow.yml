@@ -1,4 +1,4 @@
-# Fails when damage to a value is no longer noticed. Add this job to .gitlab-ci.yml; it needs a runner with a shell and Docker.
+# Fails when damage to a value is no longer detected. Add this job to .gitlab-ci.yml; it needs a runner with a shell and Docker.
 # Write the baseline once: straybit follow --json -- npm run e2e > way.json
 follow:
   tags: [shell]

@@ -27,8 +27,37 @@ class Outcome(StrEnum):
         """Position in the order of precedence: 0 is INVALID, and higher is better."""
         return _RANK[self]
 
+    @property
+    def words(self) -> str:
+        """The outcome in plain words, as terminals and reports show it."""
+        return _WORDS[self]
+
+    @property
+    def label(self) -> str:
+        """The constant, for people who must type it, with its words if it needs them."""
+        return f"{self} ({self.words})" if self in _NEED_WORDS else str(self)
+
 
 _RANK = {outcome: rank for rank, outcome in enumerate(Outcome)}
+
+_WORDS = {
+    Outcome.INVALID: "no verdict",
+    Outcome.SPREAD: "spread",
+    Outcome.LATENT: "delayed damage",
+    Outcome.SILENT: "nobody noticed",
+    Outcome.NOTICED: "detected too late",
+    Outcome.CRASH: "crashed",
+    Outcome.HANG: "hung",
+    Outcome.DEGRADED: "degraded",
+    Outcome.DETECTED: "detected",
+    Outcome.MASKED: "harmless",
+}
+
+_NEED_WORDS = frozenset({Outcome.LATENT, Outcome.SILENT, Outcome.NOTICED, Outcome.MASKED})
+"""The constants that don't explain themselves."""
+
+WORDS_WIDTH = max(map(len, _WORDS.values()))
+"""The width of a column that fits the words of any outcome."""
 
 DANGEROUS = frozenset({Outcome.SPREAD, Outcome.LATENT, Outcome.SILENT, Outcome.CRASH, Outcome.HANG})
 """Outcomes that make a bit count as dangerous in a campaign.
@@ -46,23 +75,25 @@ A flip of a different bit might have gone undetected.
 _OUTCOME_PHRASES = {
     Outcome.INVALID: "proved nothing",
     Outcome.SPREAD: "spread wrong values to other servers",
-    Outcome.LATENT: "left damage that appeared later",
-    Outcome.SILENT: "went through unnoticed",
-    Outcome.NOTICED: "did damage before {they} {were} noticed",
+    Outcome.LATENT: "did delayed damage",
+    Outcome.SILENT: "did damage that nobody noticed",
+    Outcome.NOTICED: "{were} detected too late",
     Outcome.CRASH: "crashed a service",
     Outcome.HANG: "made a service hang",
     Outcome.DEGRADED: "disturbed the system, but damaged no data",
     Outcome.DETECTED: "{were} rejected",
-    Outcome.MASKED: "had no effect",
+    Outcome.MASKED: "{were} harmless",
 }
 
 
 def describe_outcome(outcome: Outcome, count: int = 1) -> str:
     """Return the end of a sentence that says what `count` corrupted messages did."""
-    phrase = _OUTCOME_PHRASES[outcome]
-    if count == 1:
-        return phrase.format(they="it", were="was")
-    return phrase.format(they="they", were="were")
+    return _OUTCOME_PHRASES[outcome].format(were="was" if count == 1 else "were")
+
+
+def in_words(name: str) -> str:
+    """Return the words of the outcome with this name. Return any other name unchanged."""
+    return Outcome(name).words if name in Outcome.__members__ else name
 
 
 class Evidence(msgspec.Struct, frozen=True, kw_only=True):
@@ -141,7 +172,7 @@ TABLE: tuple[Row, ...] = (
     ),
     Row(
         Outcome.NOTICED,
-        "wrong data was stored or returned to a client, but somebody noticed",
+        "wrong data was stored or returned to a client, although the flip was detected",
         lambda evidence: evidence.wrong,
     ),
     Row(Outcome.CRASH, "a process exited", lambda evidence: bool(evidence.crashed)),
@@ -158,10 +189,10 @@ TABLE: tuple[Row, ...] = (
     ),
     Row(
         Outcome.DETECTED,
-        "a defence or a client noticed the flip, and no wrong data was used",
+        "a defence or a client detected the flip, and no wrong data was used",
         lambda evidence: bool(evidence.detected_by),
     ),
-    Row(Outcome.MASKED, "nothing differs, and nobody noticed anything", lambda _: True),
+    Row(Outcome.MASKED, "nothing differs, and nothing was detected", lambda _: True),
 )
 """The first matching row wins. The table in docs/outcomes.md is generated from this one."""
 

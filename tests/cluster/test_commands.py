@@ -97,7 +97,7 @@ def test_a_trial_is_replayed_by_its_id(in_process):
     assert first.returncode == 0, first.stderr
     again = in_process("replay", "t1")
     assert again.returncode == 0, again.stderr
-    assert "trial t1: the same: DETECTED then, DETECTED now" in again.stdout
+    assert 'trial t1: the same: "detected" then, "detected" now' in again.stdout
 
 
 def test_a_printed_line_plays_the_same_again(in_process):

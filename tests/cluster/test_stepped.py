@@ -100,7 +100,7 @@ def test_the_script_brings_everybody_to_the_same_view(members):
             "1/lb-1:storage-1/up/request/0/body/9",
             ("content-checksum",),
             "DETECTED",
-            "noticed by content-checksum",
+            "detected by content-checksum",
         ),
         (
             "1/lb-1:storage-2/down/reply/1/body/9",
@@ -118,7 +118,7 @@ def test_the_script_brings_everybody_to_the_same_view(members):
             "1/lb-1:storage-1/up/request/0/body/9/control",
             (),
             "MASKED",
-            "no check noticed the flip, and nothing differs",
+            "no check detected the flip, and nothing differs",
         ),
     ],
 )

@@ -75,7 +75,7 @@ class TestOnOneApplication:
         )
         assert re.fullmatch(r"db holds a wrong line = \d+\|99.99", trial.record.why)
         assert trial.record.sticky
-        with pytest.raises((TrialFailed, InvalidTrial), match="was not noticed"):
+        with pytest.raises((TrialFailed, InvalidTrial), match="was not detected"):
             trial.expect_detected(within_s=2)
 
     def test_a_crash_is_seen_although_the_engine_restarts_the_service(self, cluster):
@@ -165,7 +165,7 @@ def test_commands_take_a_compose_file(shop, straybit, tmp_path):
     done = straybit(
         "replay", BitFlip("web:queue", value="19.99"), "--target", file, "--out", tmp_path / "one"
     )
-    assert "outcome DETECTED: noticed by worker" in done.stdout, done.stderr
+    assert "outcome: detected (detected by worker" in done.stdout, done.stderr
     assert all(
         text in (tmp_path / "one" / "report.html").read_text()
         for text in ("LPUSH orders", "arg2", "backend docker")

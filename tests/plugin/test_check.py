@@ -187,7 +187,7 @@ def test_a_suite_on_redis_is_checked_without_configuration(checked_shop):
             "*straybit: 1 test sends 4 messages over 127.0.0.1*(resp)",
             "straybit: flipped bits can damage any data on these servers",
             "0 of 6 values are protected. * let damage through*",
-            "message * hung  pass cover",
+            "message * hung missed cover",
             "GET order:[*] (reply) *",
             "total *",
             "Let damage through: *",
@@ -354,7 +354,9 @@ def test_with_tls_every_flip_is_noticed(check, server, tls):
     total = next(line for line in result.stdout.lines if line.startswith("total"))
     assert total.endswith("100%")
     assert total.split()[1] == total.split()[2], "by a check"
-    result.stdout.fnmatch_lines(["No value could be read. * flips in encrypted data were noticed."])
+    result.stdout.fnmatch_lines(
+        ["No value could be read. * flips in encrypted data were detected."]
+    )
     result.stdout.fnmatch_lines(["Not read on *: it is encrypted with TLS.*"])
 
 
@@ -535,7 +537,7 @@ def test_workers_of_xdist_check_their_own_tests(check, server):
         [
             "0 of 6 values are protected. *",
             "total *",
-            "- Incorrectly stored data is only noticed if*",
+            "- Incorrectly stored data is only detected if*",
         ]
     )
 

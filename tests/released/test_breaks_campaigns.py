@@ -95,7 +95,7 @@ def test_replay_takes_the_words_that_named_the_default(straybit):
     )
     result = straybit("replay", FLIP, *words, "--stepped")
     assert result.ret == 0
-    result.stdout.fnmatch_lines(["outcome DETECTED: noticed by gossip-crc*"])
+    result.stdout.fnmatch_lines(["outcome: detected (detected by gossip-crc*"])
     assert straybit("replay", "--help").stdout.str().count("--scenario") == 0
 
 

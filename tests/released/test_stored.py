@@ -23,6 +23,7 @@ import pytest
 from programs import STORED, STRAYBIT, serve_shop
 from shapes import describe_json
 
+from straybit.outcome import Outcome
 from straybit_faults.client import ProxyServer
 
 pytestmark = pytest.mark.slow
@@ -132,7 +133,7 @@ def test_a_trial_of_a_campaign_is_replayed(stored, straybit):
     cell = json.loads((stored / "campaign/map.json").read_bytes())["fields"][0]["cells"][0]
     result = straybit("replay", cell["trial"], "--run", "campaign", "--out", "again")
     assert result.ret == 0
-    assert f"the same: {cell['outcome']} then" in result.stdout.str()
+    assert f'the same: "{Outcome(cell["outcome"]).words}" then' in result.stdout.str()
 
 
 @pytest.mark.parametrize("line", REPLAY_LINES)
@@ -140,7 +141,7 @@ def test_a_replay_line_still_works(line, straybit):
     """The line that pytest stored repeats the failed trial."""
     result = straybit(*shlex.split(line)[1:], "--budget=recovered=1s")
     assert result.ret == 1
-    assert "SPREAD" in result.stdout.str()
+    assert "outcome: spread" in result.stdout.str()
 
 
 def test_the_file_of_a_cluster_is_read(stored, straybit):

@@ -211,7 +211,7 @@ def test_s3_has_a_row_for_each_client():
         "none",
         "multipart",
     ]
-    assert cells["default"] == ["STORED, but noticed (checksum)", "refused (checksum)"]
+    assert cells["default"] == ["STORED, detected too late (checksum)", "refused (checksum)"]
     assert cells["content-md5"] == ["refused (BadDigest)", "RETURNED"]
     assert cells["none"] == ["STORED", "RETURNED"]
 

@@ -59,7 +59,7 @@ def test_the_bits_of_a_message_to_ones_own_server(straybit, tmp_path):
     ]
     again = straybit("replay", cell["trial"], "--run", folder)
     assert again.exit_code == 0, again.output
-    assert "the same: SILENT then, SILENT now" in again.output
+    assert 'the same: "nobody noticed" then, "nobody noticed" now' in again.output
     pasted = straybit("shrink", cell["trial"], "--run", folder)
     assert re.search(
         r"def test_command_arg2_\d+\(cluster\):  # pytest --straybit-target=price:PRICE",

@@ -129,5 +129,18 @@ def test_luck_is_no_catch():
 
 
 def test_one_message_and_several_have_words_of_their_own():
-    assert describe_outcome(Outcome.NOTICED) == "did damage before it was noticed"
-    assert describe_outcome(Outcome.NOTICED, 2) == "did damage before they were noticed"
+    assert describe_outcome(Outcome.NOTICED) == "was detected too late"
+    assert describe_outcome(Outcome.NOTICED, 2) == "were detected too late"
+
+
+def test_each_outcome_has_its_own_plain_words():
+    """Only a bad outcome has the word "noticed"."""
+    words = [outcome.words for outcome in Outcome]
+    assert len(set(words)) == len(Outcome)
+    assert [text for text in words if "noticed" in text] == ["nobody noticed"]
+
+
+def test_a_label_explains_the_constants_that_need_it():
+    """NOTICED sounds good, but is bad."""
+    assert Outcome.NOTICED.label == "NOTICED (detected too late)"
+    assert Outcome.DETECTED.label == "DETECTED"

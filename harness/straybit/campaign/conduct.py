@@ -165,7 +165,8 @@ def play_baseline_runs(plan: Plan, lanes: Lanes, backend: str) -> None:
 def _check_baseline_run(run: Trial, expected_crc: str) -> None:
     if run.outcome is not Outcome.MASKED:
         raise BackendError(
-            f"the baseline run is not steady: without a fault it ended {run.outcome}, {run.why}"
+            "the baseline run is not steady: "
+            f'without a fault its outcome was "{run.outcome.words}", {run.why}'
         )
     if run.requests_lost:
         raise BackendError(

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 
 from straybit.campaign.map import BitCell, FieldRow, Map
-from straybit.outcome import DANGEROUS, Outcome
+from straybit.outcome import DANGEROUS, WORDS_WIDTH, Outcome
 from straybit.report.facts import defences_text
 
 LETTERS = {
@@ -62,7 +62,7 @@ def share_of(bit_map: Map, outcome: Outcome) -> str:
 
 
 def ranges(cells: Sequence[BitCell]) -> str:
-    """Describe each run of bits with the same result: `63..2 SPREAD, sticky; 1..0 MASKED`."""
+    """Describe each run of bits with the same result: `63..2 spread, sticky; 1..0 harmless`."""
     runs: list[list[BitCell]] = []
     for cell in sorted(cells, key=lambda cell: -cell.bit):
         if runs and _continues_run(runs[-1][-1], cell):
@@ -94,7 +94,7 @@ def _comparison_key(cell: BitCell) -> tuple[object, ...]:
 
 def describe_bit(cell: BitCell) -> str:
     """Return the outcome of a bit in words."""
-    words = [str(cell.outcome)]
+    words = [cell.outcome.words]
     if cell.by:
         checks = ", ".join(cell.by)
         words.append(f"by {checks} (luck)" if cell.by_luck else f"by {checks}")
@@ -109,7 +109,7 @@ def _summary_lines(bit_map: Map) -> Iterator[str]:
     for name, count in bit_map.outcomes.items():
         outcome = Outcome(name)
         if count or outcome in DANGEROUS:  # for a dangerous outcome, the upper bound matters
-            yield f"  {outcome:<9} {share_of(bit_map, outcome)}"
+            yield f"  {outcome.words:<{WORDS_WIDTH}} {share_of(bit_map, outcome)}"
 
     counts = bit_map.detected
     controls = counts.control_detected + counts.control_quiet
@@ -118,7 +118,7 @@ def _summary_lines(bit_map: Map) -> Iterator[str]:
         f"controls: {counts.control_detected} false alarms in {controls}"
     )
     if bit_map.invalid:
-        yield f"  {bit_map.invalid} INVALID, not counted"
+        yield f"  {bit_map.invalid} without a verdict, not counted"
     nodes = f", {bit_map.nodes} nodes" if bit_map.nodes else ""
     yield (
         f"  {_describe_tried(bit_map)}; "
@@ -159,6 +159,6 @@ def _letter_lines(row: FieldRow) -> Iterator[str]:
 def _legend(bit_map: Map) -> str:
     used = {cell.outcome for row in bit_map.fields for cell in row.cells}
     words = "  ".join(
-        f"{letter} {outcome}" for outcome, letter in LETTERS.items() if outcome in used
+        f"{letter} {outcome.words}" for outcome, letter in LETTERS.items() if outcome in used
     )
     return f"{words}  * guard bits: they decide whether a check runs"

@@ -23,7 +23,7 @@ class Stop(msgspec.Struct, frozen=True):
         """Return why to stop now, or an empty string to continue."""
         for outcome, limit in self.limits.items():
             if counts[outcome] >= limit:
-                return f"{counts[outcome]} {outcome}, as asked for"
+                return f"{counts[outcome]} {outcome.label}, as asked for"
         if self.within_s is not None and elapsed_s >= self.within_s:
             return f"the time limit of {self.within_s:g} s was reached"
         return ""

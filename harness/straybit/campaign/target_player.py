@@ -175,7 +175,7 @@ def _find_cause(
     if repeated.outcome is Outcome.INVALID:
         doubt = (
             "an earlier flip may be the cause; "
-            f"on a new system, the trial was INVALID ({repeated.why})"
+            f"on a new system, the trial had no verdict ({repeated.why})"
         )
         return (_add_doubt(last.record, doubt),)
     if is_confirmed:
@@ -186,7 +186,7 @@ def _find_cause(
         if alone.outcome not in (Outcome.INVALID, HARMLESS, suspect.record.outcome):
             return alone, repeated
     effect = (
-        f"{last.record.outcome} ({last.record.why}), "
+        f"{last.record.outcome.words} ({last.record.why}), "
         "but only on a system that other trials had used"
     )
     return (_add_doubt(repeated, effect),)

@@ -39,7 +39,7 @@ def explain_no_all_clear(bit_map: Map, baseline: Map | None, untried_fields: Seq
             f"and their bits may be dangerous: {_list_fields(untried_fields)}"
         )
     if invalid > MAX_INVALID_SHARE * done:
-        return f"{invalid} of {done} trials are INVALID"
+        return f"{invalid} of {done} trials have no verdict"
     if baseline is not None and not baseline.complete and newly_dangerous(None, bit_map):
         return (
             f"the baseline tried only {baseline.tried} of {baseline.bits} bits, "

@@ -20,7 +20,7 @@ from straybit.cli._settings import defences_option
 from straybit.journal.file import Journal
 from straybit.journal.records import Trial, Verdict
 from straybit.journal.result import RunResult
-from straybit.outcome import Outcome
+from straybit.outcome import Outcome, in_words
 from straybit.quoting import gate
 from straybit.targets.reference.backends import BACKENDS
 from straybit.trial.flips import check_flip
@@ -49,7 +49,7 @@ def stepped_options(command: Callable[..., None]) -> Callable[..., None]:
         option(
             "--aftershock/--no-aftershock",
             default=True,
-            help="Restart servers if nothing was noticed, to find latent damage.",
+            help="Restart servers if nothing was detected, to find latent damage.",
         ),
         defences_option,
         seed_option,
@@ -125,13 +125,20 @@ def list_folders(file: str, folder: Path | None) -> list[Path]:
     return [path.parent for path in paths]
 
 
-def compare_outcomes(name: str, then: Outcome, now: Outcome, say: Callable[[str], None]) -> int:
+def compare_outcomes(
+    name: str,
+    then: Outcome,
+    now: Outcome,
+    say: Callable[[str], None],
+    *,
+    words: Callable[[Outcome], str] = in_words,
+) -> int:
     """Print both outcomes of a trial.
 
     Return 0 if they are the same, 1 if not, and 2 if the new one is INVALID.
     """
     same = "the same" if now is then else "not the same"
-    say(f"trial {name}: {same}: {then} then, {now} now")
+    say(f'trial {name}: {same}: "{words(then)}" then, "{words(now)}" now')
     if now is Outcome.INVALID:
         return 2
     return 0 if now is then else 1

@@ -5,6 +5,7 @@ from __future__ import annotations
 import sys
 from collections.abc import Callable, Sequence
 from contextlib import nullcontext, redirect_stdout, suppress
+from functools import partial
 from pathlib import Path
 from typing import NamedTuple
 
@@ -23,7 +24,7 @@ from straybit.journal.records import Trial
 from straybit.journal.result import RunResult
 from straybit.outcome import Outcome
 from straybit.quoting.patterns import MASK
-from straybit.report.facts import replay_command
+from straybit.report.facts import outcome_words, replay_command
 from straybit.report.write import load_result
 
 REPEATABLE_COMMANDS = ("replay", "run", "demo", "check", "follow", "disrupt")
@@ -126,7 +127,10 @@ def repeat_finding(
     if screen.as_json:
         emit(result)
     outcome = _outcome_of_repeat(finding.trial, result)
-    return compare_outcomes(finding.trial.id, finding.trial.outcome, outcome, screen.say)
+    words = partial(outcome_words, finding.run)
+    return compare_outcomes(
+        finding.trial.id, finding.trial.outcome, outcome, screen.say, words=words
+    )
 
 
 def _runnable_words(command_line: str, trial_id: str) -> list[str]:

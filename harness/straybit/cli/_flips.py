@@ -147,7 +147,7 @@ def replay_stepped(
     screen = options.screen
     if screen.as_json:
         emit(trial)
-    screen.say(f"outcome {trial.outcome}: {trial.why}")
+    screen.say(f"outcome: {trial.outcome.words} ({trial.why})")
     screen.say(f"report: {folder / 'report.html'}")
     if original is not None:
         return compare_outcomes(spec.id, original.outcome, trial.outcome, screen.say)
@@ -211,7 +211,7 @@ def _run_trial(
     result = write_reports(folder)
     screen.show(result, folder)
     for record in result.trials:
-        screen.say(f"outcome {record.outcome}: {record.why}")
+        screen.say(f"outcome: {record.outcome.words} ({record.why})")
     return exit_code(result.verdict)
 
 
@@ -219,15 +219,15 @@ def _expect_harmless(trial: records.Trial) -> records.Expectation:
     return records.Expectation(
         text="the flip is not dangerous",
         met=trial.outcome not in DANGEROUS,
-        detail=f"{trial.outcome}: {trial.why}",
+        detail=f"{trial.outcome.words}: {trial.why}",
     )
 
 
 def _expect_same(original: records.Trial, trial: records.Trial) -> records.Expectation:
     """Return the expectation that `trial` has the same outcome as `original`."""
     return records.Expectation(
-        text=f"the outcome is {original.outcome} again",
+        text=f'the outcome is "{original.outcome.words}" again',
         met=trial.outcome is original.outcome,
-        detail=f"{trial.outcome}: {trial.why}",
+        detail=f"{trial.outcome.words}: {trial.why}",
         about=(trial.id,),
     )

@@ -92,7 +92,7 @@ def command(
     If `sim` is not one of the backends, half of the flips hit S3 requests and replies.
 
     The exit code is 1 if too few outcomes agree.
-    It is 2 if flips were left untried, if more than 1% of the trials are INVALID,
+    It is 2 if flips were left untried, if more than 1% of the trials have no verdict,
     or if more than 60% have the same outcome.
     """
     with one_line():

@@ -136,7 +136,7 @@ def command(
 
     The exit code is 1 if a bit is dangerous, or if a control raised a false alarm.
     It is 2 if there is no verdict:
-    the campaign ended early, or more than 1% of its trials are INVALID.
+    the campaign ended early, or more than 1% of its trials have no verdict.
     """
     with one_line():
         baseline_map = None if baseline is None else read_map(baseline)

@@ -121,6 +121,6 @@ def _print_result(smallest: ShrinkResult, folder: Path, *, as_json: bool) -> Non
     # These are comments, so that the test can be copied from a terminal together with them.
     nodes = smallest.spec.setup.nodes
     click.echo(
-        f"# {smallest.played} trials done; {nodes} nodes, {smallest.trial.outcome}", err=True
+        f"# {smallest.played} trials done; {nodes} nodes, {smallest.trial.outcome.label}", err=True
     )
     click.echo(f"# Report: {folder / 'report.html'}", err=True)

@@ -13,7 +13,7 @@ R = TypeVar("R", bound=msgspec.Struct)
 
 RULES_ADDED_AFTER_0_1 = (
     "no trial has an unexpected dangerous outcome",
-    "every control trial is INVALID",
+    "no control trial has a verdict",
 )
 """Prefixes of the expectations and reasons that were added after version 0.1."""
 

@@ -22,7 +22,7 @@ S = TypeVar("S", bound=System)
 
 MAX_INVALID_ATTEMPTS = 3
 """A flip is given up after this many INVALID trials."""
-UNCONFIRMED_HANG = "one trial of this flip ended HANG, and the next did not"
+UNCONFIRMED_HANG = "one trial of this flip hung, and the next did not"
 """The start of the note on a record whose first trial hung."""
 
 

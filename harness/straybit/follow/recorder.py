@@ -113,12 +113,12 @@ class BaselineRecorder(HopListener):
     def _record_protection(self, hop: Hop, protection: HopProtection) -> None:
         assert self._route is not None
         where = describe_hop(hop)
-        text = f"damage is still noticed {where}"
+        text = f"damage is still detected {where}"
         was_flipped = any(other.flips for other in self._route.hops)
         if protection is HopProtection.UNTRIED or not was_flipped:
             self._journal.write(Error(what=f"The protected hop {where} was not tried again."))
         elif protection is HopProtection.LOST:
-            detail = f"damage is no longer noticed {where}"
+            detail = f"damage is no longer detected {where}"
             self._journal.write(Expectation(text=text, met=False, detail=detail))
         elif protection is HopProtection.UNPROVEN:
             detail = f"Every flip is still refused {where}, but no checksum was found there."

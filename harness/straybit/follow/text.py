@@ -169,7 +169,7 @@ def describe_verdict(hop: Hop) -> str:
         case HopVerdict.NOTICED:
             service, _, complaint = hop.noticed_by.partition(": ")
             service = "the client" if service == TEST else service
-            return f'{service} noticed: "{complaint}", {hop.noticed} of {hop.flips}'
+            return f'detected by {service}: "{complaint}", {hop.noticed} of {hop.flips}'
         case HopVerdict.HARMLESS:
             return f"harmless: {hop.reason or 'the value was not used'}"
         case HopVerdict.UNSEEN:

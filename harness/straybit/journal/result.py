@@ -218,7 +218,7 @@ def _reasons(records: Sequence[JournalRecord], controls: Controls, damage: str) 
     if invalid := [trial for trial in faults if trial.outcome is Outcome.INVALID]:
         yield _describe_invalid(invalid)
     if controls.none_valid:
-        yield "every control trial is INVALID, so a false alarm would not have shown"
+        yield "no control trial has a verdict, so a false alarm would not have shown"
 
 
 def _describe_invalid(trials: Sequence[Trial]) -> str:
@@ -227,7 +227,7 @@ def _describe_invalid(trials: Sequence[Trial]) -> str:
         ids.append("...")
     noun = "trial" if len(trials) == 1 else "trials"
     why = next((f": {trial.why}" for trial in trials if trial.why), "")
-    return f"{len(trials)} {noun} INVALID ({', '.join(ids)}){why}"
+    return f"{len(trials)} {noun} without a verdict ({', '.join(ids)}){why}"
 
 
 _VERDICT_WORDS = {
@@ -280,7 +280,7 @@ def _expect_nothing_dangerous(
     named = {id_ for expectation in expectations for id_ in expectation.about}
     if surprises := [trial for trial in trials if trial.is_surprise and trial.id not in named]:
         worst = min(surprises, key=lambda trial: trial.outcome.rank)
-        detail = f"{worst.id} ended {worst.outcome}: {worst.why}"
+        detail = f"{worst.id} ended {worst.outcome.label}: {worst.why}"
         yield Expectation(
             text="no trial has an unexpected dangerous outcome", met=False, detail=detail
         )

@@ -11,7 +11,7 @@ from typing import Protocol
 
 from straybit.journal.records import Local, Recovery, Table, Trial, Verdict
 from straybit.journal.result import RunResult
-from straybit.outcome import DANGEROUS, Outcome, describe_outcome
+from straybit.outcome import DANGEROUS, Outcome, describe_outcome, in_words
 from straybit.report.figures import counted, down_after, outage, timings
 from straybit.trial.durations import format_duration
 from straybit_faults.flip import Aim, DataAim, FieldAim, Flip, FlipIdError, OffsetAim, ToxicAim
@@ -21,6 +21,7 @@ MAX_LISTED_LINKS = 5
 MIN_OUTAGE_S = 3.0
 """A region was down if almost no request succeeded for this long."""
 
+_MISSED = "missed"
 _NUMBERS = ("No", "One", "Two", "Three", "Four", "Five", "Six", "Seven", "Eight", "Nine", "Ten")
 
 
@@ -57,6 +58,31 @@ def title(result: RunResult) -> str:
         return result.scenario
     name = result.scenario or result.target or result.run_id or "this run"
     return f"{name}, {defences_text(result)}"
+
+
+def outcome_words(result: RunResult, outcome: Outcome) -> str:
+    """Return `Outcome.words` for a trial of any run, including a check."""
+    return _MISSED if _is_missed(result, outcome) else outcome.words
+
+
+def outcome_label(result: RunResult, outcome: Outcome) -> str:
+    """Return `Outcome.label` for a trial of any run, including a check."""
+    return f"{outcome} ({_MISSED})" if _is_missed(result, outcome) else outcome.label
+
+
+def _is_missed(result: RunResult, outcome: Outcome) -> bool:
+    # In a check, MASKED does not mean harmless: the test may have passed with a wrong value.
+    return outcome is Outcome.MASKED and result.scenario == "check"
+
+
+def rows_in_words(table: Table) -> list[list[object]]:
+    """Return the rows of a table, with plain words in its column `outcome`."""
+    rows: list[list[object]] = [list(row) for row in table.rows]
+    if "outcome" in table.columns:
+        column = table.columns.index("outcome")
+        for row in rows:
+            row[column] = in_words(str(row[column]))
+    return rows
 
 
 def tally(result: RunResult) -> tuple[tuple[Outcome, int], ...]:

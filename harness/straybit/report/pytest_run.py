@@ -76,7 +76,7 @@ def describe_tests(summaries: Sequence[dict[str, Any]], *, verbose: bool) -> Ite
 def _describe_trial(trial: records.Trial) -> str:
     """Return a trial's outcome, the checks that detected the fault, and the time they took."""
     if trial.outcome is not Outcome.DETECTED or trial.phases.detected_s is None:
-        return f"{trial.outcome}: {trial.why}"
+        return f"{trial.outcome.label}: {trial.why}"
     checks = ", ".join(sorted({detection.name for detection in trial.detections}))
     luck = ", by luck," if trial.by_luck else ""
     took = facts.seconds(trial.phases.detected_s)

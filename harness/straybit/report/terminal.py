@@ -68,10 +68,10 @@ def _details(result: RunResult) -> Iterator[Text]:
         yield _text(f"{alarm.name} named {alarm.culprit} {facts.seconds(alarm.at_s)} into the run")
     if not result.runs and facts.tally(result):
         counts = (
-            (f"{count} {outcome} ", _outcome_style(outcome))
+            _text((f"{outcome.words} ({count})", _outcome_style(outcome)))
             for outcome, count in facts.tally(result)
         )
-        yield _text(("outcomes: ", "dim"), *counts)
+        yield _text(("outcomes: ", "dim")) + Text(", ").join(counts)
 
 
 def _outcome_style(outcome: Outcome) -> str:

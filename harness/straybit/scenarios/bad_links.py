@@ -75,7 +75,7 @@ def _run_flip(flip: Flip, kind: str, attributes: dict[str, int], stream: str, ru
         run.expect(
             "the flip is not dangerous",
             record.outcome not in DANGEROUS,
-            f"{record.outcome}: {record.why}",
+            f"{record.outcome.words}: {record.why}",
         )
         is_detected = record.outcome is Outcome.DETECTED and not record.by_luck
         run.expect("a defence detects it", is_detected, ", ".join(record.detected_by) or "nobody")

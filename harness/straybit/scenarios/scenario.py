@@ -70,7 +70,7 @@ def as_published(result: RunResult) -> Expectation:
     differences += result.reasons
     for trial in result.trials:
         if trial.outcome is Outcome.INVALID:
-            differences.append(f"trial {trial.id} is INVALID")
+            differences.append(f"trial {trial.id} has no verdict")
 
     defences = ", ".join(result.defences) or "none"
     return Expectation(

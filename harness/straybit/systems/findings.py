@@ -8,7 +8,7 @@ from typing import NamedTuple
 
 from straybit.experiment.trials import UNCONFIRMED_HANG
 from straybit.journal.records import Error, Expectation, JournalRecord, Table, Trial, TrialKind
-from straybit.outcome import DANGEROUS, Outcome
+from straybit.outcome import DANGEROUS, Outcome, in_words
 from straybit.systems.plan import aim_of, name_message
 from straybit.trial.attribution import receiver_of
 from straybit_faults.flip import Flip
@@ -20,10 +20,10 @@ _OTHER_OUTCOMES = {
     Outcome.DEGRADED: "a request failed, or recovery was slow",
     Outcome.DETECTED: "a server logged an error, and no wrong data was found",
     Outcome.MASKED: "no effect was seen",
-    Outcome.INVALID: "no verdict",
+    Outcome.INVALID: "not counted",
 }
 _COLUMNS = ("message", "field", "outcome", "flips", "what happened", "repeat")
-_INDENT = " " * 9
+_INDENT = "  "
 
 
 class _Finding(NamedTuple):
@@ -86,14 +86,14 @@ def describe_fields(version: str, table: Table) -> Iterator[str]:
     # If only one field was checked, show its details even if the flip did no harm.
     shown = findings if len(findings) == 1 else harmful
     for finding in shown:
-        yield f"{finding.outcome:<9}{finding.name} ({finding.flips} flips)"
+        yield f"{in_words(finding.outcome)}: {finding.name} ({finding.flips} flips)"
         yield _INDENT + finding.explanation
         yield _INDENT + finding.repeat
         yield ""
 
     for outcome, meaning in _OTHER_OUTCOMES.items():
         if counts[outcome]:
-            yield f"{outcome:<9}{_count_fields(counts[outcome])}: {meaning}"
+            yield f"{outcome.words}: {_count_fields(counts[outcome])} ({meaning})"
 
     hung_once = [
         finding.name
@@ -117,7 +117,7 @@ def conclude(trials: Sequence[Trial], untried: Sequence[str] = ()) -> Iterator[J
     for trial in trials:
         if trial.kind is TrialKind.CONTROL and trial.outcome is not Outcome.MASKED:
             message = (
-                f"a trial without a flip ended {trial.outcome} ({trial.why}); "
+                f'a trial without a flip had the outcome "{trial.outcome.words}" ({trial.why}); '
                 "try again on an idle machine"
             )
             yield Error(what=message, host=True)

@@ -14,7 +14,7 @@ from straybit_faults.wire import Direction
 _OUTCOME_LABELS = {
     Direction.UP: {
         Outcome.DETECTED: "refused",
-        Outcome.NOTICED: "STORED, but noticed",
+        Outcome.NOTICED: "STORED, detected too late",
         Outcome.SILENT: "STORED",
     },
     Direction.DOWN: {Outcome.DETECTED: "refused", Outcome.SILENT: "RETURNED"},
@@ -69,7 +69,7 @@ def _describe_trial(trial: Trial, flip: Flip) -> str:
     if flip.control:
         text = "fails without a flip"
     else:
-        text = _OUTCOME_LABELS[flip.direction].get(trial.outcome, str(trial.outcome))
+        text = _OUTCOME_LABELS[flip.direction].get(trial.outcome, trial.outcome.words)
     if not trial.detected_by:
         return text
     check = trial.detected_by[0].rpartition(":")[2]

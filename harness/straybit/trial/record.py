@@ -216,7 +216,7 @@ def _reasons(state: TrialState, collector: Collector, evidence: Evidence) -> Ite
     if not evidence.recovered:
         yield f"did not recover: {state.describe_problems()}"
     if evidence.detected_by:
-        yield f"noticed by {', '.join(evidence.detected_by)}, and no wrong value was accepted"
+        yield f"detected by {', '.join(evidence.detected_by)}, and no wrong value was accepted"
     for answer in collector.lost_requests:
         yield f"{answer.request or 'a client'} got no answer"
     yield _describe_no_effect(collector)
@@ -240,7 +240,7 @@ def _describe_failed_services(
 
 def _describe_no_effect(collector: Collector) -> str:
     comparison = "nothing differs" if collector.spread.baseline else NO_STATE
-    description = f"no check noticed the flip, and {comparison}"
+    description = f"no check detected the flip, and {comparison}"
     if receivers := collector.delivery.unconfirmed_receivers():
         description += f"; acknowledged by {', '.join(receivers)}, but possibly not read"
     return description

@@ -89,7 +89,7 @@ class Trial(Phases):
     def expect_detected(
         self, *, by: str | None = None, within_s: float | str | None = None
     ) -> None:
-        """Check that every flipped message was noticed within `within_s` seconds.
+        """Check that every flipped message was detected within `within_s` seconds.
 
         The time can also be text, such as `"10ms"`. The default is the budget `detected`.
         `by` names a defence, such as `gossip-crc`, or an algorithm, such as `md5`.
@@ -114,7 +114,7 @@ class Trial(Phases):
             self._fail_undetected(by, within_s)
         slowest_s = max(delay for delay in delays if delay is not None)
         if slowest_s > within_s:
-            subject = f"{by} noticed the flip" if by else "the flip was noticed"
+            subject = f"{by} detected the flip" if by else "the flip was detected"
             self._fail_time_limit(
                 f"{subject} after {slowest_s:.2f} s, expected within {within_s:g} s",
                 merely_late=True,
@@ -122,7 +122,7 @@ class Trial(Phases):
 
     def _fail_undetected(self, by: str | None, within_s: float) -> NoReturn:
         if by is None:
-            message = f"a flipped message was not noticed within {within_s:g} s"
+            message = f"a flipped message was not detected within {within_s:g} s"
             self._fail_time_limit(message, merely_late=False)
         receipts = self._collector.delivery.receipts
         delays = self._collector.noticed_after(by)
@@ -269,7 +269,8 @@ class Trial(Phases):
             record.why,
         ]
         if self._expected:
-            lines.append(f"Expected: {' or '.join(sorted(self._expected))}.")
+            labels = sorted(outcome.label for outcome in self._expected)
+            lines.append(f"Expected: {' or '.join(labels)}.")
         else:
             call = f'trial.expect_outcome("{record.outcome}")'
             lines.append(f"If this outcome is expected, call {call}.")

@@ -48,8 +48,8 @@ def test_the_messages_of_a_target_may_vary():
 @pytest.mark.parametrize(
     ("change", "says"),
     [
-        ({"outcome": "DETECTED"}, "without a fault it ended DETECTED, all quiet"),
-        ({"outcome": "INVALID"}, "without a fault it ended INVALID"),
+        ({"outcome": "DETECTED"}, 'without a fault its outcome was "detected", all quiet'),
+        ({"outcome": "INVALID"}, 'without a fault its outcome was "no verdict"'),
         ({"requests_lost": 1}, "without a fault it lost 1 request legs"),
         (
             {"receipts": (msgspec.structs.replace(RECEIPT, crc="deadbeef"),)},

@@ -39,7 +39,7 @@ def test_the_count_of_dangerous_bits_leads(found):
 def test_what_never_happened_has_a_bound(found):
     """0 of 128 is at most 2.84%, not 0%."""
     assert found.intervals["HANG"] == (0.0, pytest.approx(0.0284, abs=1e-4))
-    assert "HANG      0, at most 2.84%" in map_text(found)
+    assert "hung              0, at most 2.84%" in map_text(found)
 
 
 def test_a_cell_says_what_its_trial_saw():
@@ -121,9 +121,9 @@ def test_fields_stand_danger_first_with_every_bit(found):
 
 
 def test_bits_that_ended_alike_are_one_stretch(found):
-    """The text says `63..1 SPREAD; 0 MASKED` instead of 64 lines."""
+    """The text says `63..1 spread; 0 harmless` instead of 64 lines."""
     row = next(row for row in found.fields if row.name == "gossip-1.version")
-    assert ranges(row.cells) == "63..1 SPREAD; 0 MASKED"
+    assert ranges(row.cells) == "63..1 spread; 0 harmless"
 
 
 def test_a_sample_weighs_each_field_with_its_bits():
@@ -211,7 +211,7 @@ def test_a_numbers_bit_0_is_in_its_last_byte():
     """
     drawing = drawn(draw_map(PLAN, played(PLAN, ENDS), backend="sim"))
     place = r'</title><rect class="[^"]*" x="([0-9]+)" y="([0-9]+)"'
-    cell = re.search(r"<title>gossip-1\.version bit 0: MASKED[^<]*" + place, drawing)
+    cell = re.search(r"<title>gossip-1\.version bit 0: harmless[^<]*" + place, drawing)
     other = re.search(r"<title>gossip-1\.version bit 63: [^<]*" + place, drawing)
     assert int(cell[1]) - int(other[1]) == 7 * 24
     assert int(cell[2]) - int(other[2]) == 7 * 11

@@ -14,7 +14,7 @@ def test_the_first_of_a_kind_or_so_many_end_it():
     assert read_stop(["SPREAD=1"], None) == read_stop(["SPREAD"], None)
     stop = read_stop(["SPREAD", "SILENT=3"], None)
     assert stop.reason(Counter({Outcome.SILENT: 2}), 1e9) == ""
-    assert stop.reason(Counter({Outcome.SILENT: 3}), 0) == "3 SILENT, as asked for"
+    assert stop.reason(Counter({Outcome.SILENT: 3}), 0) == "3 SILENT (nobody noticed), as asked for"
     assert stop.reason(Counter({Outcome.SPREAD: 1}), 0) == "1 SPREAD, as asked for"
 
 

@@ -106,8 +106,16 @@ def test_a_wrong_value_that_passed_is_counted_as_wrong(tmp_path):
         line.split() for line in result_lines(check) if line.startswith(("message", "total"))
     )
     counts = dict(zip(header, total, strict=True))
-    assert (counts["wrong"], counts["pass"]) == ("1", "0")
+    assert (counts["wrong"], counts["missed"]) == ("1", "0")
     assert check.run.tables[0].rows[-1] == ("total", 1, 0, 0, 0, 0, 0, 1)
+
+
+def test_a_wrong_value_that_passed_is_never_called_harmless(tmp_path):
+    """Its outcome is MASKED, which reads "harmless" in other runs."""
+    write_files(result_with(repetition()), tmp_path, STARTED)
+    assert "MASKED (missed)" in (tmp_path / "junit.xml").read_text()
+    for name in REPORTS[1:]:
+        assert "harmless" not in (tmp_path / name).read_text()
 
 
 @pytest.mark.parametrize(

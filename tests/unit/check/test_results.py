@@ -271,7 +271,7 @@ def test_the_page_shows_no_credentials_of_a_message(tmp_path):
     result = CheckResult(seed=0, targets=(target,), repetitions=(repetition(of=flip),))
     write_files(result, tmp_path, STARTED)
     page = (tmp_path / "report.html").read_text()
-    assert '<mark class="bad" title="body: bit 1: pass">1</mark>9.99' in page
+    assert '<mark class="bad" title="body: bit 1: wrong but passed">1</mark>9.99' in page
     assert "Content-Length: 5" in page
     assert not any("s3cret" in path.read_text() for path in tmp_path.iterdir())
 
@@ -280,7 +280,7 @@ def test_encrypted_data_is_not_counted_among_the_values():
     """TLS hides how many values there are, so its two directions are not two values."""
     flips = [noticed("encrypted data", check="TLS", direction=way) for way in Direction]
     assert headline(flips, coverage_of(flips)) == (
-        "No value could be read. 2 of 2 flips in encrypted data were noticed."
+        "No value could be read. 2 of 2 flips in encrypted data were detected."
     )
     flips.append(repetition())
     assert headline(flips, coverage_of(flips)).startswith("0 of 1 value is protected. 1 lets")

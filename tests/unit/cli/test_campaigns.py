@@ -225,10 +225,7 @@ def test_a_trial_is_played_again_by_its_id(straybit, tmp_path):
     ][3]
     done = straybit("replay", cell["trial"])
     assert done.returncode == 0
-    assert (
-        f"trial {cell['trial']}: the same: {cell['outcome']} then, {cell['outcome']} now"
-        in done.stdout
-    )
+    assert f'trial {cell["trial"]}: the same: "spread" then, "spread" now' in done.stdout
     assert straybit("shrink", cell["trial"]).stdout.startswith(
         "from straybit import DANGEROUS, stepped\n"
     )

@@ -54,7 +54,7 @@ def test_a_finding_is_repeated_by_its_trial_id_or_flip_id(straybit, commands, na
     assert done.returncode == 0, done.stderr
     assert done.stdout.splitlines() == [
         f"repeating trial f7 of check: {CHECK}",
-        "trial f7: the same: SILENT then, SILENT now",
+        'trial f7: the same: "nobody noticed" then, "nobody noticed" now',
     ]
     options = ["--to", "127.0.0.1:8000", "--out", "again", "--time", "300.0"]
     assert commands == [["check", f"--repeat={FLIP}", *options, "--", "curl", "a b; $HOME"]]
@@ -67,8 +67,14 @@ def test_the_newest_run_is_used_unless_one_is_named(straybit, commands):
     assert straybit("replay", FLIP).returncode == 0
     done = straybit("replay", FLIP, "--run", "straybit-out/old", "--json")
     assert done.returncode == 1
-    assert "DETECTED then, SILENT now" in done.stderr
+    assert '"detected" then, "nobody noticed" now' in done.stderr
     assert [trial["outcome"] for trial in json.loads(done.stdout)["trials"]] == ["SILENT"]
+
+
+def test_a_flip_that_a_check_missed_is_not_called_harmless(straybit, commands):
+    """A check records MASKED even if the test passed with a wrong value."""
+    write_run("straybit-out/check", finding(outcome="MASKED"))
+    assert '"missed" then' in straybit("replay", "f1").stdout
 
 
 def test_a_repeat_does_not_hide_the_first_trial_of_the_original_run(straybit, commands):

@@ -170,7 +170,9 @@ def test_a_server_checksum_protects_a_hop_and_a_test_does_not(shop, tmp_path):
     with shop() as run:
         done = run("--baseline", str(tmp_path / "before.json"), EXACT="yes")
     assert done.returncode == 1
-    assert "FAILED: damage is no longer noticed from test to ledger, in POST /orders" in done.stderr
+    assert (
+        "FAILED: damage is no longer detected from test to ledger, in POST /orders" in done.stderr
+    )
 
 
 @pytest.mark.slow

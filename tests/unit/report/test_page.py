@@ -279,8 +279,8 @@ def test_nobody_reached_is_said():
 def test_who_noticed_is_named():
     """The page shows the defence, its service and its message, or says that nobody noticed."""
     text = page_of(july_trial(0, defended=True)).text
-    assert "noticed by gossip-crc at gossip-3: checksum in the frame" in text
-    assert "noticed by nobody" in page_of(july_trial(0, defended=False)).text
+    assert "detected by gossip-crc at gossip-3: checksum in the frame" in text
+    assert "detected by nobody" in page_of(july_trial(0, defended=False)).text
 
 
 def test_silence_has_a_bound():
@@ -333,7 +333,7 @@ def test_worst_trials_come_first():
         july_trial(0, defended=True), june_trial(2, "m", "client:etag", defended=True), spread
     ).text
     trials = text[text.index("Trials, worst first") : text.index("False alarms")]
-    assert trials.index("SPREAD") < trials.index("NOTICED") < trials.index("DETECTED")
+    assert trials.index("spread (1)") < trials.index("too late (1)") < trials.index("detected (1)")
 
 
 def test_a_table_is_shown(demo):

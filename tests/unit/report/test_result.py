@@ -108,19 +108,21 @@ def test_an_invalid_trial_is_named():
     """The reason for having no verdict names the trial and says why it is INVALID."""
     silent = msgspec.structs.replace(INVALID, id="mute", why="")
     assert fold([started("s"), YES, silent, INVALID]).reasons == (
-        "2 trials INVALID (mute, bad): it never came",
+        "2 trials without a verdict (mute, bad): it never came",
     )
-    assert fold([started("s"), YES, INVALID]).reasons == ("1 trial INVALID (bad): it never came",)
+    assert fold([started("s"), YES, INVALID]).reasons == (
+        "1 trial without a verdict (bad): it never came",
+    )
 
 
 def test_at_most_five_invalid_trials_are_named():
     """A sixth trial is replaced by three dots, so that the reason fits on one line."""
     bad = [msgspec.structs.replace(INVALID, id=f"t{number}") for number in range(6)]
     assert fold([started("s"), *bad[:5]]).reasons == (
-        "5 trials INVALID (t0, t1, t2, t3, t4): it never came",
+        "5 trials without a verdict (t0, t1, t2, t3, t4): it never came",
     )
     assert fold([started("s"), *bad]).reasons == (
-        "6 trials INVALID (t0, t1, t2, t3, t4, ...): it never came",
+        "6 trials without a verdict (t0, t1, t2, t3, t4, ...): it never came",
     )
 
 
@@ -150,7 +152,7 @@ def test_invalid_controls_are_no_clean_record():
     result = fold([started("s"), QUIET, msgspec.structs.replace(QUIET, id="c2")])
     assert (result.verdict, result.expectations) == (Verdict.NO_VERDICT, ())
     assert result.reasons == (
-        "every control trial is INVALID, so a false alarm would not have shown",
+        "no control trial has a verdict, so a false alarm would not have shown",
     )
     some = fold([started("s"), QUIET, control(1)])
     assert [(e.text, e.detail) for e in some.expectations] == [

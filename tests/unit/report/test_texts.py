@@ -86,7 +86,7 @@ def test_the_sentence_says_what_happened_to_the_messages():
     """
     assert facts.sentence(fold(SAMPLES["june-2008-2008"]())) == (
         "12 of 24 corrupted uploads were rejected by content-checksum. "
-        "Another 4 did damage before they were noticed, as expected. "
+        "Another 4 were detected too late, as expected. "
         "The other 8 were stored: their clients sent no checksum."
     )
     assert facts.sentence(fold(SAMPLES["july-2008-none"]())) == (
@@ -130,7 +130,9 @@ def test_invalid_trials_are_in_no_rate():
     result = fold([started("s"), invalid, july_trial(1, defended=True), control(0)])
     assert [trial.id for trial in facts.counted(result)] == ["flip-2"]
     missed = fold([started("s"), invalid, Expectation(text="x", met=False)])
-    assert facts.sentence(missed) == f"No verdict: 1 trial INVALID (flip-1): {invalid.why}."
+    assert (
+        facts.sentence(missed) == f"No verdict: 1 trial without a verdict (flip-1): {invalid.why}."
+    )
 
 
 @pytest.mark.parametrize("name", SAMPLES)

@@ -36,14 +36,14 @@ def test_every_row_has_come_true():
         (RunResult(tables=(YES,), reasons=("a node exited",)), "a node exited"),
         (
             RunResult(tables=(YES,), trials=(Trial(id="t1", outcome=Outcome.INVALID),)),
-            "trial t1 is INVALID",
+            "trial t1 has no verdict",
         ),
         (
             RunResult(
                 tables=(YES,),
                 trials=(Trial(id="c1", kind=TrialKind.CONTROL, outcome=Outcome.INVALID),),
             ),
-            "trial c1 is INVALID",
+            "trial c1 has no verdict",
         ),
     ],
     ids=["no story", "a row", "a reason", "an invalid fault", "an invalid control"],

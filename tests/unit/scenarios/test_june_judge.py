@@ -167,7 +167,7 @@ def test_undefended_june_goes_as_published():
 @pytest.mark.parametrize(
     ("change", "point"),
     [
-        (lambda f: {"lines": [*f.lines, refused(BARE)]}, "SILENT"),
+        (lambda f: {"lines": [*f.lines, refused(BARE)]}, "is stored and acknowledged"),
         (lambda f: {"lines": [*f.lines, refused(PLAN.writes[0])]}, "nobody notices"),
         (
             lambda f: {"alarms": [Alarm(name="bad-digest-alarm", culprit="lb-1", at_s=3.0)]},
@@ -178,7 +178,7 @@ def test_undefended_june_goes_as_published():
             "ETag",
         ),
         (lambda f: {"reads": [NOTICED]}, "nobody notices"),
-        (lambda f: {"scan": unread(f, BARE.key).scan}, "SILENT"),
+        (lambda f: {"scan": unread(f, BARE.key).scan}, "is stored and acknowledged"),
         (
             lambda f: {"scan": [*f.scan, Stored("another", "wrong", Reply(True, body=b"x"))]},
             "reading everything back",

@@ -69,7 +69,7 @@ def test_an_invalid_trial_never_holds(verdicts):
             RunResult(verdict=verdict, tables=(story,), trials=(invalid,)), defences
         )
         assert not held
-        assert "trial t1 is INVALID" in why
+        assert "trial t1 has no verdict" in why
 
 
 def test_what_was_missed_is_said(verdicts):

@@ -82,7 +82,7 @@ def test_an_invalid_trial_leaves_no_verdict_whatever_was_missed(verdict):
 
     end, (reason,), *_ = verdict(never)
     assert end is Verdict.NO_VERDICT
-    assert reason.startswith("1 trial INVALID (t1): no message matched ")
+    assert reason.startswith("1 trial without a verdict (t1): no message matched ")
 
 
 class BusyWatch:

@@ -79,10 +79,12 @@ def test_finished_trials_are_reported_if_the_check_breaks_off(check, error):
     """The finding is on the terminal and in every file."""
     run = check(["SILENT", error])
     assert run.code != 0
-    assert "SILENT   entries put/key" in run.stdout
+    assert "nobody noticed: entries put/key" in run.stdout
     assert "2 of 3 trials were not run" in run.stderr
     for name in REPORTS:
-        assert "SILENT" in Path("out", name).read_text()
+        text = Path("out", name).read_text()
+        assert ("SILENT" in text) == name.endswith((".json", ".ndjson", ".xml")), name
+        assert "nobody noticed" in text or name.endswith("json")
 
 
 def test_secrets_and_control_characters_reach_no_output(check):

@@ -116,8 +116,8 @@ def test_a_field_is_as_bad_as_its_worst_flip_and_an_invalid_one_clears_nothing()
     ]
     assert [line.strip() for line in lines if line] == [
         "it 1: one flipped bit did harm in 1 of 2 fields.",
-        *("NOTICED  ping/b (1 of 2 flips)", "wrong", "again"),
-        *("MASKED   1 field: no effect was seen", "INVALID  1 field: no verdict"),
+        *("detected too late: ping/b (1 of 2 flips)", "wrong", "again"),
+        *("harmless: 1 field (no effect was seen)", "no verdict: 1 field (not counted)"),
     ]
 
 

@@ -52,7 +52,7 @@ def test_a_flip_is_played_until_it_is_settled(outcomes):
 def test_a_hang_that_does_not_happen_again_is_no_harm_but_is_reported():
     """The record keeps its reason."""
     record = judge(played("HANG MASKED"))
-    assert record.unattributed == ("one trial of this flip ended HANG, and the next did not: hang",)
+    assert record.unattributed == ("one trial of this flip hung, and the next did not: hang",)
     first, *_, last = describe_fields("shop", tabulate_fields([*played("MASKED"), record]))
     assert first == "shop: one flipped bit did harm in 0 of 1 field."
     assert last == "Fields with a hang that did not happen again: vote/peer."

@@ -139,5 +139,8 @@ def test_flips_that_all_end_alike_prove_little():
         f"a-{n}": ("SPREAD", "SPREAD") for n in (3, 4)
     }
     assert compared(**five)[0].lopsided == ""
-    assert compared(**five, b=("MASKED", "MASKED"))[0].lopsided == "4 of 6 flips ended MASKED"
+    assert (
+        compared(**five, b=("MASKED", "MASKED"))[0].lopsided
+        == '4 of 6 flips had the outcome "harmless"'
+    )
     assert compared(a=("INVALID", "MASKED"))[0].share == 0.0

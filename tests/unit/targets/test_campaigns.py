@@ -117,7 +117,7 @@ def test_damage_that_no_flip_does_alone_is_written_down():
     found, _, (last,) = attribute(played("MASKED", "DETECTED"), t0="INVALID")
     assert found == [("1", "MASKED")]
     assert last.unattributed == (
-        "DETECTED (it was seen), but only on a system that other trials had used",
+        "detected (it was seen), but only on a system that other trials had used",
     )
 
 
@@ -265,7 +265,9 @@ def test_a_verdict_stays_if_no_new_system_starts(shops):
     shops.room = 1
     _, first, corrected, *later = campaign(HARMLESS, WRONG, HARMLESS)
     assert (first.outcome, corrected.id, corrected.outcome) == ("SILENT", "a-1", "SILENT")
-    assert corrected.unattributed[-1].endswith("the trial was INVALID (the host failed: no memory)")
+    assert corrected.unattributed[-1].endswith(
+        "the trial had no verdict (the host failed: no memory)"
+    )
     assert [(trial.id, trial.outcome) for trial in later] == [("a-2", "INVALID")] * 3
 
 

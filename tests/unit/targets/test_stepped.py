@@ -114,7 +114,7 @@ def test_the_record_is_whole():
     assert trial == Trial(
         id="t1",
         outcome=Outcome.DETECTED,
-        why="noticed by gossip-crc, and no wrong value was accepted",
+        why="detected by gossip-crc, and no wrong value was accepted",
         flips=(flip,),
         at_s=0.004,
         receipts=trial.receipts,
@@ -574,7 +574,7 @@ def test_a_disagreement_is_listed_with_both_records(samples_of_two):
     found = agreement(specs, {"sim": first, "process": second})
     assert (found.overall.flips, found.overall.same, found.invalid) == (3, 2, 1)
     assert [sorted(each.trials) for each in found.differing] == [["process", "sim"]] * 2
-    assert found.lopsided == "2 of 3 flips ended MASKED"
+    assert found.lopsided == '2 of 3 flips had the outcome "harmless"'
 
 
 @pytest.fixture

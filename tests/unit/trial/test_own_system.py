@@ -175,7 +175,7 @@ def test_a_service_has_a_limited_time_to_answer_again(shop, steady, silent_s, ou
         ({"till": None}, "INVALID", "cannot tell whether there is damage: till is not in service"),
         ({"till": None, "stock": None}, "HANG", "stock stopped responding"),
         ({"till": None, "stock": {"apples": 4}}, "SPREAD", "stock holds apples = 4 instead of 3"),
-        ({}, "MASKED", "no check noticed the flip, and nothing differs"),
+        ({}, "MASKED", "no check detected the flip, and nothing differs"),
     ],
 )
 def test_a_service_that_a_test_paused_does_not_hang(shop, after, outcome, why, amiss):

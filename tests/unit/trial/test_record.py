@@ -56,13 +56,13 @@ def record(*flips, believes=(), detections=(), state=None, **seen):
 @pytest.mark.parametrize(
     ("changed", "ends"),
     [
-        ({}, ("MASKED", "ignored", "no check noticed the flip, and nothing differs")),
+        ({}, ("MASKED", "ignored", "no check detected the flip, and nothing differs")),
         (
             {"unread": ("b",)},
             (
                 "MASKED",
                 "ignored",
-                "no check noticed the flip, and nothing differs; acknowledged by b, but possibly not read",
+                "no check detected the flip, and nothing differs; acknowledged by b, but possibly not read",
             ),
         ),
         ({"delivered": False}, ("INVALID", "ignored", "the flip was not delivered")),
@@ -86,7 +86,7 @@ def record(*flips, believes=(), detections=(), state=None, **seen):
         ),
         (
             {"answers": [Answer(request="GET /k", wrong="was another", noticed_by="client:etag")]},
-            ("MASKED", "ignored", "no check noticed the flip, and nothing differs"),
+            ("MASKED", "ignored", "no check detected the flip, and nothing differs"),
         ),
         (
             {
@@ -102,7 +102,7 @@ def record(*flips, believes=(), detections=(), state=None, **seen):
         ({"lost": (WRONG,)}, ("DEGRADED", "ignored", "GET /k got no answer")),
         (
             {"lost": (WRONG,), "detections": (NOTICED,)},
-            ("DETECTED", "refused", "noticed by gossip-crc, and no wrong value was accepted"),
+            ("DETECTED", "refused", "detected by gossip-crc, and no wrong value was accepted"),
         ),
         ({"crashed": ("b", "c")}, ("CRASH", "crashed", "b, c exited")),
         ({"crashed": ("c",)}, ("CRASH", "ignored", "c exited")),
@@ -114,11 +114,11 @@ def record(*flips, believes=(), detections=(), state=None, **seen):
         ),
         (
             {"state": {"recovered_s": 5.0}},
-            ("MASKED", "ignored", "no check noticed the flip, and nothing differs"),
+            ("MASKED", "ignored", "no check detected the flip, and nothing differs"),
         ),
         (
             {"state": {"recovered_s": 9.0, "recovery_budget": "staged"}},
-            ("MASKED", "ignored", "no check noticed the flip, and nothing differs"),
+            ("MASKED", "ignored", "no check detected the flip, and nothing differs"),
         ),
         (
             {"state": {"recovered_s": None, "problems": ("w", "x", "y", "z")}},
@@ -126,11 +126,11 @@ def record(*flips, believes=(), detections=(), state=None, **seen):
         ),
         (
             {"state": {"recovered_s": None, "away": ("c is paused",)}},
-            ("MASKED", "ignored", "no check noticed the flip, and nothing differs"),
+            ("MASKED", "ignored", "no check detected the flip, and nothing differs"),
         ),
         (
             {"detections": (NOTICED,)},
-            ("DETECTED", "refused", "noticed by gossip-crc, and no wrong value was accepted"),
+            ("DETECTED", "refused", "detected by gossip-crc, and no wrong value was accepted"),
         ),
     ],
 )

@@ -72,11 +72,11 @@ def test_a_flip_nobody_notices_is_masked(cluster):
     """A flip that changes nothing and goes unnoticed is MASKED."""
     with trial(cluster) as one:
         one.expect_outcome(Outcome.MASKED)
-    with pytest.raises(TrialFailed, match=r"^The corrupted message had no effect \(MASKED\)"):
+    with pytest.raises(TrialFailed, match=r"^The corrupted message was harmless \(MASKED\)"):
         one.expect_outcome("DETECTED")
     with trial(cluster, FLIP, OTHER) as both:
         pass
-    with pytest.raises(TrialFailed, match=r"^The 2 corrupted messages had no effect \(MASKED\)"):
+    with pytest.raises(TrialFailed, match=r"^The 2 corrupted messages were harmless \(MASKED\)"):
         both.expect_outcome("DETECTED")
 
 
@@ -88,7 +88,7 @@ def test_a_trial_with_a_toxic_speaks_of_faults(cluster):
         Toxic("bitflip", "gossip-1:gossip-2", message="state", field="version", bit=3),
     ) as one:
         pass
-    with pytest.raises(TrialFailed, match=r"^The 2 faults had no effect \(MASKED\)"):
+    with pytest.raises(TrialFailed, match=r"^The 2 faults were harmless \(MASKED\)"):
         one.expect_outcome("DETECTED")
 
 
@@ -308,7 +308,7 @@ def test_a_flip_that_nobody_notices_fails_even_on_full_processors(cluster, full_
     """Busy processors explain a late detection, but not a missing one."""
     cluster.full_s = full_s
     with (
-        pytest.raises(TrialFailed, match="^a flipped message was not noticed within 0.05 s\n"),
+        pytest.raises(TrialFailed, match="^a flipped message was not detected within 0.05 s\n"),
         trial(cluster) as one,
     ):
         one.expect_detected(within_s=0.05)
@@ -363,7 +363,8 @@ def test_a_detection_is_waited_for_and_timed(cluster, full_s, error, reason):
     assert took_s == pytest.approx(1, abs=0.1)
     one.expect_detected(by="gossip-crc", within_s=took_s)
     with pytest.raises(
-        error, match=rf"^{reason}gossip-crc noticed the flip after 1\.\d\d s, expected within 0.9 s"
+        error,
+        match=rf"^{reason}gossip-crc detected the flip after 1\.\d\d s, expected within 0.9 s",
     ):
         one.expect_detected(by="gossip-crc", within_s=0.9)
 
@@ -383,7 +384,7 @@ def test_the_last_of_several_detections_counts(cluster):
     ) as one:
         one.expect_detected(by="gossip-crc", within_s=2)
     with pytest.raises(
-        TrialFailed, match=r"gossip-crc noticed the flip after 1\.\d\d s, expected within 0.5 s"
+        TrialFailed, match=r"gossip-crc detected the flip after 1\.\d\d s, expected within 0.5 s"
     ):
         one.expect_detected(by="gossip-crc", within_s=0.5)
 
@@ -453,7 +454,9 @@ def test_a_dangerous_outcome_fails_unless_it_is_expected(cluster):
     ):
         with trial(cluster) as one:
             pass
-    with pytest.raises(TrialFailed, match=r"\(SPREAD\).\n.*\nExpected: CRASH or SILENT"):
+    with pytest.raises(
+        TrialFailed, match=r"\(SPREAD\).\n.*\nExpected: CRASH or SILENT \(nobody noticed\)"
+    ):
         with trial(cluster) as one:
             one.expect_outcome("SILENT", Outcome.CRASH)
     assert one.record.expected is Outcome.CRASH
@@ -622,7 +625,7 @@ def test_a_receiver_that_freezes_is_a_hang(cluster):
 @pytest.mark.parametrize(
     ("believes", "takes_s", "outcome", "why"),
     [
-        (False, 0.9, "MASKED", "no check noticed the flip, and nothing differs"),
+        (False, 0.9, "MASKED", "no check detected the flip, and nothing differs"),
         (False, 1.9, "DEGRADED", r"recovered after 1\.9\d s, over the budget of 1 s"),
         (False, 2.3, "DEGRADED", r"recovered after 2\.3\d s, over the budget of 1 s"),
         (False, 10.3, "DEGRADED", "did not recover: not yet"),

@@ -12,7 +12,7 @@ from straybit.campaign.reference.record import record_message
 from straybit.campaign.space import Margin, allocate, sample
 from straybit.campaign.spec import MessageSelector, Setup, TrialSpec
 from straybit.journal.records import Trial
-from straybit.outcome import Outcome
+from straybit.outcome import Outcome, in_words
 from straybit.stats import wilson
 from straybit_faults.flip import Flip
 from straybit_nodes.defences import GROUPS
@@ -162,7 +162,8 @@ class Agreement(msgspec.Struct, frozen=True, kw_only=True):
         """A description of the outcome that dominates the sample, or an empty string."""
         for row in self.rows:
             if row.flips > MAX_SAME_OUTCOME_SHARE * self.overall.flips:
-                return f"{row.flips} of {self.overall.flips} flips ended {row.name}"
+                outcome = in_words(row.name)
+                return f'{row.flips} of {self.overall.flips} flips had the outcome "{outcome}"'
         return ""
 
 

@@ -7,6 +7,7 @@ from collections.abc import Iterator
 from straybit.campaign.reference.agreement import Agreement, GroupAgreement
 from straybit.campaign.verdict import MAX_INVALID_SHARE
 from straybit.journal.records import Error, Expectation, JournalRecord, Table
+from straybit.outcome import WORDS_WIDTH, in_words
 from straybit.targets.reference.settings import format_defences
 
 MAX_NAMED_BACKENDS = 6
@@ -19,15 +20,16 @@ def describe_agreement(comparison: Agreement) -> Iterator[str]:
     backends = " and ".join(comparison.backends[:MAX_NAMED_BACKENDS])
     yield f"{backends}: {_format_share(overall)} had the same outcome"
     for row in (*comparison.rows, overall):
-        yield f"  {row.name:<9} {_format_share(row)} ({_format_interval(row)})"
+        name = in_words(row.name).ljust(WORDS_WIDTH)
+        yield f"  {name} {_format_share(row)} ({_format_interval(row)})"
     yield (
         f"  {comparison.undefended} of {overall.flips} without defences, "
-        f"{comparison.invalid} INVALID, not counted"
+        f"{comparison.invalid} without a verdict, not counted"
     )
     for differing in comparison.differing:
         yield f"{differing.flip} with {format_defences(differing.defences)}:"
         for backend, trial in differing.trials.items():
-            yield f"  {backend:<9} {trial.outcome}: {trial.why}"
+            yield f"  {backend:<9} {trial.outcome.words}: {trial.why}"
 
 
 def tabulate(comparison: Agreement) -> Iterator[Table]:
@@ -61,7 +63,7 @@ def conclude(comparison: Agreement, at_least: float) -> Iterator[JournalRecord]:
             f"{untried} of {tried + untried} flips were not tried on every backend: {names}"
         )
     if comparison.invalid > MAX_INVALID_SHARE * tried:
-        reasons.append(f"{comparison.invalid} of {tried} flips were INVALID")
+        reasons.append(f"{comparison.invalid} of {tried} flips had no verdict")
     if comparison.lopsided and not untried:
         reasons.append(
             f"{comparison.lopsided}, so agreement proves little; "

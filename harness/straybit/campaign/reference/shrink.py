@@ -59,7 +59,7 @@ def shrink(
     original = run_trial(spec)
     if original.outcome is Outcome.INVALID:
         raise NothingToShrinkError(
-            f"the trial is INVALID, and shrinking it proves nothing: {original.why}"
+            f"the trial has no verdict, and shrinking it proves nothing: {original.why}"
         )
     trial_count = 1
     best = ShrinkResult(spec, original, trial_count)
@@ -165,7 +165,7 @@ def format_test(shrunk: ShrinkResult) -> str:
     trial = shrunk.trial
     setup = spec.setup
     signature = f"def test_{_test_name(spec)}"
-    docstring = f'    """It ended {trial.outcome}: {_shorten(gate.quote(trial.why))}"""\n'
+    docstring = f'    """It ended {trial.outcome.label}: {_shorten(gate.quote(trial.why))}"""\n'
     if setup.target:
         flips = "".join(f'        Flip.parse("{flip}"),\n' for flip in spec.flips)
         return (

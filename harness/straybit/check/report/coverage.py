@@ -24,13 +24,13 @@ VERDICT_WORDS = {Protection.THROUGH: "let damage through", Protection.UNCLEAR: "
 
 COLUMN_NAMES = (
     "flips",
-    "noticed by a check",
+    "detected by a check",
     "by luck",
     "wrong result",
     "stored wrong",
     "wrong but passed",
     "hung",
-    "other passes",
+    "missed",
 )
 """The headings of `MessageCoverage.shown_counts`."""
 
@@ -164,13 +164,13 @@ def _describe_values(coverage: Coverage) -> Iterator[str]:
         if flip.planned.value == ENCRYPTED and is_telling(flip)
     ]
     if encrypted:
-        noticed = sum(
+        detected = sum(
             flip.ending is FlipResult.NOTICED or flip.evidence.by_check for flip in encrypted
         )
         flips = _with_count(
             len(encrypted), "flip in encrypted data was", "flips in encrypted data were"
         )
-        yield f"{noticed} of {flips} noticed."
+        yield f"{detected} of {flips} detected."
 
 
 def _describe_verdicts(judged: Sequence[JudgedValue]) -> str:

@@ -60,12 +60,12 @@ def _about_protocols(result: CheckResult) -> Iterator[str]:
 def _about_state(result: CheckResult) -> Iterator[str]:
     if not result.has_state and result.command:
         yield (
-            "Incorrectly stored data goes unnoticed: "
+            "Incorrectly stored data is not detected: "
             "use --state to compare what the command leaves behind."
         )
     elif not result.has_state:
         yield (
-            "Incorrectly stored data is only noticed if a test reads it: "
+            "Incorrectly stored data is only detected if a test reads it: "
             "use --straybit-state or the fixture straybit_state to compare what tests leave behind."
         )
     if result.left_nothing:

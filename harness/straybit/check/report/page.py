@@ -10,11 +10,12 @@ from collections.abc import Iterator, Sequence
 
 import msgspec
 
-from straybit.check.judge import RESULT_LEGEND, FlipResult
+from straybit.check.judge import FlipResult
 from straybit.check.report.coverage import COLUMN_NAMES, headline, row_name
 from straybit.check.report.entries import FlipEntry, MessageEntry
 from straybit.check.report.excerpts import split_at_line_ends
 from straybit.check.report.findings import is_finding, remedies, sentence
+from straybit.check.report.legend import RESULT_LEGEND, result_words
 from straybit.check.report.notes import describe_unread
 from straybit.check.report.reader import RecordedCheck
 from straybit.check.result import Repetition
@@ -117,6 +118,6 @@ def _flipped_piece(character: str, repetitions: Sequence[Repetition]) -> _Piece:
     for repetition in repetitions:
         flip = repetition.planned
         place = f"bit {flip.bit % 8}" if flip.by_path is None else f"a bit of {flip.value}"
-        results.append(f"{place}: {repetition.ending.value}")
+        results.append(f"{place}: {result_words(repetition)}")
     field = repetitions[0].planned.field
     return _Piece(character, css, f"{field}: {'; '.join(results)}")

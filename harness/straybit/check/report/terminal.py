@@ -19,8 +19,8 @@ from straybit.quoting.gate import quote
 
 LINE_WIDTH = 79
 NAME_WIDTH = 36
-COLUMN_WIDTH = 6
-COLUMNS = ("flips", "check", "luck", "wrong", "hung", "pass", "cover")
+COLUMNS = ("flips", "check", "luck", "wrong", "hung", "missed", "cover")
+MIN_COLUMN_WIDTH = 6
 
 MAX_ROWS = 30
 """Maximum number of table rows. The kinds of messages with the lowest coverage are shown."""
@@ -101,13 +101,16 @@ def _table(coverage: Coverage) -> Iterator[str]:
 
 
 def _cells(row: MessageCoverage) -> tuple[int | str, ...]:
-    flips, by_check, by_luck, failed, stored, unnoticed, hung, passed = row.shown_counts
+    flips, by_check, by_luck, failed, stored, unnoticed, hung, missed = row.shown_counts
     wrong = failed + stored + unnoticed
-    return (flips, by_check, by_luck, wrong, hung, passed, row.percent_text)
+    return (flips, by_check, by_luck, wrong, hung, missed, row.percent_text)
 
 
 def _table_line(name: str, cells: Sequence[int | str]) -> str:
-    return name.ljust(NAME_WIDTH) + "".join(str(cell).rjust(COLUMN_WIDTH) for cell in cells)
+    line = name.ljust(NAME_WIDTH)
+    for heading, cell in zip(COLUMNS, cells, strict=True):
+        line += str(cell).rjust(max(MIN_COLUMN_WIDTH, len(heading) + 1))
+    return line
 
 
 def _unprotected_values(coverage: Coverage) -> Iterator[str]:

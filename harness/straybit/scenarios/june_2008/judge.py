@@ -187,8 +187,7 @@ def comparison(observed: JuneObservations, judged: Sequence[records.Trial]) -> r
     all_silent = len(silent) == len(faults) and len(faults) >= MIN_DAMAGED_OBJECTS
     rows = (
         (
-            f"every damaged object, {MIN_DAMAGED_OBJECTS} at least, "
-            "is stored and acknowledged (SILENT)",
+            f"every damaged object, {MIN_DAMAGED_OBJECTS} at least, is stored and acknowledged",
             all_silent,
         ),
         (
