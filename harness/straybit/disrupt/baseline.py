@@ -9,6 +9,7 @@ from dataclasses import dataclass, replace
 from functools import reduce
 
 from straybit.capture.messages import CapturedMessage, is_setup
+from straybit.capture.unread import Unread
 from straybit.disrupt.calls import BackgroundTraffic, CapturedCall, calls_in
 from straybit.disrupt.changes import StateChange, Vocabulary
 from straybit.disrupt.driver import DisruptDriver
@@ -16,6 +17,7 @@ from straybit.disrupt.effects import EffectModel, OrderSample
 from straybit.disrupt.errors import DisruptError
 from straybit.disrupt.model import MoveResult
 from straybit.disrupt.orders import Answers, answers_in, data_of, until_done, writes_of_test
+from straybit.disrupt.unread import describe_unread, unread_traffic
 from straybit.quoting import gate
 from straybit.targets.compose.errors import FailingTestError
 
@@ -37,7 +39,7 @@ class UsualOrder:
     The test takes `took_s` at least and `max_took_s` at most.
     Its work is done `settle_s` after it has ended.
     `accumulates` means that it works without a reset, and `is_repeatable` that straybit can make
-    it place the same order again.
+    it place the same order again. `unread` is traffic whose messages may be missing in `calls`.
     """
 
     calls: tuple[Sequence[CapturedCall], ...]
@@ -49,6 +51,7 @@ class UsualOrder:
     settle_s: float
     accumulates: bool
     is_repeatable: bool
+    unread: tuple[Unread, ...] = ()
 
 
 class OrderRecorder:
@@ -106,8 +109,9 @@ class OrderRecorder:
         third = _passing(self._settled_run(resets=True))
 
         runs = [first, second, third]
+        unread = unread_traffic(runs)
         if not any(run.messages for run in runs):
-            raise DisruptError("No message passed a proxy. Use a test that calls the services.")
+            raise no_messages("No message passed a proxy.", unread)
         effects = self._model_of(runs)
         accumulates = not second.failure
         if has_reset:
@@ -132,6 +136,7 @@ class OrderRecorder:
             settle_s=self._settle_s,
             accumulates=accumulates,
             is_repeatable=_is_repeatable(third, calls, has_reset=has_reset),
+            unread=unread,
         )
 
     def _order(self, *, resets: bool) -> MoveResult:
@@ -144,7 +149,10 @@ class OrderRecorder:
         moves = [run, self._driver.look()]
         while moves[-1].at < run.ended + self._settle_s:
             moves.append(self._driver.look())
-        return replace(run, state=moves[-1].state, messages=_messages_of(moves))
+        unreadable = tuple(stream for move in moves for stream in move.unreadable)
+        return replace(
+            run, state=moves[-1].state, messages=_messages_of(moves), unreadable=unreadable
+        )
 
     def _model_of(
         self, runs: Sequence[MoveResult], *, may_restart_ids: bool = False
@@ -157,6 +165,12 @@ class OrderRecorder:
             for run in runs
         ]
         return EffectModel(samples, may_restart_ids=may_restart_ids)
+
+
+def no_messages(problem: str, unread: Sequence[Unread]) -> DisruptError:
+    """Return the error for a run with nothing to disrupt. Unread traffic may be the reason."""
+    advice = describe_unread(unread) or ["Use a test that calls the services."]
+    return DisruptError(" ".join([problem, *advice]))
 
 
 def _passing(run: MoveResult) -> MoveResult:

@@ -94,6 +94,7 @@ class DisruptDriver:
             failure=gate.quote(run.trouble),
             order_id=order_id,
             messages=run.capture.messages,
+            unreadable=run.capture.unreadable,
             applied=None if fault is None else fault.applied,
             miss="" if fault is None else fault.miss,
             exits=self._exits_since(earlier_exits),
@@ -105,8 +106,10 @@ class DisruptDriver:
         """Wait a moment, and return the state and the messages since the last move."""
         time.sleep(LOOK_PAUSE_S)
         earlier_exits = self._revive()
+        capture = self.network.exchange()
         return MoveResult(
-            messages=self.network.exchange().messages,
+            messages=capture.messages,
+            unreadable=capture.unreadable,
             exits=self._exits_since(earlier_exits),
             at=time.monotonic(),
             state=self.stores.print_state(),

@@ -10,7 +10,7 @@ from __future__ import annotations
 import math
 from collections.abc import Callable, Iterator, Sequence
 
-from straybit.disrupt.baseline import IDLE_S, QUIET_S, OrderRecorder, UsualOrder
+from straybit.disrupt.baseline import IDLE_S, QUIET_S, OrderRecorder, UsualOrder, no_messages
 from straybit.disrupt.driver import DisruptDriver
 from straybit.disrupt.errors import DisruptError, NoStateError
 from straybit.disrupt.faults import LATE_S
@@ -57,12 +57,14 @@ def explore(
         state_commands=" ".join(driver.stores.hints.state.values()),
         seed=options.seed,
     )
+    if not plan:
+        raise no_messages("No message is sent in every run.", usual.unread)
     chosen = _choose(plan, options)
     unproxied = [] if services is None else services.proxies.unproxied_links()
     gaps = [
         f"Not tried, because it has no proxy: {one.caller} -> {one.callee}." for one in unproxied
     ]
-    recorder.begin(plan, chosen, [*describe_gaps(usual), *gaps])
+    recorder.begin(plan, chosen, [*describe_gaps(usual), *gaps], usual.unread)
 
     say(_announce(len(chosen), usual, options))
     driver.network.late_s = usual.settle_s
@@ -100,8 +102,6 @@ def _announce(count: int, usual: UsualOrder, options: DisruptOptions) -> str:
 
 def _choose(plan: Sequence[PlannedFault], options: DisruptOptions) -> list[PlannedFault]:
     """Return the faults that `--repeat` and `--only` leave. Raises DisruptError if none is left."""
-    if not plan:
-        raise DisruptError("No message is sent in every run. Use a test that calls the services.")
     chosen = [planned for planned in plan if options.repeat in (None, planned.id)]
     if not chosen:
         raise DisruptError(f"The test does not cause {options.repeat}. Run without --repeat.")

@@ -71,7 +71,7 @@ class MoveResult:
     """What a move showed. The test, if it ran, did so from `began` to `ended`.
 
     `failure` is empty if it passed. `state` was read at `at`, and `state_before` before the test.
-    `exits` names the services that exited by themselves.
+    `unreadable` is as in `Capture`. `exits` names the services that exited by themselves.
     If a fault was armed but not `applied`, `miss` may say why.
     """
 
@@ -83,6 +83,7 @@ class MoveResult:
     failure: str = ""
     order_id: str = ""
     messages: tuple[CapturedMessage, ...] = ()
+    unreadable: tuple[tuple[str, str], ...] = ()
     exits: tuple[str, ...] = ()
     applied: AppliedFault | None = None
     miss: str = ""

@@ -39,7 +39,7 @@ def _context(report: DisruptReport | None, result: RunResult) -> dict[str, Any]:
     colour = result.verdict
     if report.findings:  # also if the baseline has them
         colour = Verdict.NOT_MET
-    elif (unclear or report.untried) and colour is Verdict.MET:
+    elif (unclear or report.untried or report.unread) and colour is Verdict.MET:
         colour = Verdict.NO_VERDICT
     return {
         "result": result,

@@ -9,6 +9,7 @@ from collections.abc import Sequence
 
 import msgspec
 
+from straybit.capture.unread import Unread
 from straybit.disrupt.files import DETAIL_OF
 from straybit.disrupt.judge import FaultResult
 from straybit.disrupt.model import PlannedFault
@@ -64,12 +65,21 @@ class DisruptRecorder:
         self._write_detail()
 
     def begin(
-        self, plan: Sequence[PlannedFault], chosen: Sequence[PlannedFault], limits: Sequence[str]
+        self,
+        plan: Sequence[PlannedFault],
+        chosen: Sequence[PlannedFault],
+        limits: Sequence[str],
+        unread: Sequence[Unread],
     ) -> None:
         """Record the plan. Until it has a result, each fault counts as not tried."""
         self._waiting = list(chosen)
         untried = [self._untried(one, ENDED_EARLY if one in chosen else NOT_CHOSEN) for one in plan]
-        self._write_detail(budget_s=self._options.budget_s, untried=untried, limits=list(limits))
+        self._write_detail(
+            budget_s=self._options.budget_s,
+            untried=untried,
+            limits=list(limits),
+            unread=list(unread),
+        )
 
     def add(self, result: FaultResult) -> None:
         """Record the result of a fault."""

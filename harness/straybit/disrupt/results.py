@@ -9,6 +9,7 @@ from enum import StrEnum
 
 import msgspec
 
+from straybit.capture.unread import Unread
 from straybit.disrupt.faults import CallFault
 from straybit.disrupt.model import PlannedFault
 
@@ -83,7 +84,10 @@ class Disruption(DisruptedCall, frozen=True, kw_only=True):
 
 
 class DisruptReport(msgspec.Struct, frozen=True, kw_only=True):
-    """A whole run. `limits` says what else was not tried or not compared."""
+    """A whole run. `limits` says what else was not tried or not compared.
+
+    `unread` is traffic whose messages may be missing in both `disruptions` and `untried`.
+    """
 
     schema: int = 1
     budget_s: float
@@ -91,6 +95,7 @@ class DisruptReport(msgspec.Struct, frozen=True, kw_only=True):
     disruptions: tuple[Disruption, ...]
     untried: tuple[DisruptedCall, ...] = ()
     limits: tuple[str, ...] = ()
+    unread: tuple[Unread, ...] = ()
 
     @property
     def findings(self) -> list[Disruption]:

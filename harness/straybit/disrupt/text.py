@@ -11,6 +11,7 @@ from typing import NamedTuple
 
 from straybit.disrupt.faults import CallFault
 from straybit.disrupt.results import DisruptedCall, Disruption, DisruptReport, OrderVerdict
+from straybit.disrupt.unread import describe_unread
 from straybit.targets.compose.traffic import TEST
 
 MAX_MESSAGE_LENGTH = 40
@@ -57,7 +58,10 @@ def headline(report: DisruptReport) -> str:
         counts.append(f"{unclear} {'is' if unclear == 1 else 'are'} unclear")
     if untried := len(report.untried):
         counts.append(f"{untried} more {'was' if untried == 1 else 'were'} not tried")
-    return " ".join([*sentences, f"{'; '.join(counts)}."])
+    sentences.append(f"{'; '.join(counts)}.")
+    if report.unread:
+        sentences.append("Some traffic was not read.")
+    return " ".join(sentences)
 
 
 def group_by_cause(findings: Sequence[Disruption]) -> list[Cause]:
@@ -119,6 +123,7 @@ def describe_untried(report: DisruptReport) -> Iterator[str]:
     for reason, calls in by_reason.items():
         rest = f", and {len(calls) - 1} more" if len(calls) > 1 else ""
         yield f"Not tried, because {reason}: {describe_call(calls[0])}{rest}."
+    yield from describe_unread(report.unread)
     yield from report.limits
 
 

@@ -1,6 +1,7 @@
 """`straybit disrupt` with a server on this machine; tests/docker has compose applications."""
 
 import json
+import socketserver
 import sys
 import threading
 import xml.etree.ElementTree as ET
@@ -23,6 +24,12 @@ def post(path):
     with socket.create_connection((host, port), 9) as bank:
         bank.sendall(f"POST {path} HTTP/1.1\r\nContent-Length: {len(body)}\r\n\r\n{body}".encode())
         return bank.makefile("rb").read()[9:12] == b"200"
+
+if "AUDIT_URL" in os.environ:
+    host, port = os.environ["AUDIT_URL"].removeprefix("tcp://").split(":")
+    with socket.create_connection((host, port), 9) as audit:
+        audit.sendall(bytes.fromhex(os.environ["AUDIT_SAYS"]))
+        audit.recv(1)
 
 os.environ["PID"] = str(os.getpid())
 for path in os.environ.get("PATHS", "/charges").split():
@@ -101,6 +108,7 @@ def test_a_retry_without_a_key_is_a_finding_with_all_its_files(disrupt, tmp_path
     assert done.stdout.startswith("An order can happen twice. 1 of 2 disruptions did no harm;")
     assert "2 new lines instead of 1" in done.stdout
     assert "idempotency key" in done.stdout
+    assert done.report["unread"] == []
     finding = done.report["disruptions"][0]
     assert (finding["caller"], finding["callee"]) == ("test", "bank")
     assert finding["message"] == "POST /charges"
@@ -116,6 +124,48 @@ def test_a_retry_without_a_key_is_a_finding_with_all_its_files(disrupt, tmp_path
     rewrite(out)
     assert {name: (out / name).read_bytes() for name in ALL_FILES} == files
     assert b"Messages and faults" in files["report.html"]
+
+
+class Echo(socketserver.BaseRequestHandler):
+    def handle(self):
+        self.request.sendall(self.request.recv(1024))
+
+
+@pytest.fixture
+def audit_url():
+    """The address of a second server, which returns what it gets."""
+    with socketserver.TCPServer(("127.0.0.1", 0), Echo) as server:
+        thread = threading.Thread(target=server.serve_forever, args=(0.01,))
+        thread.start()
+        yield "tcp://{}:{}".format(*server.server_address)
+        server.shutdown()
+        thread.join()
+
+
+TLS_RECORDS = b"\x16\x03\x01\x00\x04\x01\x00\x00\x00" + b"\x17\x03\x03\x00\x05salad"
+
+
+@pytest.mark.parametrize(
+    ("sent", "reason"),
+    [
+        (TLS_RECORDS, "it is encrypted with TLS"),
+        (b"\xfe\xed my own protocol", "its protocol is unknown"),
+        (b"GET / HTTP/1.1\r\nContent-Length: many\r\n\r\n", "a connection could not be read"),
+    ],
+    ids=["TLS", "an unknown protocol", "a broken stream"],
+)
+def test_traffic_that_was_not_read_is_listed(disrupt, tmp_path, audit_url, sent, reason):
+    """The faults on the other link do no harm, which must not read as an all-clear."""
+    options = ["--through", "AUDIT_URL", "--only", "bank request lost"]
+    done = disrupt(*options, TRIES="2", AUDIT_URL=audit_url, AUDIT_SAYS=sent.hex())
+
+    assert verdicts(done) == {"request lost": "survived"}
+    assert done.stdout.splitlines()[0].endswith("Some traffic was not read.")
+    assert any(unread["reason"].startswith(reason) for unread in done.report["unread"])
+    sentence = f"Not read between test and audit: {reason}"
+    assert sentence in done.stdout
+    for name in ("report.html", "summary.md", "result.json"):
+        assert sentence in (tmp_path / "out" / name).read_text()
 
 
 @pytest.mark.slow
