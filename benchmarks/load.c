@@ -6,10 +6,13 @@
  *   load down HOST PORT BYTES             reads BYTES from the source: MB/s
  *   load connect HOST PORT CLIENTS SECS   connects, echoes one byte, closes: connections per second
  *   load busy HOST PORT CONNS SECS        64 B echoes, in RESP, on CONNS connections: requests per second
+ *   load answer SCRIPT                    prints a port; answers the requests of SCRIPT until killed
+ *   load talk HOST PORT CONNS SECS        sends the requests of the script on standard input: requests per second
  *   load rtt HOST PORT COUNT              64 B echoes on one connection: p50 and p99 in microseconds
  *   load hold HOST PORT CONNS             opens CONNS idle connections, prints "held", waits for end of input
  *   load stall HOST PORT CONNS            opens CONNS to the source and reads nothing, prints "held", waits
  *
+ * A script holds requests and replies in turn, each after its length in four bytes; see exchanges.py.
  * Plain blocking sockets where there is one connection, epoll where there are many; no threads.
  */
 #define _GNU_SOURCE
@@ -256,6 +259,88 @@ static int hold(struct sockaddr_in a, int conns) {
     return read(0, &end, 1) < 0;
 }
 
+/* -- both sides of a script -------------------------------------------------------------------------------------- */
+
+static struct { char *data; long size; } script[MOST];
+static int script_length;
+static int due[MOST]; /* the message that each connection receives next */
+
+static void read_script(FILE *file) {
+    if (!file) die("script");
+    for (unsigned size; script_length < MOST && fread(&size, 4, 1, file) == 1; script_length++) {
+        size = ntohl(size);
+        script[script_length].size = size;
+        script[script_length].data = malloc(size);
+        if (fread(script[script_length].data, 1, size, file) != size) die("script");
+    }
+}
+
+/* The first exchange is not repeated. */
+static int after(int message) { return message + 1 < script_length ? message + 1 : 2; }
+
+/* Reads once, and sends the next message if the one that is due is complete: 1 if so, -1 at the end, else 0. */
+static int take_turn(int fd) {
+    ssize_t n = read(fd, chunk, (size_t)(script[due[fd]].size - taken[fd]));
+    if (n <= 0) return -1;
+    if (memcmp(chunk, script[due[fd]].data + taken[fd], (size_t)n)) die("a message was changed");
+    if ((taken[fd] += n) < script[due[fd]].size) return 0;
+    int own = after(due[fd]);
+    taken[fd] = 0;
+    due[fd] = after(own);
+    return write(fd, script[own].data, (size_t)script[own].size) == script[own].size ? 1 : -1;
+}
+
+static _Noreturn void answer(const char *path) {
+    read_script(fopen(path, "rb"));
+    int poll = epoll_create1(0), first = listener();
+    watch(poll, first, 0, EPOLLIN);
+    printf("\n");
+    fflush(stdout);
+    struct epoll_event events[256];
+    for (;;) {
+        int count = epoll_wait(poll, events, 256, -1);
+        for (int i = 0; i < count; i++) {
+            int fd = events[i].data.fd;
+            if (fd != first) {
+                if (take_turn(fd) < 0) close(fd);
+            } else if ((fd = accept(first, NULL, NULL)) >= 0) {
+                nodelay(fd);
+                watch(poll, fd, 0, EPOLLIN);
+                due[fd] = 0;
+            }
+        }
+    }
+}
+
+static int talk(struct sockaddr_in a, int conns, double seconds) {
+    static int fds[MOST];
+    read_script(stdin);
+    int poll = epoll_create1(0);
+    for (int i = 0; i < conns; i++) {
+        fds[i] = dial(a);
+        watch(poll, fds[i], 0, EPOLLIN);
+        whole(fds[i], script[0].data, (size_t)script[0].size, 1);
+    }
+    for (int i = 0; i < conns; i++) whole(fds[i], chunk, (size_t)script[1].size, 0);
+    long done = 0;
+    struct epoll_event events[256];
+    double start = now();
+    for (int i = 0; i < conns; i++) {
+        whole(fds[i], script[2].data, (size_t)script[2].size, 1);
+        due[fds[i]] = 3;
+    }
+    while (now() - start < seconds) {
+        int count = epoll_wait(poll, events, 256, 100);
+        for (int i = 0; i < count; i++) {
+            int turns = take_turn(events[i].data.fd);
+            if (turns < 0) die("talk");
+            done += turns;
+        }
+    }
+    printf("%.1f\n", (double)done / (now() - start));
+    return 0;
+}
+
 int main(int argc, char **argv) {
     struct rlimit most;
     getrlimit(RLIMIT_NOFILE, &most);
@@ -264,6 +349,7 @@ int main(int argc, char **argv) {
     if (setrlimit(RLIMIT_NOFILE, &more)) setrlimit(RLIMIT_NOFILE, &most);
     signal(SIGPIPE, SIG_IGN);
     if (argc == 2 && !strcmp(argv[1], "serve")) serve();
+    if (argc == 3 && !strcmp(argv[1], "answer")) answer(argv[2]);
     if (argc < 4) return 2;
     struct sockaddr_in a = address(argv[2], argv[3]);
     const char *what = argv[1];
@@ -273,6 +359,7 @@ int main(int argc, char **argv) {
     if (!strcmp(what, "down")) return down(a, (long)first);
     if (!strcmp(what, "connect")) return connects(a, (int)first, second);
     if (!strcmp(what, "busy")) return busy(a, (int)first, second);
+    if (!strcmp(what, "talk")) return talk(a, (int)first, second);
     if (!strcmp(what, "rtt")) return rtt(a, (int)first);
     if (!strcmp(what, "hold") || !strcmp(what, "stall")) return hold(a, (int)first);
     return 2;

@@ -1,5 +1,5 @@
 """The proxy beside Toxiproxy, HAProxy and no proxy at all:
-`python benchmarks/proxy.py [--rounds N] [--json FILE]`.
+`python benchmarks/proxy.py [--only WORK ...] [--rounds N] [--checkout FOLDER] [--json FILE]`.
 
 Every sample is one short run of a compiled load generator (load.c, built here);
 in each round the targets come in random order, with a direct sample among them,
@@ -29,6 +29,7 @@ from typing import Any
 
 import requests
 from bulk import UPLOADS
+from exchanges import SCRIPTS
 
 HERE = Path(__file__).parent
 MIB = 1 << 20
@@ -38,6 +39,24 @@ BUSY_S = 2.0
 If the machine is busy, a shorter sample can end before any reply.
 """
 BULK = ("up", "down", "framed-flip", "offset-flip")
+FLIPS = {
+    "framed-flip": {
+        "wire": "framed",
+        "message": "frame",
+        "ordinal": 10**9,
+        "field": "payload",
+        "bit": 3,
+    },
+    "offset-flip": {"offset": 48 * MIB, "bit": 3},
+}
+PLAIN: dict[str, tuple[str, *tuple[float, ...]]] = {
+    "up": ("sink", 64 * MIB, 65536),
+    "down": ("source", 64 * MIB),
+    "connect": ("echo", 4, 0.5),
+    "busy": ("echo", 1000, BUSY_S),
+}
+"""Work on links without a wire: the service, and the load generator's arguments."""
+THROUGHPUT = (*FLIPS, *PLAIN, *SCRIPTS)
 GOALS = {
     "up": ("bulk up, 64 MiB", ">=", 3.0),
     "down": ("bulk down, 64 MiB", ">=", 3.0),
@@ -45,6 +64,7 @@ GOALS = {
     "offset-flip": ("bulk up, a flip armed by stream offset", ">=", 2.7),
     "connect": ("new connections/s, 4 clients", ">=", 1.9),
     "busy": ("requests/s on 1,000 busy connections", ">=", 1.3),
+    **{wire: (f"small requests/s, {wire} declared", ">=", 1.0) for wire in SCRIPTS},
     "rtt": ("64 B round trip on one CPU, added p50", "<=", 0.9),
 }
 SMALL = {
@@ -64,6 +84,7 @@ class Bench:
 
     def __init__(self, stack: contextlib.ExitStack, folder: Path) -> None:
         self.stack = stack
+        self.folder = folder
         self.load = folder / "load"
         subprocess.run(["cc", "-O2", "-o", self.load, HERE / "load.c"], check=True)
         far = stack.enter_context(running([str(self.load), "serve"]))
@@ -89,6 +110,19 @@ class Bench:
         self.targets[name] = {
             service: self.proxy(name, service, far) for service, far in self.far.items()
         }
+
+    def add_answerer(self, wire: str) -> int:
+        """Start a server that answers the small requests of a wire, and return its port."""
+        script = self.folder / f"{wire}.script"
+        script.write_bytes(SCRIPTS[wire])
+        server = self.stack.enter_context(running([str(self.load), "answer", str(script)]))
+        assert server.stdout is not None
+        return int(server.stdout.readline())
+
+    def events(self) -> list[dict[str, Any]]:
+        """Return the events of our proxy so far."""
+        log = requests.get(f"http://127.0.0.1:{self.apis['ours']}/events", timeout=10)
+        return [json.loads(line) for line in log.text.splitlines()]
 
     def proxy(self, name: str, service: str, far: int, wire: str | None = None) -> int:
         """Add a proxy to a far port, whose connections speak `wire`; return its own port."""
@@ -221,45 +255,45 @@ def rounds(
     return figures
 
 
-def throughput(bench: Bench, count: int) -> dict[str, dict[str, list[float]]]:
-    """Bulk, flips, connections and busy connections."""
-    names = list(bench.targets)
-    found = {}
-    if "toxiproxy" in names:
-        flips = {
-            "framed-flip": {
-                "wire": "framed",
-                "message": "frame",
-                "ordinal": 10**9,
-                "field": "payload",
-                "bit": 3,
-            },
-            "offset-flip": {"offset": 48 * MIB, "bit": 3},
-        }
-        for title, attributes in flips.items():
-            ports = {"direct": bench.far["sink"], "toxiproxy": bench.targets["toxiproxy"]["sink"]}
-            ports["ours"] = bench.flipped("ours", attributes)
-            found[title] = rounds(
-                bench,
-                title,
-                count,
-                lambda n, p=ports: bench.run("up", p[n], 64 * MIB, 65536)[0],
-                list(ports),
-            )
-    at = bench.targets
-    found["up"] = rounds(
-        bench, "up", count, lambda n: bench.run("up", at[n]["sink"], 64 * MIB, 65536)[0], names
+def flipped_upload(bench: Bench, work: str, count: int) -> dict[str, list[float]]:
+    """Bulk with a flip armed in our proxy, and with none in Toxiproxy."""
+    ports = {name: at["sink"] for name, at in bench.targets.items() if name != "haproxy"}
+    ports["ours"] = bench.flipped("ours", FLIPS[work])
+    return rounds(
+        bench, work, count, lambda name: bench.run("up", ports[name], 64 * MIB, 65536)[0], [*ports]
     )
-    found["down"] = rounds(
-        bench, "down", count, lambda n: bench.run("down", at[n]["source"], 64 * MIB)[0], names
-    )
-    found["connect"] = rounds(
-        bench, "connect", count, lambda n: bench.run("connect", at[n]["echo"], 4, 0.5)[0], names
-    )
-    found["busy"] = rounds(
-        bench, "busy", count, lambda n: bench.run("busy", at[n]["echo"], 1000, BUSY_S)[0], names
-    )
-    return found
+
+
+def small_requests(bench: Bench, wire: str, count: int, connections: int) -> dict[str, list[float]]:
+    """Requests per second through our proxy with a declared wire, and through Toxiproxy."""
+    far = bench.add_answerer(wire)
+    ports = {"direct": far}
+    for name in bench.apis:
+        ports[name] = bench.proxy(name, wire, far, wire if name == "ours" else None)
+
+    def sample(name: str) -> float:
+        return bench.run("talk", ports[name], connections, BUSY_S, data=SCRIPTS[wire])[0]
+
+    first_event = len(bench.events())
+    figures = rounds(bench, wire, count, sample, [*ports])
+    for event in bench.events()[first_event:]:
+        if event["event"] == "lost":
+            raise SystemExit(f"{wire}: the wire did not read everything: {event['reason']}")
+    return figures
+
+
+def throughput(bench: Bench, work: str, options: argparse.Namespace) -> dict[str, list[float]]:
+    """Return the samples of one work for which more is better."""
+    if work in FLIPS:
+        return flipped_upload(bench, work, options.rounds)
+    if work in SCRIPTS:
+        return small_requests(bench, work, options.rounds, options.connections)
+    service, *arguments = PLAIN[work]
+
+    def sample(name: str) -> float:
+        return bench.run(work, bench.targets[name][service], *arguments)[0]
+
+    return rounds(bench, work, options.rounds, sample, [*bench.targets])
 
 
 def pin(bench: Bench, cpus: set[int]) -> None:
@@ -422,10 +456,7 @@ def declared(bench: Bench, title: str, count: int) -> dict[str, list[float]]:
         lambda name: bench.run(work, ports[name], *arguments, data=data)[0],
         [*ports],
     )
-    events = requests.get(
-        f"http://127.0.0.1:{bench.apis['ours']}/events", timeout=10
-    ).text.splitlines()
-    for event in map(json.loads, events):
+    for event in bench.events():
         if (event["event"], event.get("direction")) == ("lost", "up"):
             raise SystemExit(f"{title}: the wire did not read everything: {event['reason']}")
     return found
@@ -517,12 +548,23 @@ def report_declared(found: dict[str, dict[str, list[float]]]) -> None:
         print(f"{title:46} {f'{middle:.2f} ({low:.2f}-{high:.2f})':>22}")
 
 
+def proxy_command(checkout: Path | None) -> list[str]:
+    """Return the command that starts our proxy, except for the port at its end."""
+    command = [sys.executable, "-m", "straybit_faults.proxy", "--port"]
+    if checkout is None:
+        return command
+    faults = checkout.resolve() / "faults"
+    if not (faults / "straybit_faults").is_dir():
+        raise SystemExit(f"{checkout} is not a checkout of straybit")
+    return ["env", f"PYTHONPATH={faults}", *command]
+
+
 def measure(options: argparse.Namespace) -> dict[str, Any]:
     """Run all measurements."""
     with contextlib.ExitStack() as stack:
         folder = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="straybit-bench-")))
         bench = Bench(stack, folder)
-        bench.add_api("ours", [sys.executable, "-m", "straybit_faults.proxy", "--port"])
+        bench.add_api("ours", proxy_command(options.checkout))
         toxiproxy = os.environ.get("STRAYBIT_TOXIPROXY") or shutil.which("toxiproxy-server")
         if toxiproxy:
             bench.add_api("toxiproxy", [toxiproxy, "-host", "127.0.0.1", "-port"])
@@ -538,18 +580,24 @@ def measure(options: argparse.Namespace) -> dict[str, Any]:
             "load_average": os.getloadavg(),
             "rounds": options.rounds,
         }
-        if options.throughput:
-            results |= {"throughput": throughput(bench, options.rounds), "cpu_s": bench.cpu_s}
-            return results | {"rows": report(results)}
         proxies = list(bench.apis)
-        results["idle_kb"] = {name: memory(bench, name, "hold", "echo", 2000) for name in proxies}
-        results["stalled_kb"] = {
-            name: memory(bench, name, "stall", "source", 300) for name in proxies
+        if not options.only:
+            results["idle_kb"] = {
+                name: memory(bench, name, "hold", "echo", 2000) for name in proxies
+            }
+            results["stalled_kb"] = {
+                name: memory(bench, name, "stall", "source", 300) for name in proxies
+            }
+        works = options.only or GOALS
+        results["throughput"] = {
+            work: throughput(bench, work, options) for work in THROUGHPUT if work in works
         }
-        results["throughput"] = throughput(bench, options.rounds)
-        results["rtt"] = round_trips(bench, options.rounds)
+        if "rtt" in works:
+            results["rtt"] = round_trips(bench, options.rounds)
         results["cpu_s"] = bench.cpu_s
         results["rows"] = report(results)
+        if options.only:
+            return results
         results["declared"] = {title: declared(bench, title, options.rounds) for title in DECLARED}
         report_declared(results["declared"])
         results["toxics"] = toxic_errors(bench, proxies, 100)
@@ -567,10 +615,23 @@ def main() -> int:
         "--crowd", type=int, default=10_000, help="idle connections; twice as many descriptors"
     )
     parser.add_argument(
-        "--throughput", action="store_true", help="only bulk, new and busy connections: two minutes"
+        "--connections", type=int, default=1000, help="connections that send small requests"
     )
+    parser.add_argument(
+        "--only", nargs="+", choices=GOALS, help="only these rows of the first table"
+    )
+    parser.add_argument(
+        "--throughput",
+        action="store_const",
+        dest="only",
+        const=[*FLIPS, *PLAIN],
+        help="only bulk, new and busy connections: two minutes",
+    )
+    parser.add_argument("--checkout", type=Path, help="measure the proxy of another checkout")
     parser.add_argument("--json", type=Path)
     options = parser.parse_args()
+    if options.rounds < 2:
+        parser.error("--rounds must be at least 2")
     results = measure(options)
     if options.json is not None:
         options.json.parent.mkdir(parents=True, exist_ok=True)
