@@ -203,6 +203,17 @@ class Parser(Protocol):
     # It returns the size of the messages at the start of `data` that need not be read,
     # which may extend beyond `data`.
 
+    # A method `skim(data: bytes) -> bool` may be called instead of `read`, between two messages,
+    # with a few bytes that no toxic needs. It returns True if they consist of whole messages,
+    # and later messages will be read as if these had been. Otherwise it changes nothing.
+
+    # A parser with `row_kinds`, a set of kinds, also has
+    # `measure_rows(data: memoryview, *, max_count, max_size, whole) -> tuple[int, int]`.
+    # That may be called instead of `read` if the latest message has such a kind. It returns the
+    # size and the number of the messages at the start of `data` that have the same kind and
+    # identity, and need not be read: at most `max_count`, each of at most `max_size` bytes.
+    # The last of them may extend beyond `data`, unless `whole` is true.
+
 
 class Conversation(msgspec.Struct):
     """The parsers of one connection: `up` from caller to callee, and `down`.

@@ -20,8 +20,7 @@ and changes a message only if none of it has been sent.
 A toxic that interrupts the connection holds no message: see `Interrupter`.
 If a toxic has a `min_size`, all decisions about a message of unknown size wait until it is known.
 
-To observe all messages of a link, start in `_begin`:
-it receives each message first, with its wire and stream offset.
+Messages that no toxic needs may not reach `_begin`: a parser can skim them, or pass over a series.
 """
 
 from __future__ import annotations
@@ -38,8 +37,9 @@ from straybit_faults.proxy.bulk import KEPT, Bulk
 from straybit_faults.proxy.edit import Edit
 from straybit_faults.proxy.examiner import Examiner
 from straybit_faults.proxy.interrupter import EditedConnection, Interrupter
-from straybit_faults.proxy.reader import ENDLESS, MAX_HELD, Reader, UnreadableError
+from straybit_faults.proxy.reader import ENDLESS, MAX_HELD, MAX_SKIMMED, Reader, UnreadableError
 from straybit_faults.proxy.recorder import Recorder
+from straybit_faults.proxy.series import Series
 from straybit_faults.toxics import Content, Matcher, Next, Timer, Whole
 from straybit_faults.toxics.content import Change, Decision
 from straybit_faults.toxics.copies import Copy, FieldPiece
@@ -79,6 +79,8 @@ class Editor:
         self._last: Message | None = None  # that message, if it began while a toxic searched
         self.bulk = Bulk()
         self.is_observed = False  # whether the toxic `observe` needs to know the bulk
+        self.is_sampled = False  # whether it records only a sample of the rows
+        self._series: Series | None = None  # the latest
         self.out = self.stream.accepted  # number of bytes passed on, as the receiver counts them
         self.kept = bytearray()  # bytes that were received, but not passed on yet
         self.readers: list[Reader] = []
@@ -194,7 +196,8 @@ class Editor:
             self._aim_at_content(matcher, bytes(data))
         if not (self.matchers or self.kept or self._marks):
             self._release(data)
-            self._read(data)
+            if not self._skim(data):
+                self._read(data)
             return
         self._read(data)
         end = self.base + len(data)
@@ -207,6 +210,22 @@ class Editor:
         if len(self.kept) > MAX_HELD and self.held and self._stall is None:
             self._let_go(self.held[0], f"more than {MAX_HELD} bytes would be held back")
             self.drain()
+
+    def skimmer(self) -> Callable[[bytes], bool] | None:
+        """Return a function that can take small messages in the editor's place, or None.
+
+        It is valid until it returns False, or the toxics change.
+        The bytes that it accepts must be counted with `add_skimmed`.
+        """
+        if len(self.readers) != 1 or not self.only_reads:
+            return None
+        return self.readers[0].skimmer()
+
+    def add_skimmed(self, count: int) -> None:
+        """Count bytes that `skimmer` has accepted, and that bypassed the editor."""
+        self.base += count
+        self.out += count
+        self.readers[0].add_skimmed(count)
 
     def count_bypassable(self) -> int:
         """Return how many of the next bytes may bypass the editor."""
@@ -222,7 +241,7 @@ class Editor:
         """
         first = max(first, self.start + KEPT, reader.looked)
         if first < last and len(self.readers) == 1:
-            self.bulk.append((first, last))
+            self.bulk.append((first, last, 0))
 
     def skip(self, count: int, copy: memoryview | None = None) -> None:
         """Count bytes that bypassed the editor.
@@ -401,12 +420,23 @@ class Editor:
 
     # -- messages ----------------------------------------------------------------------------------
 
+    def _skim(self, data: memoryview) -> bool:
+        """Let the parser skim bytes that were passed on; return False if they must be read."""
+        skim = self.skimmer() if len(data) <= MAX_SKIMMED else None
+        if skim is None or not skim(bytes(data)):
+            return False
+        self.readers[0].add_skimmed(len(data))
+        self.last_size = 0
+        return True
+
     def _read(self, data: memoryview) -> None:
         for reader in tuple(self.readers):
             if not reader.skip(len(data)):
                 self._feed(reader, data)
 
     def _feed(self, reader: Reader, data: memoryview) -> None:
+        if self._series is not None:
+            self._pass_rows(reader, data, is_fed=False)
         try:
             for start, event in reader.feed(data, brief=not (self.matchers or self.is_observed)):
                 if reader.is_late:
@@ -414,11 +444,35 @@ class Editor:
                     self.record.unread.pop(reader.wire.name, None)
                 if isinstance(event, Message):
                     self._begin(reader, start, event)
+                    if event.kind in reader.row_kinds:
+                        self._add_row(reader, start, event)
+                        self._pass_rows(reader, data, is_fed=True)
                 else:
                     self._note_bulk(reader, start + event.at, start + event.at + event.length)
                     self._continue(reader, start, event)
         except UnreadableError as error:
             self._lose(reader, str(error))
+
+    def _add_row(self, reader: Reader, start: int, row: Message) -> None:
+        if self._series is None or not self._series.is_continued_by(reader, row, start):
+            self._series = Series(reader, row, start)
+        self._series.add_row()
+
+    def _pass_rows(self, reader: Reader, data: memoryview, *, is_fed: bool) -> None:
+        """Pass over the next rows in `data`, as far as no toxic needs them."""
+        series = self._series
+        if series is None or not series.is_current or self.readers != [series.reader]:
+            return
+        # The receipt for content that a toxic has found names the message in which it lies.
+        if self.searching and self.patches and self.patches[-1][0] >= reader.at:
+            return
+        series.pass_rows(
+            reader.unread_part(data, is_fed=is_fed),
+            matchers=self.matchers,
+            connection=self.stream.number,
+            omitted=self.bulk if self.is_sampled else None,
+            whole=bool(self.searching),
+        )
 
     def _lose(self, reader: Reader, reason: str) -> None:
         if reader in self._unsized:

@@ -102,6 +102,7 @@ class TrafficLog(Log[TrafficEvent]):
         data: bytes,
         omitted: int = 0,
         t: float | None = None,
+        omitted_rows: int = 0,
     ) -> None:
         """Append an event at time `t` (default: now), and drop the oldest beyond the limit.
 
@@ -110,12 +111,17 @@ class TrafficLog(Log[TrafficEvent]):
         """
         if omitted and not data and self.next > self._read:
             last = self.records[-1]
-            if last.omitted and (last.proxy, last.connection, last.direction) == (
+            is_here = (last.proxy, last.connection, last.direction) == (
                 proxy,
                 connection,
                 direction,
-            ):
-                self.records[-1] = msgspec.structs.replace(last, omitted=last.omitted + omitted)
+            )
+            if is_here and last.omitted and bool(last.omitted_rows) == bool(omitted_rows):
+                self.records[-1] = msgspec.structs.replace(
+                    last,
+                    omitted=last.omitted + omitted,
+                    omitted_rows=last.omitted_rows + omitted_rows,
+                )
                 return
         self.add(
             TrafficEvent(
@@ -127,6 +133,7 @@ class TrafficLog(Log[TrafficEvent]):
                 direction=direction,
                 data=data,
                 omitted=omitted,
+                omitted_rows=omitted_rows,
             )
         )
         self.size += len(data) + OVERHEAD

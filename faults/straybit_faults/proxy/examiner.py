@@ -95,7 +95,7 @@ class Examiner:
         """Hold a message back if one of the toxics may find its value in it."""
         ordinals = {}
         for matcher in toxics:
-            if _is_waiting(matcher) and _wants(matcher.attributes, reader.wire.name, message):
+            if seeks_value_in(matcher, reader.wire.name, message):
                 ordinals[matcher] = matcher.state.get("messages", 0)
                 matcher.state["messages"] = ordinals[matcher] + 1
         if ordinals:
@@ -192,6 +192,11 @@ class Examiner:
         in_field = byte - step.field.at
         step.waiting = [Change(in_field, 1 << bit)]
         self._place(step, one.start, FieldPiece(in_field, one.offset_of(byte), 1))
+
+
+def seeks_value_in(matcher: Matcher, wire: str, message: Message) -> bool:
+    """Return whether a toxic may still find its value in a message."""
+    return _is_waiting(matcher) and _wants(matcher.attributes, wire, message)
 
 
 def _is_waiting(matcher: Matcher) -> bool:

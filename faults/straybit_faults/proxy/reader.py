@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 
 import msgspec
 
@@ -26,6 +26,9 @@ WIDEST = 32_768
 """Maximum number of bytes first passed to a parser that has needed more than `WINDOW`
 for the previous message.
 """
+
+MAX_SKIMMED = 4_096
+"""Maximum size of a read that a parser is asked to skim."""
 
 
 class UnreadableError(Exception):
@@ -55,6 +58,9 @@ class Reader:
         """Number of messages that began while the editor had toxics."""
         self.parser = parser
         self._pass_over = getattr(parser, "pass_over", None)
+        self._skim: Callable[[bytes], bool] | None = getattr(parser, "skim", None)
+        self.row_kinds: frozenset[str] = getattr(parser, "row_kinds", frozenset())
+        """The kinds of messages after which `pass_rows` may be called."""
         self._fed = at  # stream offset after the last byte that was fed
         self._head = bytearray()  # bytes from `at` on, too few to recognise the next message
         self._need = 1  # number of bytes the parser asked for
@@ -80,6 +86,32 @@ class Reader:
             return False
         self._fed += count
         return True
+
+    def skimmer(self) -> Callable[[bytes], bool] | None:
+        """Return the parser's `skim`, if it has one and the next byte begins a message."""
+        is_between = self.at == self._fed and not self.is_late
+        return self._skim if is_between else None
+
+    def add_skimmed(self, count: int) -> None:
+        """Count bytes that `skimmer` has accepted."""
+        self.at = self._fed = self._fed + count
+
+    def unread_part(self, data: memoryview, *, is_fed: bool) -> memoryview:
+        """Return the bytes of `data` from the start of the next message on, if it starts there.
+
+        `data` is being fed, or is about to be.
+        """
+        index = self.at - self._fed + (len(data) if is_fed else 0)
+        return data[index:] if index >= 0 and not self._head else data[:0]
+
+    def pass_rows(
+        self, data: memoryview, *, max_count: int, max_size: int, whole: bool
+    ) -> tuple[int, int]:
+        """Pass over rows like the latest message; return their size and number. See `Parser`."""
+        measure = self.parser.measure_rows  # type: ignore[attr-defined]  # it has `row_kinds`
+        size, count = measure(data, max_count=max_count, max_size=max_size, whole=whole)
+        self.at += size
+        return size, count
 
     def feed(
         self, data: memoryview, *, brief: bool = False

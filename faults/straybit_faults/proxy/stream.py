@@ -1,10 +1,12 @@
 """One direction of one connection, which passes bytes through its toxics, or splices them.
 
 Theory of operation.
-A direction is always in one of two modes:
+A direction is always in one of three modes:
 *read* reads into a buffer shared by all connections and passes the bytes to the first toxic,
 or sends them at once;
-*splice* moves bytes through a pooled pipe inside the kernel.
+*splice* moves bytes through a pooled pipe inside the kernel;
+*relay* sends each small read at once, if the connection has no toxics and its wire can skim it.
+Relaying starts after a small read. The editor only learns how many bytes it missed when it ends.
 Splicing starts when a read has filled the buffer and no toxic needs the bytes that follow.
 It ends before the next byte that a toxic needs (a flip by offset needs only one),
 and after several short reads.
@@ -32,7 +34,7 @@ from straybit_faults.proxy.loop import Loop, LoopTimer
 from straybit_faults.proxy.pipes import CAN_SPLICE, Pipe
 from straybit_faults.proxy.poller import ERROR, HANGUP, READ, WRITE
 from straybit_faults.proxy.proxy import Proxy
-from straybit_faults.proxy.reader import ENDLESS
+from straybit_faults.proxy.reader import ENDLESS, MAX_SKIMMED
 from straybit_faults.proxy.receipts import DeliveryWatch
 from straybit_faults.proxy.recorder import Recorder
 from straybit_faults.proxy.reply_filter import ReplyFilter
@@ -128,6 +130,8 @@ class TcpStream:
     """The other direction."""
     left: bytearray | None = None
     pipe: Pipe | None = None
+    skim: Callable[[bytes], bool] | None = None  # set while relaying
+    relayed_from: int = 0  # the value of `received` when relaying began
     opening: bytes = b""  # the first bytes, by which a protocol can be recognised
     received: int = 0
     sent: int = 0
@@ -146,11 +150,16 @@ class TcpStream:
         """Handle an event of `source`, to which the other direction sends."""
         back = self.back
         if bits | READ == _BUSY and back.left is None and back.pipe is None:
-            if bits & READ:
+            if not bits & READ:
+                return
+            if self.skim is None:
                 self.resume()
+            else:
+                self._relay(self.skim)
             return
         if bits & HANGUP:
             self.hung = True
+            self.leave_relay()
         if bits & _IN:
             if bits & _BROKEN and self.ended:
                 self.connection.reset()
@@ -170,10 +179,62 @@ class TcpStream:
 
         Does nothing if the connection is closed.
         """
-        if self.pipe is None:
+        if self.skim is not None:
+            self._relay(self.skim)
+        elif self.pipe is None:
             self._read()
         else:
             self._splice(self.pipe)
+
+    def _relay(self, skim: Callable[[bytes], bool]) -> None:
+        try:
+            data = self.source.recv(BUFFER)
+        except BlockingIOError:
+            return
+        except OSError as error:
+            self.leave_relay()
+            self.connection.handle_error(self, error)
+            return
+        count = len(data)
+        self.connection.speaker = self if count else self.connection.speaker
+        if not (0 < count <= MAX_SKIMMED and skim(data)):
+            self._read_instead(data)
+            return
+        self.received += count
+        sent = self._send(data)
+        if 0 <= sent < count:
+            self._keep(memoryview(data)[sent:])
+
+    def _read_instead(self, data: bytes) -> None:
+        """Pass bytes that cannot be relayed to the chain; no bytes mean the end of the stream."""
+        self.leave_relay()
+        if not data:
+            self.stop()
+            return
+        self.received += len(data)
+        self.first.push(memoryview(data))
+        if len(data) == BUFFER:
+            self._read()
+        elif len(data) <= MAX_SKIMMED:
+            self._enter_relay()
+
+    def _enter_relay(self) -> None:
+        if self.stages or self.filter is not None or self.left is not None or self.held:
+            return
+        if self.ended or self.hung or self.connection.closed:
+            return
+        other = self.back.editor
+        if other is not None and not other.only_reads:  # its toxics may answer in this direction
+            return
+        self.relayed_from = self.received
+        self.skim = bool if self.editor is None else self.editor.skimmer()
+
+    def leave_relay(self) -> None:
+        """Stop relaying, and bring the editor up to date."""
+        if self.skim is not None:
+            self.skim = None
+            if self.editor is not None:
+                self.editor.add_skimmed(self.received - self.relayed_from)
 
     def _read(self) -> None:
         for _ in _ROUNDS:
@@ -208,6 +269,8 @@ class TcpStream:
                 if CAN_SPLICE and self.left is None and is_worth and self._enter_splice():
                     return
             elif not self.hung:
+                if count <= MAX_SKIMMED:
+                    self._enter_relay()
                 return
         self.connection.loop.soon.append(self.resume)
 
@@ -282,6 +345,7 @@ class TcpStream:
         """Stop reading; bytes in transit are still delivered."""
         if not self.ended:
             self.ended = True
+            self.leave_relay()
             if self.pipe is not None:
                 self._leave_splice()
             self.first.end()
@@ -289,6 +353,7 @@ class TcpStream:
     def _keep(self, data: memoryview) -> None:
         if self.left is None:
             self.left = bytearray()
+            self.leave_relay()
         self.left += data
 
     # -- the end of the chain ----------------------------------------------------------------------
@@ -376,7 +441,9 @@ class TcpStream:
         self.stages, self.first = renew_chain(self, self.stages, toxics, editor)
         self.editor = editor
         if editor is not None:
-            editor.is_observed = self.first is not editor
+            observers = [stage for stage in self.stages if stage.observes]
+            editor.is_observed = bool(observers)
+            editor.is_sampled = bool(observers) and all(stage.samples for stage in observers)
         if self.filter is not None:
             self.filter.next, self.first = self.first, self.filter
         if self.connection.closed:
@@ -394,6 +461,7 @@ class TcpStream:
         if self.editor is None:
             return
         if self.filter is None:
+            self.leave_relay()
             if self.pipe is not None:
                 self._leave_splice()
                 self.later(self.flush if self.left is not None else self.resume)
@@ -407,6 +475,7 @@ class TcpStream:
 
     def drop(self) -> None:
         """Release all resources, because the connection is closed."""
+        self.leave_relay()
         if self.editor is not None:
             self.editor.drop()
         for stage in self.stages:
@@ -449,7 +518,7 @@ class TcpStream:
         """Close the whole connection with RST to both ends."""
         self.connection.reset()
 
-    def bulk(self, count: int) -> list[tuple[int, int]]:
+    def bulk(self, count: int) -> list[tuple[int, int, int]]:
         """Return which of the last `count` bytes are bulk; see `Bulk.take`."""
         return (
             []

@@ -68,8 +68,8 @@ class ToxicLine(LineClock, Protocol):
     def reset(self) -> None:
         """Close the whole connection with RST to both ends."""
 
-    def bulk(self, count: int) -> list[tuple[int, int]]:
-        """Return which of the last `count` forwarded bytes are content far inside a message."""
+    def bulk(self, count: int) -> list[tuple[int, int, int]]:
+        """Return which of the last `count` forwarded bytes are bulk; see `Bulk.take`."""
 
     def log(self) -> Callable[..., None]:
         """Return a function that adds passages to the traffic log."""
@@ -149,6 +149,11 @@ class Stage(Generic[T]):
     def toxic(self) -> T:
         """Return the current attributes; updates take effect on live connections."""
         return self.armed.attributes
+
+    @property
+    def samples(self) -> bool:
+        """Return whether the stage observes, and needs only a sample of the rows of a result."""
+        return False
 
     def push(self, data: bytes | bytearray | memoryview) -> None:
         """Report the first bytes, and `take` all."""

@@ -10,6 +10,7 @@ or at random, at a rate (`rate`, `control_rate`, `seed`), by a hash of the messa
 
 from __future__ import annotations
 
+import sys
 from collections import Counter
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
@@ -225,31 +226,53 @@ class Matcher(Armed[Any]):
         return self.matched or 0
 
     def consider(self, message: Message, connection: int) -> Decision | None:
-        """Return a decision if the toxic is to act on the message, otherwise None.
-
-        A message counts if it has the right kind and, where the aim names them,
-        the identity and the owner's entry.
-        """
+        """Return a decision if the toxic is to act on the message, otherwise None."""
         toxic: Content = self.attributes
-        if message.kind != toxic.message or not _carries(toxic, message):
+        if not self.counts(message, connection):
             return None
-        if toxic.identity is not None and not matches(toxic.identity, message.identity or ""):
-            return None
-        if toxic.process is not None and self.caller_of(connection + self.since) != toxic.process:
-            return None
-        ordinal, fellows = self.seen, self.fellows or (self,)
-        for one in fellows:
-            one.matched = ordinal + 1
+        ordinal = self.seen
+        self.add_seen(1)
         if toxic.field is None and message.sender is not None:
             self.carried.update(
                 {field.name.partition(".")[0] for field in message.fields if "." in field.name}
             )
-        if self.taken >= _limit(toxic) or (toxic.until is not None and ordinal >= toxic.until):
+        if self._is_spent(ordinal):
             return None
         decision = self._decide(toxic, message, ordinal, connection)
-        for one in fellows:
+        for one in self.fellows or (self,):
             one.taken += decision is not None
         return decision
+
+    def counts(self, message: Message, connection: int) -> bool:
+        """Return whether a message counts.
+
+        It does if it has the right kind and, where the aim names them,
+        the identity, the owner's entry and the process.
+        """
+        toxic: Content = self.attributes
+        if message.kind != toxic.message or not _carries(toxic, message):
+            return False
+        if toxic.identity is not None and not matches(toxic.identity, message.identity or ""):
+            return False
+        return toxic.process is None or self.caller_of(connection + self.since) == toxic.process
+
+    def add_seen(self, count: int) -> None:
+        """Count matching messages, for all toxics of the group."""
+        seen = self.seen + count
+        for one in self.fellows or (self,):
+            one.matched = seen
+
+    def count_spared(self) -> int:
+        """Return how many of the next matching messages are certain not to be selected."""
+        toxic: Content = self.attributes
+        if self._is_spent(self.seen):
+            return sys.maxsize
+        return max(0, (toxic.ordinal or 0) - self.seen) if toxic.rate is None else 0
+
+    def _is_spent(self, ordinal: int) -> bool:
+        """Return whether the toxic selects no message from this ordinal on."""
+        toxic: Content = self.attributes
+        return self.taken >= _limit(toxic) or (toxic.until is not None and ordinal >= toxic.until)
 
     def look(self, data: bytes, known: int) -> int | None:
         """Count the occurrences of the content in `data`.

@@ -235,6 +235,11 @@ class FramedParser:
         its head, its format, and the format that was expected.
         """
 
+    @property
+    def session(self) -> Session | None:
+        """The session of the connection, if the wire has one."""
+        return self._link.session
+
     def read(self, data: bytes) -> Message | int:
         """Return the next frame."""
         answers, link, session = self.answers, self._link, self._link.session

@@ -29,6 +29,7 @@ from straybit_faults.wires import websocket
 from straybit_faults.wires.bounded import Pending
 from straybit_faults.wires.content_codings import body_encoding, parse_codings
 from straybit_faults.wires.header_names import header_class
+from straybit_faults.wires.http1_skimming import is_one_reply, skim_request
 
 MAX_HEAD = 65_536
 """Maximum size of a head in bytes; most servers allow 8 to 64 KiB."""
@@ -73,17 +74,22 @@ _METHODS = (b"GET", b"HEAD", b"POST", b"PUT", b"DELETE", b"PATCH", b"OPTIONS")
 """The methods by which a request after a refused upload is told apart from its body."""
 
 
-@dataclass(eq=False)
+@dataclass(eq=False, slots=True)
 class _Request:
     """A request without a final reply."""
 
     method: bytes = b"GET"
-    identity: str = ""
+    target: bytes = b""
     host: bytes = b""
     is_invited: bool = False
     """Whether the server asked for the body with `100 Continue`."""
     is_refused: bool = False
     """Whether a final reply came first, so that the client may leave the body out."""
+
+    @property
+    def identity(self) -> str:
+        """`METHOD target`, or nothing for a request that was not seen."""
+        return f"{self.method.decode()} {self.target.decode('latin-1')}" if self.target else ""
 
 
 class _Requests(Pending[_Request]):
@@ -275,6 +281,16 @@ class _Up(_Parser):
         self._unsent = None
         return super().read(data)
 
+    def skim(self, data: bytes) -> bool:
+        """Take `data` if it is one ordinary request."""
+        requests = self.requests
+        if self._in_chunks or self._late or self._unsent or requests.lost_up or requests.frames:
+            return False
+        line = skim_request(data)
+        if line is not None:
+            requests.add(_Request(*line))
+        return line is not None
+
     def stop(self, reason: str) -> None:
         """Stop matching replies once the known requests have theirs."""
         self.requests.lost_up = self.requests.lost_up or reason
@@ -282,7 +298,7 @@ class _Up(_Parser):
     def describe(self, line: re.Match[bytes], headers: bytes) -> tuple[str, str, int | None, bytes]:
         if line[1] == b"CONNECT":
             raise ValueError("a CONNECT, after which bytes are not HTTP")
-        request = _Request(line[1], f"{line[1].decode()} {line[2].decode('latin-1')}")
+        request = _Request(line[1], line[2])
         self.requests.add(request)
         length = _body_length(headers) or 0
         if length == _OTHER_CODING:
@@ -335,6 +351,18 @@ class _Down(_Parser):
         ("status", FieldClass.TYPE),
         ("reason", FieldClass.PAYLOAD),
     )
+
+    def skim(self, data: bytes) -> bool:
+        """Take `data` if it is one ordinary reply to a known request."""
+        requests = self.requests
+        if self._in_chunks or not requests or requests.frames:
+            return False
+        request = requests[0]
+        if not is_one_reply(data, request.method):
+            return False
+        request.is_refused = not request.is_invited
+        requests.popleft()
+        return True
 
     def stop(self, reason: str) -> None:
         """Tell the other side that it can no longer know which uploads are refused."""

@@ -111,6 +111,11 @@ class PostgresSession:
             ""  # the last message that completed or failed a statement since the server was ready
         )
 
+    @property
+    def is_replicating(self) -> bool:
+        """Whether `copy_data` holds messages of replication, which differ in their identities."""
+        return bool(self.waiting) and self.waiting[0].statement.replication is not None
+
     def expect(self, *_: object) -> str:
         """Return what `copy_data` holds."""
         replication = self.waiting[0].statement.replication if self.waiting else None

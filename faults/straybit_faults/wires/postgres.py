@@ -25,9 +25,10 @@ import re
 
 from straybit_faults.about import ProtocolInfo, WholeMessage
 from straybit_faults.wire import FieldClass as C
-from straybit_faults.wires.framed import Expected, Framed, Frames, Kind, Kinds, Part, Repeat, number
+from straybit_faults.wires.framed import Expected, Frames, Kind, Kinds, Part, Repeat, number
 from straybit_faults.wires.pg_replication import COPIED
 from straybit_faults.wires.pg_session import PostgresSession
+from straybit_faults.wires.pg_shortcuts import PostgresWire
 from straybit_faults.wires.pg_values import (
     data_in_postgres,
     unread_in_postgres,
@@ -218,7 +219,7 @@ _SETUP = (
     "STARTUP SET SHOW KEEPALIVE STATUS FEEDBACK gssenc_request encryption_accepted "
     "encryption_refused terminate"
 )
-WIRE = Framed(
+WIRE = PostgresWire(
     "postgres",
     _UP,
     down=_DOWN,

@@ -26,6 +26,7 @@ from typing import ClassVar
 from straybit_faults.about import COUNT, ProtocolInfo, Value, WholeMessage, whole
 from straybit_faults.wire import Conversation, Direction, Field, FieldClass, Message, Part, Wire
 from straybit_faults.wires.bounded import Pending
+from straybit_faults.wires.resp_skimming import is_one_reply, skim_command
 from straybit_faults.wires.resp_streams import name_arguments, name_items
 from straybit_faults.wires.snapshot import values_at
 from straybit_faults.wires.sql import rename_value
@@ -60,8 +61,8 @@ _BULKS = b"$!="
 _SIZED = b"*~>%|"
 
 
-class _Commands(Pending[str]):
-    """The commands that wait for a reply."""
+class _Commands(Pending[str | list[bytes]]):
+    """The commands that wait for a reply: their identities, or their first words if skimmed."""
 
     replicates = False
     """Whether the client asked to be a replica."""
@@ -110,6 +111,21 @@ class RespParser:
         found = self._message(data) if self._parts or self._kind == "reply" else Part(self._pos)
         self._begin()
         return found
+
+    def skim(self, data: bytes) -> bool:
+        """Take `data` if it is one ordinary command, or the reply to one."""
+        commands = self.commands
+        if self._kind == "command":
+            words = skim_command(data)
+            if words is not None:
+                commands.add(words)
+            return words is not None
+        if commands.replicates or commands.unreadable or self._kind != "reply":
+            return False
+        if not commands or isinstance(commands[0], str) or not is_one_reply(data):
+            return False
+        commands.popleft()
+        return True
 
     def _snapshot(self, data: bytes) -> Message | Part | int:
         """Return the next part of a snapshot."""
@@ -215,16 +231,13 @@ class RespParser:
 
     def _identity(self, kind: str, data: bytes) -> str | None:
         if kind == "reply":
-            identity = self.commands.popleft() if self.commands else None
+            command = self.commands.popleft() if self.commands else None
+            identity = _name_command(command) if isinstance(command, list) else command
             if identity is not None and identity.startswith("PSYNC") and data[:1] == b"+":
                 self._kind = "snapshot" if data.startswith(b"+FULLRESYNC") else "replicated"
             return identity
-        words = [
-            data[start : start + length].decode(errors="backslashreplace")
-            for start, length in self._parts[:2]
-            if length <= SMALL
-        ]
-        identity = " ".join([word.upper() for word in words[:1]] + words[1:])
+        words = [data[at : at + length] for at, length in self._parts[:2] if length <= SMALL]
+        identity = _name_command(words)
         if kind == "command":
             if len(self._parts) == 2 and identity.startswith("AUTH "):
                 identity = "AUTH default"
@@ -243,6 +256,12 @@ class RespParser:
                 "PSYNC",
             )
             self.commands.add(command)
+
+
+def _name_command(words: list[bytes]) -> str:
+    """Return the identity of a command that begins with these words."""
+    texts = [word.decode(errors="backslashreplace") for word in words if len(word) <= SMALL]
+    return " ".join([text.upper() for text in texts[:1]] + texts[1:])
 
 
 def _number(data: bytes, pos: int, stop: int) -> int:

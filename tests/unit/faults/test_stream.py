@@ -38,6 +38,7 @@ class TurnedLink:
     def __init__(self, stack, wire, pair=socket.socketpair):
         self.loop = Loop()
         self.shared = Server(self.loop)
+        self.loop.failed = lambda error: pytest.fail(f"the proxy failed: {error!r}")
         stack.callback(self.loop.close)
         stack.callback(self.shared.close)
         proxy = self.shared.create(
