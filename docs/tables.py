@@ -8,18 +8,14 @@ so that pages are complete wherever they are read.
 import ast
 import re
 from collections.abc import Callable, Iterable
-from importlib.metadata import entry_points
 from pathlib import Path
 
 from straybit import pytest_plugin
+from straybit.check.judge import RESULT_LEGEND
 from straybit.check.pytest.options import CHECK_OPTIONS
 from straybit.outcome import DANGEROUS, TABLE
-from straybit_faults.wires import find_wire
-from straybit_faults.wires.registry import GROUP
 
 DOCS = Path(__file__).parent
-MAX_KINDS = 9
-"""Kinds of message in the table of wires."""
 INTERNAL_FIXTURES = {"straybit_links", "straybit_systems"}
 """Fixtures that only other fixtures use."""
 
@@ -58,15 +54,9 @@ def outcomes() -> str:
     return table(("outcome", "meaning", "dangerous"), rows)
 
 
-def wires() -> str:
-    """Every installed wire with its first messages; not those that a test has added."""
-    rows = []
-    for name in sorted(entry_points(group=GROUP).names):
-        kinds = [f"`{kind}`" for kind in find_wire(name).kinds]
-        if len(kinds) > MAX_KINDS:
-            kinds[MAX_KINDS:] = ["..."]
-        rows.append((f"`{name}`", ", ".join(kinds)))
-    return table(("wire", "messages"), rows)
+def flips() -> str:
+    """The results of a flip in a check, in the words and order of its report."""
+    return table(("result", "meaning"), RESULT_LEGEND.items())
 
 
 TABLES: dict[str, Callable[[], str]] = {
@@ -76,7 +66,7 @@ TABLES: dict[str, Callable[[], str]] = {
     "check-options": lambda: options(CHECK_OPTIONS),
     "fixtures": fixtures,
     "outcomes": outcomes,
-    "wires": wires,
+    "flips": flips,
 }
 
 

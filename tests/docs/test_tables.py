@@ -2,14 +2,15 @@
 
 import re
 import runpy
+from importlib.metadata import entry_points
 
 import msgspec
 import pytest
 from pages import PAGES, ROOT, links
 
-from straybit.check.judge import RESULT_LEGEND
 from straybit_faults.toxics import TOXICS
 from straybit_faults.toxics.content import Content
+from straybit_faults.wires.registry import GROUP
 
 DOCS = ROOT / "docs"
 TABLES = runpy.run_path(str(DOCS / "tables.py"))
@@ -29,21 +30,21 @@ def test_each_table_is_on_a_page(name):
     assert sum(f"<!-- {name} -->" in page.read_text() for page in PAGES) == 1
 
 
-def test_the_endings_of_a_check_are_explained_as_in_its_report():
-    """docs/check.md lists the endings in the report's words and order,
-    since the first matching row decides.
-    """
-    (table,) = re.findall(
-        r"^\| result \| meaning .*\n\|[-|]+\n((?:\|.*\n)+)", (DOCS / "check.md").read_text(), re.M
-    )
-    rows = [line.split(" | ")[:2] for line in table.splitlines()]
-    assert rows == [[f"| {name}", meaning] for name, meaning in RESULT_LEGEND.items()]
+def first_cells(page):
+    """Return the names in the first column of a page's tables."""
+    return set(re.findall(r"^\| `([\w-]+)` \|", (DOCS / page).read_text(), re.MULTILINE))
+
+
+def test_every_wire_is_listed():
+    """docs/wires.md has a row for each installed wire, and for no other."""
+    assert first_cells("wires.md") == entry_points(group=GROUP).names
 
 
 def test_every_fault_is_listed_with_its_attributes():
     """Every fault that changes something is listed with its attributes and an incident."""
     rows = {}
-    for line in (DOCS / "faults.md").read_text().splitlines():
+    section = (DOCS / "faults.md").read_text().partition("\n## All toxics\n")[2]
+    for line in section.partition("\n## ")[0].splitlines():
         if line.startswith("| `"):
             name, _, attributes, incident = (
                 cell.strip(" `") for cell in line.strip("| ").split("|")

@@ -388,7 +388,7 @@ def test_a_port_in_use_is_one_clear_line(straybit):
 
 
 def test_the_proxy_takes_what_its_page_promises(straybit, monkeypatch, tmp_path):
-    """`--config` and `--seed` of docs/proxy.md reach the proxy."""
+    """`--config` and `--seed` reach the proxy."""
     given = []
     monkeypatch.setattr(
         "straybit_faults.proxy.serve.run_proxy", lambda **options: given.append(options)

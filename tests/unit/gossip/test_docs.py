@@ -4,26 +4,23 @@ from pathlib import Path
 
 from straybit_nodes.gossip.layout import BODIES, HEADER
 
-PAGE = Path(__file__).parents[3] / "docs" / "contributing" / "gossip.md"
+PAGE = Path(__file__).parents[3] / "docs" / "contributing" / "nodes.md"
 
 
-def lines(part, table, at):
-    """A table's fields as rows: part, offset where it is fixed, name, bytes and class."""
-    for item in table.items:
-        yield f"| {part} | {'' if at is None else at} | `{item.name}` | {item.size} | {item.cls} |"
-        at = None if at is None else at + item.size
-    if not table.items:
-        yield f"| {part} | | | 0 | |"
+def row(part, table):
+    """Return a row that lists a table's fields in order, with their sizes."""
+    fields = ", ".join(f"`{item.name}` {item.size}" for item in table.items)
+    return f"| {part} | {fields or 'none'} |"
 
 
 def described():
-    yield "| part | at | field | bytes | class |"
-    yield "|---|---|---|---|---|"
-    yield from lines("header", HEADER, 0)
+    yield "| part | fields and their bytes |"
+    yield "|---|---|"
+    yield row("header", HEADER)
     for body in BODIES.values():
-        yield from lines(f"`{body.kind}` ({body.type})", body.fixed, HEADER.packed.size)
+        yield row(f"`{body.kind}` ({body.type})", body.fixed)
         for count, table in body.lists:
-            yield from lines(f"`{body.kind}`, each of `{count}`", table, None)
+            yield row(f"each of `{count}`", table)
 
 
 def test_the_page_has_the_layout_of_the_code():

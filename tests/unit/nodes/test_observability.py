@@ -8,8 +8,8 @@ from prometheus_client.parser import text_string_to_metric_families
 from straybit_nodes.metrics import Metrics
 
 ROOT = Path(__file__).parents[3]
-PAGE = (ROOT / "docs" / "observability.md").read_text()
-METRICS, _, EVENTS = PAGE.partition("## Logs")
+PAGE = (ROOT / "docs" / "contributing" / "nodes.md").read_text()
+METRICS, _, EVENTS = PAGE.partition("## Metrics")[2].partition("## Logs")
 
 
 def rows(part):
