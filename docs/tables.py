@@ -11,8 +11,8 @@ from collections.abc import Callable, Iterable
 from pathlib import Path
 
 from straybit import pytest_plugin
-from straybit.check.judge import RESULT_LEGEND
 from straybit.check.pytest.options import CHECK_OPTIONS
+from straybit.check.report.legend import RESULT_LEGEND
 from straybit.outcome import DANGEROUS, TABLE
 
 DOCS = Path(__file__).parent
@@ -50,7 +50,9 @@ def fixtures() -> str:
 
 def outcomes() -> str:
     """Every outcome, with the dangerous ones marked."""
-    rows = ((row.outcome, row.meaning, "yes" if row.outcome in DANGEROUS else "") for row in TABLE)
+    rows = (
+        (row.outcome.words, row.meaning, "yes" if row.outcome in DANGEROUS else "") for row in TABLE
+    )
     return table(("outcome", "meaning", "dangerous"), rows)
 
 

@@ -8,6 +8,8 @@ import msgspec
 import pytest
 from pages import PAGES, ROOT, links
 
+from straybit.disrupt.results import OrderVerdict
+from straybit.outcome import Outcome
 from straybit_faults.toxics import TOXICS
 from straybit_faults.toxics.content import Content
 from straybit_faults.wires.registry import GROUP
@@ -38,6 +40,14 @@ def first_cells(page):
 def test_every_wire_is_listed():
     """docs/wires.md has a row for each installed wire, and for no other."""
     assert first_cells("wires.md") == entry_points(group=GROUP).names
+
+
+def test_the_table_of_words_has_every_verdict():
+    """The first table of docs/verdicts.md has each outcome, with the words that reports use."""
+    table = (DOCS / "verdicts.md").read_text().partition("\n## ")[0]
+    rows = re.findall(r"^\| `(\w+)` \| ([^|]+) \|", table, re.MULTILINE)
+    assert dict(rows) == {outcome.name: outcome.words for outcome in Outcome}
+    assert [verdict for verdict in OrderVerdict if verdict not in table] == []
 
 
 def test_every_fault_is_listed_with_its_attributes():
