@@ -29,6 +29,11 @@ PART_BYTES = 16
 """Size of the part of a long value at which a flip can be aimed."""
 MAX_INDEXED_TEXTS = 64
 """Number of texts whose words are remembered, since each is searched for many values."""
+MAX_REMEMBERED_VALUES = 256
+SIZE_MARGIN = 1e-6
+MIN_COMPARED_SIZE = 1e-300
+MAX_COMPARED_SIZE = 1e300
+"""Between these sizes, floats that differ by more than the margin belong to different numbers."""
 
 _WORD = re.compile(r"\w+(?:[.,-]\w+)*")
 _DECIMAL_IN_TEXT = re.compile(r"(?<![\d.])(?:(?<!\w)-)?\d+[.,]\d+(?!\.?\d)", re.ASCII)
@@ -74,18 +79,54 @@ def find_equal(data: bytes, leaves: Iterable[Leaf], value: str) -> list[Match]:
     Numbers are equal however they are written. In a longer text, only whole words match.
     Cents match if their name says so, or if the message has no other place: 1999 may be a year.
     """
-    number = to_decimal(value)
+    number, needle, sizes = _search_terms(value)
     matches = []
     for leaf in leaves:
         if leaf.text == value:
             matches.append(Match(leaf, leaf))
         elif leaf.type == "number":
-            if scale := _scale_between(number, leaf.text):
+            is_close = bisect_right(sizes, _size_of(leaf.text)) % 2
+            if is_close and (scale := _scale_between(number, leaf.text)):
                 matches.append(Match(leaf, leaf, scale=scale))
-        elif leaf.type == "text":
+        elif leaf.type == "text" and needle in leaf.text:
             matches += _matches_in_text(data, leaf, list(_find_words(leaf.text, value, number)))
+    if not matches:
+        return matches
     certain = [one for one in matches if abs(one.scale) == 1 or _MINOR_UNIT.search(one.leaf.name)]
     return certain or matches
+
+
+class _SearchTerms(NamedTuple):
+    """Quick tests that rule out most leaves before they are compared with a value.
+
+    A text that has the value contains `needle`. The size of an equal number is in one of the
+    ranges whose starts and ends alternate in `sizes`.
+    """
+
+    number: Decimal | None
+    needle: str
+    sizes: tuple[float, ...]
+
+
+@lru_cache(maxsize=MAX_REMEMBERED_VALUES)
+def _search_terms(value: str) -> _SearchTerms:
+    number = to_decimal(value)
+    if number is None:
+        return _SearchTerms(None, value, ())
+    needle = str(int(abs(number)))[-3:]
+    size = abs(float(number))
+    if not MIN_COMPARED_SIZE < size < MAX_COMPARED_SIZE:
+        return _SearchTerms(number, needle, (0.0,))
+    margins = (1 - SIZE_MARGIN, 1 + SIZE_MARGIN)
+    sizes = (size * scale * margin for scale in (1 / CENTS, 1, CENTS) for margin in margins)
+    return _SearchTerms(number, needle, tuple(sizes))
+
+
+def _size_of(number: str) -> float:
+    try:
+        return abs(float(number))
+    except ValueError:  # it has a comma
+        return abs(float(to_decimal(number) or 0))
 
 
 def _matches_in_text(data: bytes, leaf: Leaf, spans: Sequence[tuple[int, int]]) -> Iterator[Match]:
@@ -121,13 +162,10 @@ def _has_fraction(number: Decimal) -> bool:
 
 def _find_words(text: str, value: str, number: Decimal | None) -> Iterator[tuple[int, int]]:
     if number is None:
-        if value in text:
-            whole_words = rf"(?<!\w){re.escape(value)}(?!\w)"
-            yield from (match.span() for match in re.finditer(whole_words, text))
-        return
-    if str(int(abs(number)))[-3:] not in text:
-        return
-    yield from _numbers_in(text).get(number, ())
+        whole_words = rf"(?<!\w){re.escape(value)}(?!\w)"
+        yield from (match.span() for match in re.finditer(whole_words, text))
+    else:
+        yield from _numbers_in(text).get(number, ())
 
 
 @lru_cache(maxsize=MAX_INDEXED_TEXTS)

@@ -4,8 +4,9 @@ from __future__ import annotations
 
 import re
 from collections import Counter
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
+from functools import lru_cache
 from zlib import crc32
 
 from straybit_faults.about import Value, WholeMessage
@@ -34,10 +35,18 @@ MIN_UNPADDED_BASE64 = 16
 MIN_BINARY_BASE64 = 128
 """Lengths from which text counts as base64. Shorter binary data is a key or a checksum."""
 
+MAX_SHORT_SIZE = 256
+MAX_REMEMBERED_SHORT = 8_192
+MAX_REMEMBERED_LONG = 8
+"""Numbers of messages whose leaves are kept, with values up to `MAX_SHORT_SIZE` and beyond."""
+MAX_REMEMBERED_PATHS = 4_096
+
 _UNREAD = "unread: "
 _DATA_URL = re.compile(rb"data:[\w/+.;=-]{0,100};base64,")
 _WRAPPED_BASE64 = re.compile(rb"(?:[A-Za-z0-9+/]{60,76}+\r?\n)++[A-Za-z0-9+/=]*+(?:\r?\n)?")
 _PRINTABLE = re.compile(rb"[\x20-\x7e\t\r\n]+")
+_SHORT_PLAIN_TEXT = re.compile(rb"[\w.-]{1,7}|-?\d+\.\d+")
+"""The most common leaves, which can be neither a layer nor a container."""
 _UUID = re.compile(r"[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}")
 _GENERATED_KEY = re.compile(
     r"(?<![^.])(?!sha|iso|crc|utf|x509)"
@@ -58,28 +67,48 @@ def values_in(wire: str, message: WholeMessage) -> Iterator[Leaf]:
 
 
 def leaves_of(message: WholeMessage, values: list[Value]) -> Iterator[Leaf]:
-    """Yield the leaves of these values of a message."""
+    """Yield the leaves of these values of a message. Equal messages may share their leaves."""
     numbers = {field.name: encoding_of(field) for field in message.fields if field.is_number}
-    name_counts = Counter(value.name for value in values)
-    reader = _TreeReader()
-    items: dict[str, int] = {}
+    roots = []
+    size = 0
     for value in values:
         encoding = value.encoding or numbers.get(value.field, "")
         if not encoding and value.field == "target":
             encoding = "percent"
+        data = message.data[value.at : value.at + min(value.length, LARGEST)]
+        roots.append((value, bytes(data), encoding))
+        size += len(data) + len(value.context)
+    read = _read_short if size <= MAX_SHORT_SIZE else _read_long
+    return iter(read(tuple(roots)))
+
+
+def _read(roots: Sequence[tuple[Value, bytes, str]]) -> list[Leaf]:
+    """Return the leaves of a message's values, each given with its bytes and its encoding."""
+    name_counts = Counter(value.name for value, _, _ in roots)
+    reader = _TreeReader()
+    items: dict[str, int] = {}
+    leaves = []
+    for value, data, encoding in roots:
         # Values with the same name are the items of a list.
         item = list_item_of(value.field)
         row = items.setdefault(item, value.at) if item else value.at
         node = _Node(
             root=value,
-            data=message.data[value.at : value.at + min(value.length, LARGEST)],
+            data=data,
             at=value.at,
             name=value.name,
             path=_UUID.sub("*", value.name),  # such as the field of a hash in Redis
             former=value.former or value.name,
             row=(row,) if name_counts[value.name] > 1 else (),
         )
-        yield from reader.read(node, encoding)
+        leaves += reader.read(node, encoding)
+    return leaves
+
+
+# A message is read for its credentials, its values and its unread parts, and most messages
+# of a test are the same in each run.
+_read_short = lru_cache(maxsize=MAX_REMEMBERED_SHORT)(_read)
+_read_long = lru_cache(maxsize=MAX_REMEMBERED_LONG)(_read)
 
 
 def decode(encoding: str, data: bytes) -> tuple[LeafType, str]:
@@ -166,6 +195,8 @@ class _TreeReader:
             return self._read_members(node, protobuf_members(node.data) or None)
         if encoding:
             return self._open_declared(node, encoding.split())
+        if _SHORT_PLAIN_TEXT.fullmatch(node.data):
+            return None
         if compression := layers.compression_of(node.data):
             inner = self._try_unpack(node, compression)
             return None if inner is None else self.read(inner, "")
@@ -200,13 +231,15 @@ class _TreeReader:
         if _WRAPPED_BASE64.fullmatch(node.data):
             node = self._unpack(node, "lines")
         alphabet = layers.base64_alphabet(node.data)
-        inner = None if alphabet is None else self._try_unpack(node, "base64", alphabet)
-        if inner is None:
-            return None
-
         # Many words and ids are valid base64, so the content has to show that it is meant.
         is_long = len(node.data) >= MIN_UNPADDED_BASE64 or node.data.endswith(b"=")
         has_both_cases = node.data not in (node.data.lower(), node.data.upper())
+        if alphabet is None or not (prefix or is_long or has_both_cases):
+            return None
+        inner = self._try_unpack(node, "base64", alphabet)
+        if inner is None:
+            return None
+
         is_file = len(node.data) >= MIN_BINARY_BASE64 and has_both_cases
         if prefix or is_file or (is_long and _PRINTABLE.fullmatch(inner.data)):
             return self.read(inner, "")
@@ -228,7 +261,7 @@ class _TreeReader:
                 data=node.data[member.at : member.at + member.length],
                 at=node.at + member.at,
                 name=member.name or node.name,
-                path=_path_of(node, member),
+                path=_path_of(node.path, member.name),
                 former=member.name if is_released and member.name else node.former,
                 row=node.row if member.row is None else (*node.row, node.at + member.row),
                 steps=node.steps,
@@ -260,8 +293,9 @@ class _TreeReader:
         return replace(node, data=content, at=0, steps=(*node.steps, step), depth=node.depth + 1)
 
 
-def _path_of(node: _Node, member: Member) -> str:
+@lru_cache(maxsize=MAX_REMEMBERED_PATHS)
+def _path_of(parent: str, name: str) -> str:
     """Return the path of a member, with `*` for each id, so that it is the same in every run."""
-    if not member.name:
-        return node.path
-    return f"{node.path}/{_GENERATED_KEY.sub('*', member.name)}"
+    if not name:
+        return parent
+    return f"{parent}/{_GENERATED_KEY.sub('*', name)}"

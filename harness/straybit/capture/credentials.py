@@ -79,8 +79,7 @@ def _learn_values(wire: str, message: WholeMessage) -> None:
 
 
 def _has_hint(text: bytes) -> bool:
-    lower_case = text.lower()
-    return any(hint in lower_case for hint in _HINTS)
+    return any(map(text.lower().__contains__, _HINTS))
 
 
 def _content(message: WholeMessage, field: Field) -> bytes:

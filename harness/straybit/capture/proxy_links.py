@@ -226,6 +226,10 @@ class ProxyLinks:
         self.server.add_toxic(link, "bitflip", aim, stream=STREAMS[direction], name=FLIP)
         self.armed = link
 
+    def has_fired(self) -> bool:
+        """Return whether the armed flip has hit its message."""
+        return bool(self.server.receipts(toxic=FLIP, since=self._next_receipt))
+
     def receipt(self) -> Receipt | None:
         """Return the receipt of the flip that the last `exchange` removed.
 

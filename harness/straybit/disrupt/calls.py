@@ -17,6 +17,7 @@ from straybit.capture.messages import CapturedMessage, is_setup
 from straybit.targets.compose.conversation import (
     DATABASE_WIRES,
     general_name,
+    is_fetch,
     is_lookup,
     replies_to,
     verb_of,
@@ -28,7 +29,6 @@ from straybit_faults.wire import Direction
 MAX_EMPTY_REPLY = 8
 """Size in bytes of the longest reply with which Redis says that a queue is empty."""
 
-POPS = re.compile(r"b?[lr]pop|b?l?mpop|b?rpoplpush|b?lmove|b?zpopm..|xreadgroup", re.IGNORECASE)
 _PUSHED_KINDS = frozenset({"deliver", "get_ok", "delivery", "push"})
 _PREPARING_KINDS = frozenset({"parse", "describe", "sync", "flush", "close", "prepare"})
 _DECLARING_KINDS = frozenset({"method", "declare", "bind", "consume"})
@@ -105,7 +105,7 @@ class BackgroundTraffic:
     def largest_empty_reply(self, reply: CapturedMessage) -> int | None:
         """Return the size of the reply to a poll that brings nothing; None if this is no poll."""
         name = general_name(reply.identity)
-        if POPS.fullmatch(verb_of(reply)):
+        if is_fetch(reply):
             return MAX_EMPTY_REPLY
         if (reply.link, name) not in self._polls or _HEALTH_CHECK.search(name):
             return None
@@ -113,7 +113,7 @@ class BackgroundTraffic:
 
     def has(self, call: CapturedCall) -> bool:
         """Return whether a request is a poll, a heartbeat or a health check."""
-        is_poll = POPS.fullmatch(verb_of(call.requests[0])) is not None
+        is_poll = is_fetch(call.requests[0])
         is_health_check = not call.is_write and _HEALTH_CHECK.search(call.key.name) is not None
         return is_poll or is_health_check or call.key in self.keys
 

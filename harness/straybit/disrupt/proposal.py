@@ -12,8 +12,7 @@ from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator, Sequence
 
 from straybit.capture.messages import CapturedMessage
-from straybit.disrupt.calls import POPS
-from straybit.targets.compose.conversation import general_name, target_of, verb_of
+from straybit.targets.compose.conversation import general_name, is_fetch, target_of, verb_of
 from straybit.targets.compose.traffic import link_ends
 from straybit_faults.wire import Direction
 
@@ -38,7 +37,7 @@ def propose_state(run: Iterable[CapturedMessage]) -> dict[str, str]:
     requests = defaultdict(list)
     for message in run:
         # A consumer may have asked for its job before the run began.
-        is_wanted = message.direction is Direction.UP or POPS.fullmatch(verb_of(message))
+        is_wanted = message.direction is Direction.UP or is_fetch(message)
         if is_wanted and not _PASSING.search(target_of(message)):
             requests[link_ends(message.link)[1], message.wire].append(message)
     writers: dict[str, Callable[[Sequence[CapturedMessage]], str]] = {
@@ -113,7 +112,7 @@ def _for_redis(requests: Sequence[CapturedMessage]) -> str:
     queues = {
         general_name(request.identity).partition(" ")[2]
         for request in requests
-        if POPS.fullmatch(verb_of(request))
+        if is_fetch(request)
     }
     for request in requests:
         verb, _, pattern = general_name(request.identity).partition(" ")

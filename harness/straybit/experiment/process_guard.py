@@ -1,10 +1,10 @@
 """Run a command so that it does not outlive straybit, even if straybit is killed.
 
-The command gets a session of its own. A second process, the guard, runs this file as a script
-and waits for EOF on a pipe. The kernel closes that pipe no matter how straybit exits,
-and the guard then kills the command's processes.
+The command gets a session of its own. A shell, the guard, waits for EOF on a pipe.
+The kernel closes that pipe no matter how straybit exits,
+and the guard then runs this file as a script, which kills the command's processes.
 
-The guard starts without site-packages, so this file imports only the standard library.
+The script starts without site-packages, so this file imports only the standard library.
 """
 
 from __future__ import annotations
@@ -18,6 +18,9 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import IO
 
+_GUARD = 'read -r leader; [ -z "$leader" ] || exec "$@" "$leader"'
+"""Starting Python only when it is needed saves as much time as a short test takes."""
+
 
 @contextmanager
 def guarded_process(
@@ -25,7 +28,7 @@ def guarded_process(
 ) -> Iterator[subprocess.Popen[bytes]]:
     """Start a command, and kill it with its children when the block ends or straybit exits."""
     with subprocess.Popen(
-        [sys.executable, "-I", "-S", __file__],
+        ["/bin/sh", "-c", _GUARD, "guard", sys.executable, "-I", "-S", __file__],
         stdin=subprocess.PIPE,
         stdout=subprocess.DEVNULL,
         stderr=subprocess.DEVNULL,
@@ -89,5 +92,4 @@ def _list_processes() -> Iterator[tuple[int, int, int]]:
 
 
 if __name__ == "__main__":
-    if leader_id := sys.stdin.buffer.read():
-        kill_session(int(leader_id))
+    kill_session(int(sys.argv[1]))

@@ -7,6 +7,7 @@ A list may hold the rows of earlier runs, and a test may poll until its answer i
 from __future__ import annotations
 
 import base64
+from collections import defaultdict
 from collections.abc import Iterator, Sequence
 from typing import Any, NamedTuple
 
@@ -15,6 +16,7 @@ import msgspec
 from straybit.capture.messages import CapturedMessage
 from straybit.targets.compose.conversation import general_name
 from straybit_faults.identity import matches
+from straybit_faults.values import Leaf
 from straybit_faults.values.places import Match, Rows, ValueAim
 from straybit_faults.wire import Direction
 
@@ -76,7 +78,7 @@ class LeafAim(msgspec.Struct, frozen=True, kw_only=True):
         aim = ValueAim(path=path, word=other.match.word, where=where)
         moved = msgspec.structs.replace(self, aim=aim)
         counted = _with(moved, skip=list(moved.rows_in(previous))) if self.skips_old_rows else moved
-        return msgspec.structs.replace(moved, ordinal=_ordinal(counted, other, last))
+        return msgspec.structs.replace(moved, ordinal=_Ordinals(counted, last).of(other))
 
     def select(self, run: Sequence[CapturedMessage]) -> list[Sighting]:
         """Return the places that the toxic would count in a run."""
@@ -171,9 +173,9 @@ def choose_aims(
     old_rows = plain.rows_in(previous.messages)
     has_leftovers = bool(old_rows & plain.rows_in(last.messages))
     if has_leftovers and (new := _in_new_rows(last.sightings, old_rows)):
-        without_old = _with(plain, skip=list(old_rows))
+        among_new = _Ordinals(_with(plain, skip=list(old_rows)), last.messages)
         for sighting in new:
-            ordinal = _ordinal(without_old, sighting, last.messages)
+            ordinal = among_new.of(sighting)
             yield sighting, msgspec.structs.replace(plain, ordinal=ordinal, skips_old_rows=True)
         return
 
@@ -187,8 +189,9 @@ def choose_aims(
             yield final, msgspec.structs.replace(plain, follows_old_rows=True)
         else:
             yield final, _counted(plain, final, last.messages)
+    ordinals = _Ordinals(plain, last.messages)
     for sighting in others:
-        yield sighting, _counted(plain, sighting, last.messages)
+        yield sighting, msgspec.structs.replace(plain, ordinal=ordinals.of(sighting))
 
 
 def _in_new_rows(sightings: Sequence[Sighting], old_rows: set[int]) -> list[Sighting]:
@@ -216,15 +219,19 @@ def _with(leaf_aim: LeafAim, **changes: object) -> LeafAim:
 
 
 def _counted(aim: LeafAim, sighting: Sighting, run: Sequence[CapturedMessage]) -> LeafAim:
-    return msgspec.structs.replace(aim, ordinal=_ordinal(aim, sighting, run))
+    return msgspec.structs.replace(aim, ordinal=_Ordinals(aim, run).of(sighting))
 
 
-def _ordinal(aim: LeafAim, sighting: Sighting, run: Sequence[CapturedMessage]) -> int:
-    """Return how many places the toxic counts before this one."""
-    in_same_leaf = [
-        (number, other.match.word)
-        for number, other in enumerate(aim.select(run))
-        if other.match.whole is sighting.match.whole
-    ]
-    exact = [number for number, word in in_same_leaf if word == sighting.match.word]
-    return next(iter(exact or [number for number, _ in in_same_leaf]), 0)
+class _Ordinals:
+    """Numbers the places that a toxic with some aim counts in a run."""
+
+    def __init__(self, aim: LeafAim, run: Sequence[CapturedMessage]) -> None:
+        self._by_leaf: dict[tuple[int, Leaf], dict[int | None, int]] = defaultdict(dict)
+        """For the `id` of a message and its leaf, the number of the place at each word."""
+        for number, (message, match) in enumerate(aim.select(run)):
+            self._by_leaf[id(message), match.whole].setdefault(match.word, number)
+
+    def of(self, sighting: Sighting) -> int:
+        """Return how many places the toxic counts before this one."""
+        by_word = self._by_leaf[id(sighting.message), sighting.match.whole]
+        return by_word.get(sighting.match.word, min(by_word.values(), default=0))

@@ -7,6 +7,7 @@ from collections import Counter
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from enum import IntEnum
+from functools import cached_property
 
 from straybit.capture.logins import Conversations
 from straybit.capture.messages import Capture, CapturedMessage, is_setup
@@ -30,6 +31,8 @@ MIN_VALUE_LENGTH = 2
 MIN_TOKEN_LENGTH = 16
 MAX_CANDIDATES = 100
 """Number of values whose routes are compared. Those of the best sorts are taken."""
+MAX_MESSAGES_PER_KIND = 50
+"""Number of messages of one kind that are read to choose a value. Its route is found in all."""
 
 _KOMBU_WRAPPER = ".__value__"
 """How Celery's JSON wraps a decimal number."""
@@ -67,7 +70,7 @@ class _Candidate:
     message: CapturedMessage
     leaf: Leaf
 
-    @property
+    @cached_property
     def sort(self) -> _Sort:
         leaf = self.leaf
         if isinstance(text_of(self.message, leaf), Excerpt):
@@ -88,11 +91,14 @@ def values_of(runs: Sequence[Capture]) -> list[str]:
     They are those that the test sends, or else those that it gets, if it sends no data.
     """
     logins = Conversations(runs)
-    messages = runs[-1].messages
+    earlier, messages = (_sample(run.messages) for run in runs[-2:])
+    with_test = [message for message in messages if TEST in ends_of(message)]
+    token_requests = _token_requests(with_test, runs[-1].messages)
     candidates = [
         candidate
-        for candidate in _candidates(runs, [one for one in messages if TEST in ends_of(one)])
-        if _is_data(candidate, logins) and not _asks_for_credential(candidate, messages)
+        for candidate in _candidates(earlier, with_test)
+        if _is_data(candidate, logins)
+        and (id(candidate.message) not in token_requests or candidate.sort is _Sort.AMOUNT)
     ]
     sent = [candidate for candidate in candidates if ends_of(candidate.message)[0] == TEST]
     sends_data = any(candidate.sort < _Sort.ID for candidate in sent)
@@ -122,7 +128,7 @@ def value_called(name: str, runs: Sequence[Capture]) -> str:
         if any((message.wire, leaf.name) != ("resp", "name") for leaf in whole_values):
             return name
     messages.sort(key=lambda message: (ends_of(message)[0] != TEST, TEST not in ends_of(message)))
-    for candidate in _candidates(runs, messages):
+    for candidate in _candidates(runs[-2].messages, messages):
         leaf = candidate.leaf
         if name in (
             candidate.value,
@@ -144,7 +150,7 @@ def value_like(route: Route, runs: Sequence[Capture]) -> str | None:
     spots = {(hop.ends, hop.message, hop.field) for hop in protected or route.hops}
     successors = [
         candidate.value
-        for candidate in _candidates(runs, messages)
+        for candidate in _candidates(runs[-2].messages, messages)
         if (ends_of(candidate.message), kind_of(candidate.message)[3], candidate.leaf.path) in spots
     ]
     if successors and value not in successors:
@@ -154,15 +160,28 @@ def value_like(route: Route, runs: Sequence[Capture]) -> str | None:
     return value if kinds_with(value, messages) else None
 
 
+def _sample(run: Sequence[CapturedMessage]) -> list[CapturedMessage]:
+    """Return the first messages of each kind. Later ones hardly change which value is best."""
+    counts: Counter[Kind] = Counter()
+    sample = []
+    for message in run:
+        kind = kind_of(message)
+        counts[kind] += 1
+        if counts[kind] <= MAX_MESSAGES_PER_KIND:
+            sample.append(message)
+    return sample
+
+
 def _candidates(
-    runs: Sequence[Capture], messages: Sequence[CapturedMessage]
+    earlier_run: Sequence[CapturedMessage], messages: Sequence[CapturedMessage]
 ) -> Iterator[_Candidate]:
     """Yield the values in some messages of the last run that the run before it has as well."""
     earlier: dict[tuple[Kind, str], list[str]] = {}
-    for message in runs[-2].messages:
+    for message in earlier_run:
         for leaf in message.leaves:
             earlier.setdefault((kind_of(message), leaf.path), []).append(leaf.text)
-    constants = {text for texts in earlier.values() for text in texts}
+    texts_by_spot = {spot: set(texts) for spot, texts in earlier.items()}
+    constants = set().union(*texts_by_spot.values())
 
     counts: Counter[tuple[Kind, str]] = Counter()
     for message in messages:
@@ -171,33 +190,38 @@ def _candidates(
             index = counts[spot]
             counts[spot] += 1
             text = text_of(message, leaf)
-            if leaf.text in earlier.get(spot, constants):
+            if leaf.text in texts_by_spot.get(spot, constants):
                 yield _Candidate(text, message, leaf)
             elif index < len(earlier.get(spot, ())):
                 varying = VaryingValue.at(leaf.name.removesuffix(_KOMBU_WRAPPER), *spot, index)
                 is_upload = isinstance(text, Excerpt)
-                if is_upload and text == value_in_run(varying, runs[-2].messages):  # the same size
+                if is_upload and text == value_in_run(varying, earlier_run):  # the same size
                     varying = VaryingValue.at(text, *spot, index)
                 yield _Candidate(varying, message, leaf)
 
 
-def _asks_for_credential(candidate: _Candidate, run: Sequence[CapturedMessage]) -> bool:
-    """Return whether a value is in a request for a token, which later requests send as a header."""
-    if candidate.sort is _Sort.AMOUNT:
-        return False
-    later_logins = [
-        message.data[field.at : field.at + message.size_of(field)]
+def _token_requests(
+    messages: Sequence[CapturedMessage], run: Sequence[CapturedMessage]
+) -> set[int]:
+    """Return the `id` of each message that asks for a token, which later requests send."""
+    last_uses = {
+        message.data[field.at : field.at + message.size_of(field)]: message.at
         for message in run
-        if message.at > candidate.message.at and (field := message.field("header.authorization"))
-    ]
-    replies = replies_to(candidate.message, run) if later_logins else ()
-    tokens = [
-        leaf.text.encode(errors="replace")
-        for reply in replies
-        for leaf in reply.leaves
-        if len(leaf.text) >= MIN_TOKEN_LENGTH
-    ]
-    return any(token in login for token in tokens for login in later_logins)
+        if (field := message.field("header.authorization"))
+    }
+
+    def asks_for_token(message: CapturedMessage) -> bool:
+        later_logins = [login for login, at in last_uses.items() if at > message.at]
+        replies = replies_to(message, run) if later_logins else ()
+        tokens = [
+            leaf.text.encode(errors="replace")
+            for reply in replies
+            for leaf in reply.leaves
+            if len(leaf.text) >= MIN_TOKEN_LENGTH
+        ]
+        return any(token in login for token in tokens for login in later_logins)
+
+    return {id(message) for message in messages if asks_for_token(message)}
 
 
 def _is_data(candidate: _Candidate, logins: Conversations) -> bool:

@@ -18,7 +18,7 @@ from urllib.parse import quote, quote_plus, unquote_plus
 import msgspec
 
 from straybit_faults.aim import places_of
-from straybit_faults.values.places import PART_BYTES
+from straybit_faults.values.places import MAX_REMEMBERED_VALUES, PART_BYTES
 
 _NUMBER = re.compile(r"-?\d{1,18}(\.\d{1,9})?")
 
@@ -29,8 +29,6 @@ EXCERPT_BYTES = PART_BYTES
 """Number of bytes by which a long value is recognised."""
 RECORDED_BYTES = 32_768
 """Number of bytes of a long value that are certainly recorded."""
-
-MAX_REMEMBERED_VALUES = 256
 
 MIN_BINARY_INTEGER = 256
 """Smaller integers are not searched for in binary form: too many bytes look like them."""
@@ -103,6 +101,12 @@ def _known_spellings(value: str) -> tuple[Spelling, ...]:
     return tuple(spellings_of(value))
 
 
+@lru_cache(maxsize=MAX_REMEMBERED_VALUES)
+def _all_bytes_of(value: str) -> frozenset[bytes]:
+    spellings = (*_known_spellings(value), *_in_base64(value.encode()))
+    return frozenset(spelling.data for spelling in spellings)
+
+
 def _from_url(data: bytes) -> str:
     return unquote_plus(data.decode())
 
@@ -120,6 +124,8 @@ def find_value(value: str, data: bytes) -> Iterator[tuple[int, Spelling]]:
     if isinstance(value, Excerpt):
         changed = Spelling("text", value.data, lambda _: "a changed byte")
         yield from ((at, changed) for at in places_of(value.data, data))
+        return
+    if not any(map(data.__contains__, _all_bytes_of(value))):
         return
     for spelling in _known_spellings(value):
         if spelling.name.startswith("text"):

@@ -30,6 +30,7 @@ SEPARATORS = "_-"
 """What may stand for the spaces of a text that serves as a name, as in `Main_Page`."""
 
 _NUMBER_IN_TEXT = re.compile(r"(?<![\d.])\d+\.\d+(?!\.?\d)|(?<![\w.])\d+(?!\w|\.\d)")
+_NOT_ALPHANUMERIC = re.compile(r"[\W_]+")
 _WITH_DECIMAL_COMMA = re.compile(r"(?<![\d.])\d+,\d\d(?![.\d])")
 
 
@@ -67,8 +68,9 @@ def value_in_run(value: str, messages: Iterable[CapturedMessage]) -> str | None:
     if not isinstance(value, VaryingValue):
         return value
     same_kind = (message for message in messages if kind_of(message) == value.kind)
-    at_path = [(one, leaf) for one in same_kind for leaf in one.leaves if leaf.path == value.path]
-    return text_of(*at_path[value.index_at_path]) if value.index_at_path < len(at_path) else None
+    at_path = ((one, leaf) for one in same_kind for leaf in one.leaves if leaf.path == value.path)
+    place = next(islice(at_path, value.index_at_path, None), None)
+    return None if place is None else text_of(*place)
 
 
 def spellings_by_separator(value: str) -> dict[str, str]:
@@ -83,6 +85,8 @@ def spellings_by_separator(value: str) -> dict[str, str]:
 
 def find_matches(value: str, message: CapturedMessage) -> list[Match]:
     """Return the leaves of a message that hold a value of its run, with any separator."""
+    if " " not in value:
+        return find_exact_matches(value, message)
     spellings = spellings_by_separator(value).values()
     return [match for text in spellings for match in find_exact_matches(text, message)]
 
@@ -142,7 +146,7 @@ def carries(message: CapturedMessage, text: str) -> bool:
 
 def fold(text: str) -> str:
     """Return what a text has in common with its slug."""
-    return "".join(filter(str.isalnum, text.casefold()))
+    return _NOT_ALPHANUMERIC.sub("", text.casefold())
 
 
 def count_in_text(value: str, text: str) -> int:

@@ -6,10 +6,12 @@ This module does no I/O.
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
+from functools import lru_cache
 
 from straybit.capture.messages import CapturedMessage, is_setup
 from straybit.capture.recording import generalise
+from straybit.capture.run_index import index_of
 from straybit.capture.unread import UNKNOWN_WIRE
 from straybit.experiment.wire_evidence import error_in
 from straybit.targets.compose.traffic import link_ends
@@ -17,6 +19,8 @@ from straybit_faults.wire import Direction
 
 MAX_OPEN_REQUESTS = 8
 """Number of requests that a service is assumed to answer at the same time."""
+
+MAX_REMEMBERED_NAMES = 16_384
 
 DATABASE_WIRES = frozenset({"postgres", "mysql", "mongodb", "resp", "memcached"})
 
@@ -28,6 +32,8 @@ _READS = re.compile(
 _REMOVALS = re.compile(r"[lsz]rem|[hx]?del|unlink|xack", re.IGNORECASE)
 _HAND_OVERS = re.compile(r"[lr]pushx?|s?publish|xadd|notify", re.IGNORECASE)
 """Commands that give a value to another client of the database."""
+
+_FETCHES = re.compile(r"b?[lr]pop|b?l?mpop|b?rpoplpush|b?lmove|b?zpopm..|xreadgroup", re.IGNORECASE)
 
 _PAGE_ASSET = re.compile(r"GET [^?]*\.(?:m?js|css|woff2?|ttf|otf|eot|(?:js|css)\.map)(?:\?|$)")
 _DEAD_LETTERS = re.compile(
@@ -47,6 +53,7 @@ _TOKEN = re.compile(r"(?<![\w-])(?=[\w-]*[A-Z]{2})(?=[\w-]*[a-z])(?:(?<==)[\w-]{
 """An id in Base64, which may have no digit, and may begin or end with a separator."""
 
 
+@lru_cache(maxsize=MAX_REMEMBERED_NAMES)
 def general_name(identity: str) -> str:
     """Return an identity with `*` for its ids and tokens."""
     return generalise(_TOKEN.sub("0", identity))
@@ -89,6 +96,11 @@ def is_hand_over(message: CapturedMessage) -> bool:
     return message.direction is Direction.UP and message.wire in ("amqp", "nats")
 
 
+def is_fetch(message: CapturedMessage) -> bool:
+    """Return whether a message asks a queue for its next item, or answers such a request."""
+    return _FETCHES.fullmatch(verb_of(message)) is not None
+
+
 def is_lasting_write(message: CapturedMessage) -> bool:
     """Return whether a request stores data in a database, where it stays after it was read."""
     is_passing = is_lookup(message) or is_hand_over(message) or is_removal(message)
@@ -110,22 +122,13 @@ def replies_to(request: CapturedMessage, run: Sequence[CapturedMessage]) -> list
     replies: list[CapturedMessage] = []
     if request.direction is not Direction.UP:
         return replies
-    for message in _later_on_connection(request, run):
+    for message in index_of(run).later_on_connection(request):
         if message.direction is Direction.UP:
             if replies:
                 break
         elif message.identity == request.identity:
             replies.append(message)
     return replies
-
-
-def _later_on_connection(
-    request: CapturedMessage, run: Sequence[CapturedMessage]
-) -> Iterator[CapturedMessage]:
-    connection = (request.link, request.connection)
-    for message in run:
-        if (message.link, message.connection) == connection and message.turn > request.turn:
-            yield message
 
 
 def request_behind(message: CapturedMessage, run: Sequence[CapturedMessage]) -> str:
@@ -139,14 +142,9 @@ def open_request(
 ) -> CapturedMessage | None:
     """Return the request that the caller of a message's link was answering then, if any."""
     caller, _ = link_ends(message.link)
-    requests = [
-        request
-        for request in run
-        if request.direction is Direction.UP
-        and request.at < message.at
-        and link_ends(request.link)[1] == caller
-    ]
-    for request in reversed(requests[-MAX_OPEN_REQUESTS:]):
+    index = index_of(run)
+    links = [link for link in index.links if link_ends(link)[1] == caller]
+    for request in index.requests_before(links, message.at, MAX_OPEN_REQUESTS):
         if any(reply.at > message.at for reply in replies_to(request, run)):
             return request
     return None
@@ -163,7 +161,7 @@ def refused_request(
 
 def is_rolled_back(request: CapturedMessage, run: Sequence[CapturedMessage]) -> bool:
     """Return whether the transaction of a request was undone, or could not be committed."""
-    for message in _later_on_connection(request, run):
+    for message in index_of(run).later_on_connection(request):
         verb = verb_of(message).upper()
         if message.direction is Direction.UP and verb == "ROLLBACK" and not _is_partial(message):
             return True

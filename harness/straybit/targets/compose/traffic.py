@@ -12,6 +12,7 @@ from straybit.target import Address
 from straybit_faults.client import ProxyServer
 from straybit_faults.proxy.address import format_address
 from straybit_faults.receipt import Receipt
+from straybit_faults.traffic import TrafficEvent
 from straybit_faults.wire import Direction
 
 TEST = "test"
@@ -49,6 +50,8 @@ class ComposeTraffic:
     def __init__(self, server: ProxyServer) -> None:
         self._links = ProxyLinks((server.host, server.port))
         self._links.server = server
+        self._is_quiet = False
+        """Whether the links were quiet when they were last read."""
         self.server = server
         self.receipt: Receipt | None = None
         """The receipt of the flip that the last `exchange` removed, if it was delivered."""
@@ -65,18 +68,24 @@ class ComposeTraffic:
         An armed flip is removed.
         """
         is_armed = self._links.armed is not None
-        if is_armed:
+        if is_armed and not self._links.has_fired():
             time.sleep(QUIET_S)  # the flip may hit a message that is sent after the test ends
         events = self._links.passages()
         self.receipt = self._links.receipt() if is_armed else None
+        if events or not self._is_quiet:
+            events += self._await_quiet()
+        return self._links.read(events)
+
+    def _await_quiet(self) -> list[TrafficEvent]:
+        events: list[TrafficEvent] = []
         deadline = time.monotonic() + MAX_QUIET_WAIT_S
-        while time.monotonic() < deadline:
+        self._is_quiet = False
+        while not self._is_quiet and time.monotonic() < deadline:
             time.sleep(QUIET_S)
             more = self._links.passages()
-            if not more:
-                break
             events += more
-        return self._links.read(events)
+            self._is_quiet = not more
+        return events
 
     def arm(self, like: CapturedMessage, aim: Mapping[str, Any]) -> None:
         """Add a `bitflip` with these attributes, on the link and in the direction of a message."""
