@@ -18,6 +18,7 @@ from straybit.capture.credentials import learn_credentials
 from straybit_faults.about import WholeMessage, clip_fields
 from straybit_faults.proxy.reader import Reader as WireReader
 from straybit_faults.proxy.reader import UnreadableError
+from straybit_faults.sampling import ROW_KINDS, rows_to_omit
 from straybit_faults.traffic import TrafficEvent
 from straybit_faults.values import Leaf, about_wire
 from straybit_faults.values.places import all_leaves
@@ -33,6 +34,8 @@ class CapturedMessage(WholeMessage, frozen=True, kw_only=True, dict=True):
     `offset` is the position of the first byte in the sender's stream.
     `is_complete` is False if the message was too long to be recorded in full.
     For `main_identity`, see `Message`.
+    If rows are sampled, `row` is the number of a row in its result,
+    and `omitted_rows` counts the rows after it that were left out.
     """
 
     link: str
@@ -44,6 +47,8 @@ class CapturedMessage(WholeMessage, frozen=True, kw_only=True, dict=True):
     offset: int = 0
     is_complete: bool = True
     main_identity: str = ""
+    row: int = 0
+    omitted_rows: int = 0
 
     @cached_property
     def leaves(self) -> list[Leaf]:
@@ -90,12 +95,16 @@ class TrafficReader:
     `wires` names the protocols of links; others are recognised by their first bytes.
     With `brief`, only the first row of a set-up reply is sure to have fields. That saves time
     with dump programs, which read thousands of such rows.
+    With `sample`, only some rows of a long result become messages; see `sampling`.
 
     Credentials in the messages are registered for redaction; see `credentials`.
     """
 
-    def __init__(self, wires: Mapping[str, str] = {}, *, brief: bool = False) -> None:
+    def __init__(
+        self, wires: Mapping[str, str] = {}, *, brief: bool = False, sample: bool = False
+    ) -> None:
         self._brief = brief
+        self._sample = sample
         self._wires = wires
         self._connections: dict[tuple[str, int], _Connection] = {}
 
@@ -134,7 +143,9 @@ class TrafficReader:
     def _connection(self, link: str, number: int) -> _Connection:
         if (link, number) not in self._connections:
             wire = self._wires.get(link)
-            self._connections[link, number] = _Connection(link, number, wire, self._brief)
+            self._connections[link, number] = _Connection(
+                link, number, wire, self._brief, self._sample
+            )
         return self._connections[link, number]
 
 
@@ -166,6 +177,7 @@ class _Connection(msgspec.Struct):
     number: int
     wire: str | None
     brief: bool
+    sample: bool
     has_ended: bool = False
     turns: int = 0
     streams: dict[Direction, _Stream] = {}
@@ -173,7 +185,7 @@ class _Connection(msgspec.Struct):
     def feed(self, event: TrafficEvent) -> None:
         if not self.streams:
             self._open_streams(event)
-        self.streams[event.direction].feed(event.data, event.t, event.omitted)
+        self.streams[event.direction].feed(event)
 
     def _open_streams(self, first: TrafficEvent) -> None:
         from_client = first.data if first.direction is Direction.UP else b""
@@ -203,6 +215,8 @@ class _PendingMessage(msgspec.Struct):
     end: int | None
     turn: int
     parts: list[Part] = []
+    row: int = 0
+    omitted_rows: int = 0
 
 
 class _Buffer:
@@ -265,33 +279,62 @@ class _Stream:
         """Why the wire has given up, if it has."""
         # The kind and identities of the last reply, if it only sets up the connection.
         self._setup_reply: tuple[str, str | None, str] | None = None
+        self._row_kinds = ROW_KINDS.get(reader.wire.name, ()) if connection.sample else ()
+        self._last_row: _PendingMessage | None = None
+        """The last row that was kept, unless another message has ended its result."""
 
-    def feed(self, data: bytes, time: float, omitted: int) -> None:
-        """Add the next bytes. `omitted` more bytes of the same message were not recorded."""
+    def feed(self, event: TrafficEvent) -> None:
+        """Add the next bytes, and count those that were not recorded."""
         if self.unreadable:
             return
-        self._arrivals.append((self._buffer.end, time))
-        self._buffer.append(data)
+        self._arrivals.append((self._buffer.end, event.t))
+        self._buffer.append(event.data)
         try:
-            for start, parsed in self._reader.feed(memoryview(data)):
+            for start, parsed in self._reader.feed(memoryview(event.data)):
                 self._add(start, parsed)
         except UnreadableError as error:
             self.unreadable = str(error) or "the wire failed"
             self._end_last_message(self._reader.at)
             return
-        if omitted:
-            self._reader.skip(omitted)
-            self._buffer.append_gap(omitted)
+        if event.omitted:
+            self._buffer.append_gap(event.omitted)
+            if event.omitted_rows:
+                self._reader.at = self._buffer.end
+                self._omit_rows(event.omitted_rows)
+            self._reader.skip(event.omitted)
 
     def _add(self, start: int, parsed: Message | Part) -> None:
         if isinstance(parsed, Message):
-            end = None if parsed.open or parsed.size is None else start + parsed.size
-            self._pending.append(_PendingMessage(parsed, start, end, self._connection.turns))
-            self._connection.turns += 1
+            self._add_message(start, parsed)
         elif self._pending:
             self._pending[-1].parts.append(parsed)
             if parsed.last:
                 self._end_last_message(start + parsed.size)
+
+    def _add_message(self, start: int, message: Message) -> None:
+        row = self._row_number(message)
+        if rows_to_omit(row):
+            self._omit_rows(1)
+            return
+        end = None if message.open or message.size is None else start + message.size
+        pending = _PendingMessage(message, start, end, self._connection.turns, row=row)
+        self._pending.append(pending)
+        self._connection.turns += 1
+        self._last_row = pending if message.kind in self._row_kinds else None
+
+    def _row_number(self, message: Message) -> int:
+        """Return the number of a message in the current result; 0 if it does not continue one."""
+        last = self._last_row
+        if last is None:
+            return 0
+        if (message.kind, message.identity) != (last.message.kind, last.message.identity):
+            return 0
+        return last.row + last.omitted_rows + 1
+
+    def _omit_rows(self, count: int) -> None:
+        self._connection.turns += count
+        if self._last_row is not None:
+            self._last_row.omitted_rows += count
 
     def _end_last_message(self, offset: int) -> None:
         if self._pending and self._pending[-1].end is None:
@@ -305,6 +348,8 @@ class _Stream:
         messages = []
         received = self._buffer.end
         while self._pending:
+            if whole and self._pending[0] is self._last_row:
+                break  # the number of omitted rows after it is not known yet
             end = self._pending[0].end
             if end is None and not whole:
                 end = received
@@ -343,6 +388,8 @@ class _Stream:
             offset=pending.start,
             is_complete=is_complete,
             main_identity=message.main_identity,
+            row=pending.row,
+            omitted_rows=pending.omitted_rows,
         )
         learn_credentials(captured.wire, captured)
         if self._connection.brief and self._direction is Direction.DOWN and not skips_fields:

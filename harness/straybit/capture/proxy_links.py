@@ -17,6 +17,7 @@ from straybit.target import Address
 from straybit.trial.flips import toxic_for_wire
 from straybit_faults.client import STREAMS, ProxyError, ProxyServer
 from straybit_faults.proxy.address import format_address
+from straybit_faults.proxy.events import MAX_TRAFFIC
 from straybit_faults.receipt import Receipt
 from straybit_faults.traffic import TrafficEvent
 from straybit_faults.wire import Direction
@@ -32,6 +33,9 @@ OBSERVE = [
     for stream in STREAMS.values()
 ]
 """The toxics that record both directions of a link."""
+
+OBSERVE_SAMPLE = [{**toxic, "attributes": {"brief": True, "sample": True}} for toxic in OBSERVE]
+"""The same, with only a sample of the rows of a long result."""
 
 FLIP = "flip"
 """The name of the only toxic that changes data."""
@@ -105,15 +109,17 @@ class ProxyProcess:
 class ProxyLinks:
     """The links through one proxy server; each is named after the server behind it, see `names`.
 
-    For `brief`, see `TrafficReader`.
+    For `brief` and `sample`, see `TrafficReader`.
     """
 
-    def __init__(self, api: Address, *, brief: bool = False) -> None:
+    def __init__(self, api: Address, *, brief: bool = False, sample: bool = False) -> None:
         self.api = api
         self.server = ProxyServer(*api)
         self.wires: dict[str, str] = {}
         """The protocols of links, where they are not recognised by their first bytes."""
-        self._reader = TrafficReader(self.wires, brief=brief)
+        self._reader = TrafficReader(self.wires, brief=brief, sample=sample)
+        self._observe = OBSERVE_SAMPLE if sample else OBSERVE
+        self._brief = brief
         self._next_event = 0
         self._next_receipt = 0
         self._listen_addresses: dict[Address, Address] = {}
@@ -184,7 +190,7 @@ class ProxyLinks:
         proxies = self.server.proxies()
         for name in link_names(host, port):
             if name not in proxies:
-                return self.server.create(name, upstream, wire="auto", toxics=OBSERVE).address
+                return self.server.create(name, upstream, wire="auto", toxics=self._observe).address
             if proxies[name].upstream == upstream:
                 return proxies[name].address
             previous_port = int(proxies[name].upstream.rpartition(":")[2])
@@ -197,8 +203,17 @@ class ProxyLinks:
 
         Each call continues the previous one.
         An armed flip is removed, so later messages are not changed.
+        With `brief`, raises ValueError if the proxy had no room for all of this traffic.
         """
-        return self.read(self.passages(), since=since)
+        first_unread = self._next_event
+        events = self.passages()
+        has_lost_events = bool(events) and events[0].seq > first_unread and events[0].t >= since
+        if has_lost_events and self._brief:
+            raise ValueError(
+                f"one run has more than {MAX_TRAFFIC >> 20} MiB of messages, not counting the rows "
+                "of long results and the ends of long messages; check it with less data"
+            )
+        return self.read(events, since=since)
 
     def read(self, events: Iterable[TrafficEvent], *, since: float = 0.0) -> Capture:
         """Return the messages in these events, which must be all events since the last call."""

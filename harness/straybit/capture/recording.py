@@ -20,6 +20,7 @@ from straybit.capture.generated import UUID
 from straybit.capture.link_names import display_name
 from straybit.capture.logins import Conversations
 from straybit.capture.messages import Capture, CapturedMessage, is_setup
+from straybit.capture.rows import evenly_spread, with_ordinals
 from straybit.capture.unread import Unread, unread_in
 from straybit.capture.variation import MessageVersion, read_versions, sort_values
 from straybit_faults.identity import matches
@@ -140,13 +141,19 @@ def _common_messages(
     """
     kinds = _kinds_by_identity(runs)
     for kind in sorted(set(kinds.values())):
-        matching_by_run = [_matching(kind, run) for run in runs]
+        matching_by_run = [dict(with_ordinals(_matching(kind, run))) for run in runs]
+        spread = evenly_spread(matching_by_run[-1])
         path_counts = [Counter[str]() for _ in runs]
-        for ordinal, messages in enumerate(zip(*matching_by_run, strict=False)):
-            latest = messages[-1]
+        for ordinal, latest in matching_by_run[-1].items():
+            messages = [matching[ordinal] for matching in matching_by_run if ordinal in matching]
+            if len(messages) < len(runs):
+                continue
             # `SET a:*` also matches `SET a:*:b`, which is a kind of its own.
             is_target = kinds[latest.identity] == kind and not is_setup(latest)
             has_paths = ordinal < MAX_MESSAGES_BY_PATH
+            # A value that differs between runs can only be flipped in the first rows.
+            may_move = has_paths and any(message.data != latest.data for message in messages)
+            is_target = is_target and (ordinal in spread or may_move)
             if not (is_target or has_paths):
                 continue
             versions = read_versions(messages)

@@ -15,6 +15,8 @@ from straybit_faults.values import LARGEST, about_wire, values_in
 
 UNKNOWN_WIRE = "turns"
 
+SAMPLED_ROWS = "most rows of a long result; flips go to a sample that is spread over all of it"
+
 _QUOTED_BYTES = re.compile(r"""b(['"]).*\1""")
 """Bytes in the reason of a wire. They may be part of a secret, and differ in each run."""
 
@@ -51,6 +53,8 @@ def _unread_parts(message: CapturedMessage) -> Iterator[Unread]:
         reason = "its protocol is unknown, so only plain text and numbers are found"
         yield Unread(message.link, reason, "describe it as a wire")
     elif not is_setup(message):
+        if message.omitted_rows:
+            yield Unread(message.link, SAMPLED_ROWS)
         has_long_value = len(message.data) > LARGEST and any(
             value.length > LARGEST for value in protocol.values(message)
         )

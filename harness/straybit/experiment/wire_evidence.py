@@ -12,6 +12,7 @@ from typing import NamedTuple
 from straybit.capture.candidates import PlannedFlip
 from straybit.capture.link_names import display_name
 from straybit.capture.messages import Capture, CapturedMessage, is_setup
+from straybit.capture.rows import with_ordinals
 from straybit_faults.identity import matches
 from straybit_faults.values import about_wire
 from straybit_faults.wire import Direction
@@ -52,15 +53,16 @@ def wire_evidence(
 def locate(flip: PlannedFlip, capture: Capture) -> LocatedMessage:
     """Find the message that a flip is aimed at, as its sender sent it."""
     wanted = (flip.link, flip.direction, flip.message)
-    candidates = [
+    candidates = (
         message
         for message in capture.messages
         if (message.link, message.direction, message.kind) == wanted
         and matches(flip.kind, message.identity)
-    ]
-    if flip.ordinal >= len(candidates):
-        return LocatedMessage(capture, None)
-    return LocatedMessage(capture, candidates[flip.ordinal])
+    )
+    for ordinal, message in with_ordinals(candidates):
+        if ordinal == flip.ordinal:
+            return LocatedMessage(capture, message)
+    return LocatedMessage(capture, None)
 
 
 # -- error replies ---------------------------------------------------------------------------------
@@ -137,7 +139,9 @@ def _is_complete(
 def _conversation_length(flip: PlannedFlip, run: LocatedMessage) -> int:
     """Count the conversation's messages, or its bytes if messages cannot be told apart."""
     return sum(
-        len(message.data) if flip.is_encrypted or message.wire == "turns" else 1
+        len(message.data)
+        if flip.is_encrypted or message.wire == "turns"
+        else 1 + message.omitted_rows
         for message in _conversation(run)
     )
 
