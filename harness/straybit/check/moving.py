@@ -24,6 +24,7 @@ from straybit.capture.checksums import Checksums
 from straybit.capture.messages import Capture
 from straybit.check.observation import SubjectRun
 from straybit.state.facts import BaselineFacts, Difference, StoredFacts
+from straybit.state.large import LargeContent
 from straybit_faults.receipt import Receipt
 from straybit_faults.wire import Direction
 
@@ -43,9 +44,12 @@ def find_stored(
     padding = "0*" if re.fullmatch(r"-?\d+\.\d+", became) else ""  # 19.9 is stored as 19.90
     wrong = re.compile(rf"(?<![\w.]){re.escape(became)}(?={padding}(?!\w))")
     for name, stored in state.items():
-        if name not in expected.facts and isinstance(stored, str) and wrong.search(stored):
-            right = wrong.sub(lambda _: was, stored)
-            return (str(Difference(name, right, stored)),)
+        if name in expected.facts:
+            continue
+        text = stored.head(stored.head_bytes) if isinstance(stored, LargeContent) else stored
+        if isinstance(text, str) and wrong.search(text):
+            right = wrong.sub(lambda _: was, text)
+            return (str(Difference(name, right, text)),)
     return ()
 
 

@@ -19,7 +19,8 @@ from straybit.experiment.command_output import BaselineOutput, Output, compare
 from straybit.experiment.process_guard import guarded_process
 from straybit.experiment.runner import BASELINE_RUNS, Failure
 from straybit.quoting import gate
-from straybit.state.facts import BaselineFacts, StoredFacts
+from straybit.state.facts import BaselineFacts, Difference, FactValue, StoredFacts
+from straybit.state.large import LARGE_BYTES, LargeContent
 from straybit.state.sources import source_of
 
 GRACE_S = 5.0
@@ -33,7 +34,7 @@ PATIENCE_S = 30.0
 """Extra time for the first command that hangs, because it may have a timeout of its own."""
 
 MAX_OUTPUT_BYTES = 16_777_216
-"""This much output is compared line by line; the rest is compared by its digest."""
+"""This much output is held in memory if it is not compared as a stream; the rest is a digest."""
 
 
 @dataclass(repr=False)  # the command and its environment may have passwords
@@ -48,6 +49,7 @@ class CommandRunner:
     A run with a flip may take `limit_s`, by default a few times as long as a baseline run.
     The first run that takes longer gets `patience_s` extra seconds.
     If that run then exits by itself, the limit is raised for later runs.
+    If `streams` is true, large outputs and files stay on disk; see `LargeContent`.
     For `spare_s`, `grace_s` and `max_output`, see the constants that are their defaults.
     """
 
@@ -63,17 +65,22 @@ class CommandRunner:
     spare_s: float = SPARE_S
     grace_s: float = GRACE_S
     max_output: int = MAX_OUTPUT_BYTES
+    streams: bool = False
 
     def __post_init__(self) -> None:
         self.environment = {**os.environ, **self.environment}
         gate.learn_environment(self.environment.items())
         gate.learn_command(self.command)
         places = (self.folder, self.stored_in)
-        self._sources = [source_of(place) for place in places if place is not None]
+        self._sources = [
+            source_of(place, streams=self.streams) for place in places if place is not None
+        ]
         self._run_count = 0
         self._baseline_s = 0.0
         self._baseline_outputs: list[Output] = []
         self._baseline: BaselineOutput | None = None
+        self.wrong_output: list[Difference] = []
+        """How the output of the last run differs, if its exit code is the usual one."""
 
     @property
     def is_impartial(self) -> bool:
@@ -106,6 +113,7 @@ class CommandRunner:
         if not is_baseline:
             limit_s = self.limit_s or SLOWDOWN_FACTOR * self._baseline_s + self.spare_s
 
+        self.wrong_output = []
         began = time.monotonic()
         output = self._run(limit_s, cut)
         if output is None:
@@ -113,16 +121,22 @@ class CommandRunner:
         if is_baseline:
             return self._add_baseline_run(output, took_s=time.monotonic() - began)
         assert self._baseline is not None
-        return compare(self._baseline, output, is_test=self.is_test)
+        self._baseline_outputs.clear()  # large ones take room on disk
+        return compare(
+            self._baseline, output, is_test=self.is_test, on_difference=self.wrong_output.append
+        )
 
     def state(self) -> StoredFacts | None:
         """Return the data that the command stored. Raises StateError."""
         if not self._sources:
             return None
-        facts: dict[str, str | bytes] = {}
+        facts: dict[str, FactValue] = {}
         for source in self._sources:
             for name, value in source().items():
-                facts[name] = self._remove_ignored(value) if isinstance(value, str) else value
+                if isinstance(value, LargeContent):
+                    facts[name] = self._remove_ignored_from_large(value)
+                else:
+                    facts[name] = self._remove_ignored(value) if isinstance(value, str) else value
         return facts
 
     def finish(self, limit_s: float, cut: Callable[[], None]) -> None:
@@ -147,7 +161,12 @@ class CommandRunner:
                 code = self._wait(process, limit_s, cut)
             if code is None:
                 return None
-            return Output(code, self._read(out), tuple(self._read(err).split("\n")))
+            errors = tuple(self._read(err).split("\n"))
+            is_large = os.fstat(out.fileno()).st_size > LARGE_BYTES
+            if not is_large or not self.streams or self.is_test:
+                return Output(code, self._read(out), errors)
+            large = LargeContent(out.fileno(), is_text=True, head_bytes=self.max_output)
+            return Output(code, errors=errors, large=self._remove_ignored_from_large(large))
 
     def _wait(
         self, process: subprocess.Popen[bytes], limit_s: float, cut: Callable[[], None]
@@ -184,6 +203,17 @@ class CommandRunner:
         for pattern in self.ignore:
             text = pattern.sub("", text)
         return text
+
+    def _remove_ignored_from_large(self, content: LargeContent) -> LargeContent:
+        """Apply the patterns to many lines at a time, since they may span several."""
+        if not self.ignore or not content.is_text:
+            return content
+        texts = (
+            chunk.decode(errors="surrogateescape")
+            for chunk in content.whole_lines(MAX_OUTPUT_BYTES)
+        )
+        chunks = (self._remove_ignored(text).encode(errors="surrogateescape") for text in texts)
+        return LargeContent.of(chunks, is_text=True, head_bytes=content.head_bytes)
 
 
 def _empty_folder(folder: Path) -> None:

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import re
 from collections import Counter
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from itertools import zip_longest
 
 import msgspec
@@ -25,6 +25,7 @@ from straybit.quoting.complaints import (
 from straybit.quoting.tracebacks import exception_in
 from straybit.state import facts
 from straybit.state.facts import BaselineFacts, Difference
+from straybit.state.large import LargeContent
 
 OUTPUT_FACT = "output"
 """The name of a command's standard output among the facts that are compared."""
@@ -51,11 +52,20 @@ class ErrorWithSuccess(Failure, frozen=True, kw_only=True):
 
 
 class Output(msgspec.Struct, frozen=True):
-    """A command's exit code, its standard output, and the lines of its standard error."""
+    """A command's exit code, its standard output, and the lines of its standard error.
+
+    If the output is large, it is in `large` instead of `text`.
+    """
 
     code: int
     text: str = ""
     errors: tuple[str, ...] = ()
+    large: LargeContent | None = None
+
+    @property
+    def printed(self) -> facts.StoredFacts:
+        """The standard output as a fact."""
+        return {OUTPUT_FACT: self.text if self.large is None else self.large}
 
     @property
     def complaints(self) -> list[Complaint]:
@@ -87,7 +97,7 @@ class BaselineOutput(msgspec.Struct, frozen=True):
     @classmethod
     def of(cls, outputs: Sequence[Output]) -> BaselineOutput:
         """Summarise one or more baseline runs."""
-        printed = facts.expect([{OUTPUT_FACT: output.text} for output in outputs])
+        printed = facts.expect([output.printed for output in outputs])
         assert printed is not None
         complaints = KnownComplaints()
         error_words: Counter[str] = Counter()
@@ -99,11 +109,18 @@ class BaselineOutput(msgspec.Struct, frozen=True):
         return cls(outputs[-1].code, printed, complaints, error_words, frozenset(failed_checks))
 
 
-def compare(baseline: BaselineOutput, output: Output, *, is_test: bool = False) -> Failure | None:
+def compare(
+    baseline: BaselineOutput,
+    output: Output,
+    *,
+    is_test: bool = False,
+    on_difference: Callable[[Difference], None] = lambda _: None,
+) -> Failure | None:
     """Return how `output` differs from baseline runs; None if it does not.
 
     A command noticed the corruption if it has a different exit code, or reports a new error.
     For a test, only the exit code is compared. A failed assertion does not count as noticing.
+    `on_difference` is told what a command with the usual exit code printed differently.
     """
     if is_test:
         return None if output.code == baseline.code else _describe_failed_suite(baseline, output)
@@ -115,7 +132,10 @@ def compare(baseline: BaselineOutput, output: Output, *, is_test: bool = False) 
         what = _with_reason(_describe_exit(output), reason)
         return Failure(what=what, notices=True, by_check=bool(failed_check))
 
-    difference = next(facts.compare(baseline.printed, {OUTPUT_FACT: output.text}), None)
+    differences = facts.first_differences(baseline.printed, output.printed)
+    for each in differences:
+        on_difference(each)
+    difference = next(iter(differences), None)
     if complaint:
         return ErrorWithSuccess(
             what=f"reported {reason!r}",

@@ -2,6 +2,7 @@
 
 - `sources` reads it as named facts, from a server, a folder or a command.
 - `facts` compares it for checks. It ignores whatever varied between baseline runs.
+- `large` keeps the content of a large file or output on disk, and finds the pieces that differ.
 - `lines` compares it for compose applications, as lines in any order. It ignores only ids and
   times, and refuses data in which anything else varies.
 """

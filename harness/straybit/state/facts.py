@@ -10,7 +10,9 @@ Baseline runs show what can be compared. Four things may vary between them:
 - a name, such as that of a row with a new id:
   facts get the same names in all runs, such as `order *: total`.
 
-A fact is a text, or the content of a binary file. This module does no I/O.
+A fact is a text, or the content of a binary file. Either may be a `LargeContent`,
+which is compared as a stream if baseline runs differ only in a few of its lines or blocks.
+Otherwise it is replaced by its head and the digests of its later blocks.
 """
 
 from __future__ import annotations
@@ -27,6 +29,14 @@ import msgspec
 
 from straybit.quoting import gate
 from straybit.quoting.patterns import MASK, is_secret_name
+from straybit.state.large import (
+    BLOCK_BYTES,
+    DIGEST_FACT,
+    LARGE_BYTES,
+    LargeContent,
+    different_pieces,
+    prefix_length,
+)
 from straybit.state.lines import split_lines
 
 MAX_EXCERPT_LENGTH = 40
@@ -44,12 +54,17 @@ VARYING_MARGIN_BYTES = 8
 MAX_HARMLESS_GAP = 64
 """An ignored fact above this size is more than a time or an id, and may hide damage."""
 
+MAX_VARYING_PIECES = 1_000
+"""Number of lines or blocks that may vary in large content that is compared as a stream."""
+
 
 class StateError(RuntimeError):
     """The state could not be read. The message says where, why and what to do."""
 
 
-StoredFacts = Mapping[str, str | bytes]
+FactValue = str | bytes | LargeContent
+
+StoredFacts = Mapping[str, FactValue]
 """Facts by name, such as a key and its value; equal runs leave equal facts."""
 
 
@@ -255,6 +270,100 @@ def _binary_template(contents: Sequence[bytes]) -> Bytes | None:
     return Bytes(example, tuple(spans))
 
 
+# -- large content ---------------------------------------------------------------------------------
+
+
+class LargeTemplate(msgspec.Struct, frozen=True):
+    """Large content of which a few pieces vary.
+
+    `pieces` has their templates by offset, with None for a line that varies as a whole.
+    `gap` is the length of the longest stretch that is ignored.
+    """
+
+    example: LargeContent
+    pieces: Mapping[int, Template | Bytes | None] = {}
+    gap: int = 0
+
+    def __str__(self) -> str:
+        """Return the lines or the byte ranges that vary."""
+        return ", ".join(self._describe(offset) for offset in sorted(self.pieces))
+
+    def _describe(self, offset: int) -> str:
+        template = self.pieces[offset]
+        if isinstance(template, Bytes):
+            spans = tuple((offset + start, offset + stop) for start, stop in template.spans)
+            return str(Bytes(b"", spans))
+        line = f"line {self.example.line_number(offset)}"
+        return line if template is None else f"{line}: {template}"
+
+    def compare(self, name: str, found: FactValue | None) -> Difference | None:
+        """Return the first piece of `found` that differs, if there is one."""
+        example = self.example
+        if found is None:
+            return Difference(name, example.head(BLOCK_BYTES), None)
+        if not isinstance(found, LargeContent):
+            data = found.encode(errors="replace") if isinstance(found, str) else found
+            found = LargeContent.of([data], is_text=example.is_text, head_bytes=0)
+        wrong_pieces = list(islice(self._wrong_pieces(found), 2))
+        if not wrong_pieces:
+            return None
+        offset, right, wrong = wrong_pieces[0]
+        line = example.line_number(offset) if example.is_text else 0
+        return Difference(name, right, wrong, line=line, has_more=len(wrong_pieces) > 1)
+
+    def _wrong_pieces(self, found: LargeContent) -> Iterator[tuple[int, str | bytes, str | bytes]]:
+        """Yield the offset, the expected value and the found value of each wrong piece."""
+        for piece in different_pieces(self.example, found):
+            right = self.example.decode(piece.first)
+            value = self.example.decode(piece.other)
+            if piece.offset in self.pieces and piece.other and not piece.is_cut:
+                template = self.pieces[piece.offset]
+                right = value if template is None else template.expected(value)
+                if value == right:
+                    continue
+            yield piece.offset, right, value
+
+
+class _NoStreamError(Exception):
+    """Raised if large content differs between baseline runs in more than a few fixed places."""
+
+
+def _large_template(values: Sequence[FactValue]) -> LargeTemplate:
+    """Return the template of a fact that is large in some run. Raises _NoStreamError."""
+    contents = [value for value in values if isinstance(value, LargeContent)]
+    if len(contents) < len(values) or not _all_equal([one.is_text for one in contents]):
+        raise _NoStreamError
+    *others, example = contents
+    versions: dict[int, list[bytes]] = {}
+    for other in others:
+        pieces = list(islice(different_pieces(example, other), MAX_VARYING_PIECES + 1))
+        if len(pieces) > MAX_VARYING_PIECES:
+            raise _NoStreamError
+        has_moved = {piece.first for piece in pieces} & {piece.other for piece in pieces}
+        if has_moved or any(piece.is_cut or not (piece.first and piece.other) for piece in pieces):
+            raise _NoStreamError
+        for piece in pieces:
+            versions.setdefault(piece.offset, [piece.first]).append(piece.other)
+
+    templates = {}
+    gap = 0
+    for offset, data in versions.items():
+        template = template_of([example.decode(version) for version in data])
+        if template is None and not example.is_text:
+            raise _NoStreamError
+        templates[offset] = template
+        gap = max(gap, len(data[0]) if template is None else template.gap)
+    return LargeTemplate(example, templates, gap)
+
+
+def _in_memory(state: StoredFacts) -> StoredFacts:
+    """Replace each large content by its head and the digests of its later blocks."""
+    facts: dict[str, FactValue] = {}
+    for name, value in state.items():
+        facts.update(value.as_facts(name) if isinstance(value, LargeContent) else [(name, value)])
+    return facts
+
+
 # -- names that vary -------------------------------------------------------------------------------
 
 _ID = re.compile(
@@ -267,7 +376,7 @@ class _Fact(NamedTuple):
     """A fact's value, and its name in one particular run."""
 
     name: str
-    value: str | bytes
+    value: FactValue
 
 
 def _with_stable_names(state: StoredFacts, common: Collection[str]) -> dict[str, _Fact]:
@@ -281,11 +390,16 @@ def _with_stable_names(state: StoredFacts, common: Collection[str]) -> dict[str,
     for name in state.keys() - facts.keys():
         names_by_pattern[_ID.sub("*", name)].append(name)
     for pattern, names in names_by_pattern.items():
-        names.sort(key=lambda name: (*_numeric_ids(name), str(state[name]), name))
+        names.sort(key=lambda name: (*_numeric_ids(name), str(_start_of(state[name])), name))
         for number, name in enumerate(names, 1):
             stable_name = pattern if number == 1 else f"{pattern} ({number})"
             facts[stable_name] = _Fact(name, state[name])
     return facts
+
+
+def _start_of(value: FactValue) -> str | bytes:
+    """Return a value, or the start of a large one."""
+    return value.head(LARGE_BYTES) if isinstance(value, LargeContent) else value
 
 
 def _numeric_ids(name: str) -> tuple[int, ...]:
@@ -307,14 +421,16 @@ class BaselineFacts(msgspec.Struct, frozen=True):
     `common` are the names that every run used.
     `has_gaps` is true if a large value, such as an encrypted file, is ignored.
     Corruption in that value would go undetected.
+    `streams` says whether large content is compared as a stream.
     """
 
     facts: StoredFacts
     varying: frozenset[str]
     closed: bool
-    partly: Mapping[str, Template | Bytes] = {}
+    partly: Mapping[str, Template | Bytes | LargeTemplate] = {}
     common: frozenset[str] = frozenset()
     has_gaps: bool = False
+    streams: bool = True
 
     @property
     def ignored(self) -> tuple[str, ...]:
@@ -329,11 +445,17 @@ class BaselineFacts(msgspec.Struct, frozen=True):
 
 
 class Difference(msgspec.Struct, frozen=True):
-    """A fact that differs from all baseline runs; None stands for a missing fact."""
+    """A fact that differs from all baseline runs; None stands for a missing fact.
+
+    Of large content, `right` and `found` have only the first piece that differs.
+    `line` is then its number in a text, and `has_more` says whether later pieces differ too.
+    """
 
     name: str
     right: str | bytes | None
     found: str | bytes | None
+    line: int = 0
+    has_more: bool = False
 
     def __str__(self) -> str:
         """Describe the difference, with secrets masked."""
@@ -347,9 +469,9 @@ class Difference(msgspec.Struct, frozen=True):
             return f"{name} is new: {MASK if is_secret else excerpt}"
         if is_secret:
             return f"{name} has changed"
-        if isinstance(found, str) and isinstance(right, str) and "\n" in right:
+        if isinstance(found, str) and isinstance(right, str) and (self.line or "\n" in right):
             number, found, right = _first_different_line(found, right)
-            name = f"{name}:{number}"
+            name = f"{name}:{self.line or number}"
         found_excerpt, right_excerpt = near(found, right)
         return f"{name} is {found_excerpt} instead of {right_excerpt}"
 
@@ -358,7 +480,9 @@ def _first_different_line(found: str, right: str) -> tuple[int, str, str]:
     """Return the number of the first line that differs, and that line in both texts."""
     found_lines = [*split_lines(found), ""]
     right_lines = [*split_lines(right), ""]
-    index = common_length([found_lines, right_lines])
+    index = min(
+        common_length([found_lines, right_lines]), len(found_lines) - 1, len(right_lines) - 1
+    )
     found_line, right_line = found_lines[index], right_lines[index]
     if found_line.endswith("\n") and right_line.endswith("\n"):
         return index + 1, found_line[:-1], right_line[:-1]
@@ -370,54 +494,98 @@ def expect(states: Sequence[StoredFacts | None]) -> BaselineFacts | None:
     known = [state for state in states if state is not None]
     if not known or len(known) < len(states):
         return None
+    try:
+        return _shared_facts(known, streams=True)
+    except _NoStreamError:
+        return _shared_facts([_in_memory(state) for state in known], streams=False)
+
+
+def _shared_facts(known: Sequence[StoredFacts], *, streams: bool) -> BaselineFacts:
     common = frozenset(known[0]).intersection(*known)
     runs = [_with_stable_names(state, common) for state in known]
 
-    facts: dict[str, str | bytes] = {}
-    partly: dict[str, Template | Bytes] = {}
+    facts: dict[str, FactValue] = {}
+    partly: dict[str, Template | Bytes | LargeTemplate] = {}
     for name in runs[-1]:
         values = [run[name].value for run in runs if name in run]
         if len(values) < len(runs):
             continue
-        if _all_equal(values):
+        small_values = [value for value in values if not isinstance(value, LargeContent)]
+        if len(small_values) < len(values):
+            large = _large_template(values)
+            if large.pieces:
+                partly[name] = large
+            else:
+                facts[name] = large.example
+        elif _all_equal(values):
             facts[name] = values[0]
-        elif (template := template_of(values)) is not None:
+        elif not _is_digest(values[0]) and (template := template_of(small_values)) is not None:
             partly[name] = template
 
     varying = frozenset[str]().union(*runs) - facts.keys() - partly.keys()
-    gaps = [len(fact.value) for name, fact in runs[-1].items() if name in varying]
+    gaps = [_size_of(fact.value) for name, fact in runs[-1].items() if name in varying]
     gaps += [template.gap for template in partly.values()]
     has_gaps = any(gap > MAX_HARMLESS_GAP for gap in gaps)
     closed = all(run.keys() == runs[0].keys() for run in runs)
-    return BaselineFacts(facts, varying, closed, partly, common, has_gaps=has_gaps)
+    return BaselineFacts(facts, varying, closed, partly, common, has_gaps=has_gaps, streams=streams)
+
+
+def _is_digest(value: FactValue) -> bool:
+    return isinstance(value, str) and DIGEST_FACT.fullmatch(value) is not None
+
+
+def _size_of(value: FactValue) -> int:
+    """Return the number of bytes that a fact stands for."""
+    return BLOCK_BYTES if _is_digest(value) else len(value)
 
 
 def compare(expected: BaselineFacts, found: StoredFacts) -> Iterator[Difference]:
     """Yield the ways in which a run's state differs from that of all baseline runs."""
+    if not expected.streams:
+        found = _in_memory(found)
     facts = _with_stable_names(found, expected.common or expected.facts.keys())
     for stable_name, baseline in {**expected.facts, **expected.partly}.items():
         name, value = facts.get(stable_name, (stable_name, None))
-        right = baseline if isinstance(baseline, str | bytes) else baseline.expected(value)
-        if value != right:
-            yield Difference(name, right, value)
+        if (difference := _compare_fact(name, baseline, value)) is not None:
+            yield difference
     if not expected.closed:
         return
     known_names = expected.facts.keys() | expected.partly.keys() | expected.varying
     for stable_name, fact in facts.items():
         if stable_name not in known_names:
-            yield Difference(fact.name, None, fact.value)
+            yield Difference(fact.name, None, _start_of(fact.value))
+
+
+def _compare_fact(
+    name: str, baseline: FactValue | Template | Bytes | LargeTemplate, found: FactValue | None
+) -> Difference | None:
+    if isinstance(baseline, LargeContent):
+        baseline = LargeTemplate(baseline)
+    if isinstance(baseline, LargeTemplate):
+        return baseline.compare(name, found)
+    if isinstance(found, LargeContent):
+        found = found.head(max(found.head_bytes, 2 * LARGE_BYTES))
+    right = baseline if isinstance(baseline, str | bytes) else baseline.expected(found)
+    return None if found == right else Difference(name, right, found)
 
 
 def differences(expected: BaselineFacts | None, found: StoredFacts | None) -> tuple[str, ...]:
     """Describe how a run's state differs from baseline runs, up to `MAX_DIFFERENCES`."""
+    return tuple(map(str, first_differences(expected, found)))
+
+
+def first_differences(
+    expected: BaselineFacts | None, found: StoredFacts | None
+) -> tuple[Difference, ...]:
+    """Return up to `MAX_DIFFERENCES` differences; none if either state is unknown."""
     if expected is None or found is None:
         return ()
-    return tuple(map(str, islice(compare(expected, found), MAX_DIFFERENCES)))
+    return tuple(islice(compare(expected, found), MAX_DIFFERENCES))
 
 
 def near(first: str | bytes, second: str | bytes) -> tuple[str, str]:
     """Return excerpts of two values around their first difference, with secrets masked."""
-    position = 0 if first == second else common_length((first, second))
+    position = 0 if first == second else prefix_length(first, second)
     # Mask before cutting, since half a secret is not recognised. Values may have megabytes.
     skipped = max(0, position - MASK_MARGIN)
     first = gate.mask_data(first[skipped : position + MASK_MARGIN])

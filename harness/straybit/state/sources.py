@@ -10,7 +10,6 @@ from __future__ import annotations
 import bz2
 import gc
 import gzip
-import hashlib
 import lzma
 import os
 import re
@@ -19,19 +18,22 @@ import subprocess
 import zlib
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import closing, contextmanager, suppress
+from functools import partial
 from importlib import import_module
-from itertools import islice
+from io import BytesIO
+from itertools import chain, islice
 from pathlib import Path
 from pkgutil import resolve_name
 from types import ModuleType
-from typing import IO, Any
+from typing import IO, Any, overload
 from urllib.parse import parse_qs, urlsplit
 
 import msgspec
 
 from straybit.quoting import gate
 from straybit.quoting.tracebacks import exception_in
-from straybit.state.facts import StateError, StoredFacts
+from straybit.state.facts import FactValue, StateError, StoredFacts
+from straybit.state.large import BLOCK_BYTES, CHUNK_BYTES, LARGE_BYTES, LargeContent, digest_fact
 from straybit.state.lines import number_lines
 from straybit_faults.values import about_wire, known_schemes
 from straybit_faults.wires.snapshot import data_at
@@ -52,16 +54,26 @@ MAX_CONTENT_BYTES = 33_554_432
 The rest is compared by the digests of its blocks.
 """
 
-BLOCK_BYTES = 65_536
-"""Size of the blocks that are compared by digest."""
+MAX_STREAMED_FILES = 16
+"""Number of large files in a folder that are compared as streams. Each keeps a file open."""
+
+_SNAPSHOT_CHECKSUM_BYTES = 8
 
 
-def source_of(where: str | Path | Callable[[], Mapping[Any, object]]) -> Source:
+_Where = str | Path | Callable[[], Mapping[Any, object]]
+
+
+@overload
+def source_of(where: _Where) -> Callable[[], Mapping[str, str | bytes]]: ...
+@overload
+def source_of(where: _Where, *, streams: bool) -> Source: ...
+def source_of(where: _Where, *, streams: bool = False) -> Source:
     """Return a function that reads the state, or raises StateError.
 
     `where` is a URL (`redis:`, `postgresql:` or `s3:`), a folder (a path,
     or text with a `/` at its end),
     a shell command, or any function that returns a mapping.
+    With `streams`, a large file in a folder is a `LargeContent`, which cannot leave this process.
     """
     if callable(where):
         return lambda: {str(name): _text(value) for name, value in where().items()}
@@ -70,7 +82,7 @@ def source_of(where: str | Path | Callable[[], Mapping[Any, object]]) -> Source:
 
     def state() -> StoredFacts:
         try:
-            facts = dict(islice(_read(where), MAX_FACTS))
+            facts = dict(islice(_read(where, streams=streams), MAX_FACTS))
         except Exception as error:  # each client library has its own exception types
             reason = " ".join(str(error).split()) or type(error).__name__
             raise StateError(f"cannot read the state from {shown}: {gate.quote(reason)}") from error
@@ -81,10 +93,10 @@ def source_of(where: str | Path | Callable[[], Mapping[Any, object]]) -> Source:
     return state
 
 
-def _read(where: str | Path) -> Iterator[tuple[str, str | bytes]]:
+def _read(where: str | Path, *, streams: bool) -> Iterator[tuple[str, FactValue]]:
     """Yield the facts of a folder, a server or a command."""
     if isinstance(where, Path):
-        return folder_state(where)
+        return folder_state(where, streams=streams)
     # SQLAlchemy adds the name of a driver to the scheme, as in postgresql+psycopg://.
     if url := re.fullmatch(r"(\w+)(?:\+\w+)?(://\S+)", where):
         scheme, rest = url.groups()
@@ -93,7 +105,7 @@ def _read(where: str | Path) -> Iterator[tuple[str, str | bytes]]:
     # A command may also end with a slash, as in `ls out/`.
     may_be_folder = " " not in where or os.path.isdir(where)  # noqa: PTH112 - never raises
     if where.endswith("/") and may_be_folder:
-        return folder_state(Path(where))
+        return folder_state(Path(where), streams=streams)
     return command_state(where)
 
 
@@ -338,9 +350,10 @@ _S3_PROPERTIES = ("ETag", "ContentLength", "ContentType", "ContentEncoding")
 # -- folders ---------------------------------------------------------------------------------------
 
 
-def folder_state(top: Path) -> Iterator[tuple[str, str | bytes]]:
+def folder_state(top: Path, *, streams: bool = False) -> Iterator[tuple[str, FactValue]]:
     """Yield the content, mode and modification time of every file, and the target of every link."""
     bytes_left = MAX_CONTENT_BYTES
+    streams_left = MAX_STREAMED_FILES if streams else 0
     for path in sorted(top.rglob("*")):
         name = str(path.relative_to(top))
         status = path.lstat()
@@ -348,26 +361,30 @@ def folder_state(top: Path) -> Iterator[tuple[str, str | bytes]]:
         if stat.S_ISREG(status.st_mode):
             # The time is compared only if it is equal in all runs, as when it is copied.
             yield f"{name}: time", str(status.st_mtime_ns)
-            facts = _file_facts(name, path, bytes_left)
+            facts = _file_facts(name, path, bytes_left, streams=streams_left > 0)
             yield from facts
+            streams_left -= sum(isinstance(value, LargeContent) for _, value in facts)
             bytes_left = max(0, bytes_left - sum(len(value) for _, value in facts))
         elif path.is_symlink():
             yield name, f"link to {path.readlink()}"
 
 
-def _file_facts(name: str, path: Path, max_bytes: int) -> list[tuple[str, str | bytes]]:
+def _file_facts(
+    name: str, path: Path, max_bytes: int, *, streams: bool
+) -> list[tuple[str, FactValue]]:
     """Return the facts about a file's content.
 
     Compressed files are decompressed first: one varying line would change all later bytes.
     """
+    read = _stream_if_large if streams else _blocks
     with path.open("rb") as file:
         start = file.read(6)
     for magic, open_compressed in _COMPRESSED.items():
         if start.startswith(magic):
             # A damaged file is compared as it is.
             with suppress(OSError, EOFError, zlib.error, lzma.LZMAError):
-                return list(islice(_blocks(name, open_compressed(path), max_bytes), MAX_FACTS))
-    return list(_blocks(name, path.open("rb"), max_bytes))
+                return list(islice(read(name, open_compressed(path), max_bytes), MAX_FACTS))
+    return list(read(name, path.open("rb"), max_bytes))
 
 
 _COMPRESSED: dict[bytes, Callable[[Path], Any]] = {
@@ -377,16 +394,39 @@ _COMPRESSED: dict[bytes, Callable[[Path], Any]] = {
 }
 
 
-def _blocks(name: str, file: IO[bytes], max_bytes: int) -> Iterator[tuple[str, str | bytes]]:
+def _stream_if_large(name: str, file: IO[bytes], max_bytes: int) -> Iterator[tuple[str, FactValue]]:
+    """Yield a copy of a large file, or the facts about a small one. Then close it."""
+    with file:
+        start = file.read(LARGE_BYTES + 1)
+        if len(start) <= LARGE_BYTES:
+            yield from _blocks(name, BytesIO(start), max_bytes)
+            return
+        is_text = _is_text(start)
+        header_size = 0 if is_text else data_at(start)
+        chunks: Iterator[bytes] = chain(
+            [start[header_size:]], iter(partial(file.read, CHUNK_BYTES), b"")
+        )
+        if header_size:
+            chunks = _without_last(_SNAPSHOT_CHECKSUM_BYTES, chunks)
+        yield name, LargeContent.of(chunks, is_text=is_text, head_bytes=max_bytes)
+
+
+def _without_last(count: int, chunks: Iterator[bytes]) -> Iterator[bytes]:
+    held = b""
+    for chunk in chunks:
+        data = held + chunk
+        held = data[-count:]
+        yield data[:-count]
+
+
+def _blocks(name: str, file: IO[bytes], max_bytes: int) -> Iterator[tuple[str, FactValue]]:
     """Yield the first `max_bytes` of a file and the digests of later blocks, then close it."""
     with file:
         if max_bytes:
             content = file.read(max_bytes)
             yield name, _text(content) if _is_text(content) else _strip_snapshot(content)
         while block := file.read(BLOCK_BYTES):
-            offset = file.tell() - len(block)
-            digest = hashlib.sha256(block).hexdigest()[:16]
-            yield f"{name} after byte {offset}", f"SHA-256 {digest}"
+            yield digest_fact(name, file.tell() - len(block), block)
 
 
 def _is_text(content: bytes) -> bool:
@@ -402,7 +442,7 @@ _CONTROLS = bytes({*range(32), 127} - {*b"\t\n\f\r\x1b"})
 def _strip_snapshot(content: bytes) -> bytes:
     """Remove the header and the checksum of a Redis snapshot, which differ in every run."""
     start = data_at(content)
-    return content[start:-8] if start else content
+    return content[start:-_SNAPSHOT_CHECKSUM_BYTES] if start else content
 
 
 # -- commands --------------------------------------------------------------------------------------

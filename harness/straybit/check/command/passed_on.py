@@ -9,6 +9,7 @@ import random
 import re
 from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
+from typing import TypeGuard
 
 import msgspec
 
@@ -16,7 +17,8 @@ from straybit.capture.candidates import Candidate, encrypted_data
 from straybit.capture.logins import UNKNOWN, Conversations
 from straybit.capture.recording import Recording
 from straybit.check.planner import MAX_PLACES
-from straybit.state.facts import BaselineFacts
+from straybit.state.facts import BaselineFacts, FactValue
+from straybit.state.large import LargeContent
 from straybit_faults.values import Leaf
 from straybit_faults.wire import Direction
 
@@ -27,7 +29,7 @@ MAX_CHANCE_MATCH_BYTES = 3
 """Length up to which a number or word may occur by chance in the encrypted messages of two runs."""
 
 MAX_SEARCHED_BYTES = 4_194_304
-"""Number of bytes of a result that are searched."""
+"""Number of bytes of a result that are searched. In large texts, words are looked up instead."""
 
 MAX_KEPT = 2 * MAX_PLACES
 """Maximum number of messages kept of each kind, and of values kept in each message."""
@@ -36,6 +38,8 @@ MAX_SEARCHED_MESSAGES = 1_000
 """Number of messages of each kind whose values are searched for. Each search reads the result."""
 
 _BETWEEN_COLUMNS = re.compile(rb"[\t\n]")
+_ONLY_WORDS = bytes(byte if byte > 127 or chr(byte).isalnum() else 32 for byte in range(256))
+"""A table that turns everything between words into spaces."""
 
 
 def passed_on(recording: Recording, results: Iterable[BaselineFacts | None]) -> Recording:
@@ -46,7 +50,7 @@ def passed_on(recording: Recording, results: Iterable[BaselineFacts | None]) -> 
     known_results = [result for result in results if result is not None]
     if not known_results:
         return msgspec.structs.replace(recording, targets=())
-    searched = _keep_values_in(recording.targets, _content_of(known_results))
+    searched = _keep_values_in(recording.targets, _Results(known_results, recording.targets))
     targets = [target for target in searched if target.values]
     if not targets:
         targets = _select_largest(recording.targets)
@@ -55,15 +59,61 @@ def passed_on(recording: Recording, results: Iterable[BaselineFacts | None]) -> 
     return msgspec.structs.replace(recording, targets=tuple(replies or targets))
 
 
-def _content_of(results: Iterable[BaselineFacts]) -> bytes:
-    """Return everything that the command printed and left behind, joined for searching."""
-    content = bytearray()
-    for result in results:
-        examples = [varying.example for varying in result.partly.values()]
-        for text in (*result.facts.values(), *examples):
-            content += text.encode(errors="replace") if isinstance(text, str) else text
-            content += b"\0"
-    return bytes(content[:MAX_SEARCHED_BYTES])
+class _Results:
+    """Everything that the command printed and left behind, prepared for the values of `targets`.
+
+    A large text is read once. It has a value if it has all of the value's words.
+    """
+
+    def __init__(self, results: Iterable[BaselineFacts], targets: Sequence[Candidate]) -> None:
+        values: list[FactValue] = []
+        for result in results:
+            values += result.facts.values()
+            values += [varying.example for varying in result.partly.values()]
+        content = bytearray()
+        large_texts = []
+        for value in values:
+            if _is_large_text(value):
+                large_texts.append(value)
+            elif len(content) < MAX_SEARCHED_BYTES:
+                content += _bytes_of(value) + b"\0"
+        self._content = bytes(content[:MAX_SEARCHED_BYTES])
+        self._words = _words_in(large_texts, targets) if large_texts else set()
+
+    def __contains__(self, value: bytes) -> bool:
+        words = _words_of(value) if self._words else []
+        if words and self._words.issuperset(words):
+            return True
+        return _is_in(value, self._content)
+
+
+def _is_large_text(value: FactValue) -> TypeGuard[LargeContent]:
+    return isinstance(value, LargeContent) and value.is_text
+
+
+def _bytes_of(value: FactValue) -> bytes:
+    if isinstance(value, LargeContent):
+        return value.read(0, MAX_SEARCHED_BYTES)
+    return value.encode(errors="replace") if isinstance(value, str) else value
+
+
+def _words_of(data: bytes) -> list[bytes]:
+    return data.translate(_ONLY_WORDS).split()
+
+
+def _words_in(texts: Iterable[LargeContent], targets: Sequence[Candidate]) -> set[bytes]:
+    """Return the words of the targets' values that the texts have."""
+    wanted: set[bytes] = set()
+    for target in targets:
+        for value in target.values:
+            wanted.update(_words_of(_longest_column(target, value)))
+    missing = set(wanted)
+    for text in texts:
+        for lines in text.whole_lines():
+            if not missing:
+                break
+            missing.difference_update(_words_of(lines))
+    return wanted - missing
 
 
 def _select_largest(targets: Sequence[Candidate]) -> list[Candidate]:
@@ -108,7 +158,7 @@ def _has_values(recording: Recording) -> bool:
     return False
 
 
-def _keep_values_in(targets: Sequence[Candidate], content: bytes) -> list[Candidate]:
+def _keep_values_in(targets: Sequence[Candidate], content: _Results) -> list[Candidate]:
     """Return the messages with only those values that are in `content`."""
     rng = random.Random(0)
     searched: Counter[object] = Counter()
@@ -128,18 +178,25 @@ def _keep_values_in(targets: Sequence[Candidate], content: bytes) -> list[Candid
     ]
 
 
-def _find_values(target: Candidate, content: bytes, rng: random.Random) -> Iterator[Leaf]:
+def _find_values(target: Candidate, content: _Results, rng: random.Random) -> Iterator[Leaf]:
     """Yield values of a message that are in `content`.
 
     For rows sent by COPY, only the longest column must be in `content`.
     """
     for value in rng.sample(target.values, min(len(target.values), MAX_KEPT)):
-        data = target.sent.data[value.at : value.at + value.length]
-        if value.steps:
-            data = value.text.encode(errors="replace")
-        longest_column = max(_BETWEEN_COLUMNS.split(data), key=len).strip()
-        if len(data) >= MIN_VALUE_BYTES and _is_in(longest_column, content):
+        is_long_enough = len(_data_of(target, value)) >= MIN_VALUE_BYTES
+        if is_long_enough and _longest_column(target, value) in content:
             yield value
+
+
+def _data_of(target: Candidate, value: Leaf) -> bytes:
+    if value.steps:
+        return value.text.encode(errors="replace")
+    return target.sent.data[value.at : value.at + value.length]
+
+
+def _longest_column(target: Candidate, value: Leaf) -> bytes:
+    return max(_BETWEEN_COLUMNS.split(_data_of(target, value)), key=len).strip()
 
 
 def _is_in(value: bytes, content: bytes) -> bool:
