@@ -20,11 +20,13 @@ from straybit.experiment.model import Probe
 from straybit.experiment.rerun import BASELINE_LIMIT_S, ProxiedNetwork, Rerun, RerunDriver
 from straybit.experiment.runner import BASELINE_RUNS, OutOfTimeError, Runner
 from straybit.experiment.wire_evidence import LocatedMessage, locate, wire_evidence
-from straybit.state.facts import BaselineFacts, differences, expect
+from straybit.state.facts import BaselineFacts, differences, expect, first_differences
 
 HANG_FACTOR = 10
 """A run with a flip hangs if it takes this many times as long as the slowest baseline run."""
 MIN_HANG_S = 2.0
+
+NOT_RUN = SubjectRun(evidence=FlipEvidence(delivered=False))
 
 
 class CheckDriver:
@@ -117,22 +119,33 @@ class CheckDriver:
 
         A subject that was skipped in the meantime does not run, so its flip is not delivered.
         """
+        if probe.subject not in self.recordings:
+            return NOT_RUN
+        run = self._restore_after(probe.subject, self._run_with_flip(probe))
+        return msgspec.structs.replace(run, state=None, wrong_facts=())  # they may be large
+
+    def _restore_after(self, subject: str, run: SubjectRun) -> SubjectRun:
+        """Restore the subject if the run makes that necessary, and return what is known now."""
+        if run.evidence.has_effect:
+            self.restore(subject)
+        return run
+
+    def _run_with_flip(self, probe: Probe[TracedFlip]) -> SubjectRun:
         subject, flip = probe.subject, probe.fault.flip
-        if subject not in self.recordings:
-            return SubjectRun(evidence=FlipEvidence(delivered=False))
         baselines = self.locate_in_baselines(flip)
         watch = partial(self._watch_flip, probe.fault, baselines[-1])
         rerun = self._rerun.run(subject, self._limit_s(subject), flip, on_prepared=watch)
         flipped = locate(flip, rerun.capture)
-        wrong = differences(self.states[subject], rerun.state)
+        wrong_facts = first_differences(self.states[subject], rerun.state)
+        wrong = tuple(map(str, wrong_facts))
         if not wrong and flip.by_path is not None and flip.by_path.varies:
             wrong = find_stored(rerun.receipt, self.states[subject], rerun.state)
         run = self._observe(rerun).with_evidence(
             wire=wire_evidence(flip, flipped, baselines), state_differs=bool(wrong)
         )
-        if run.evidence.has_effect:
-            self.restore(subject)
-        return msgspec.structs.replace(run, sent=flipped.message, differences=wrong)
+        return msgspec.structs.replace(
+            run, sent=flipped.message, differences=wrong, wrong_facts=wrong_facts
+        )
 
     def restore(self, subject: str) -> None:
         """Check that the subject passes again without a flip, restarting its process if needed.

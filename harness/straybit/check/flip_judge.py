@@ -36,7 +36,7 @@ from straybit.report.values import ChangedValue, decoded_change
 from straybit_faults.wire import Direction
 
 FINDINGS = frozenset({FlipResult.HUNG, FlipResult.RETURNED, FlipResult.STORED})
-"""Results that are reported only if the same flip produces them twice."""
+"""Results that are reported only if the same flip produces them twice, or shows in them."""
 
 Explained = Attempts[TracedFlip, SubjectRun, tuple[SubjectRun, bool]]
 """Attempts that return a run with complete evidence, and whether its effect happened twice."""
@@ -58,7 +58,7 @@ class FlipJudge:
         flip = probe.fault.flip
         baseline = self._driver.locate_in_baselines(flip)[-1].message
         run = yield probe
-        if not flip.control and probe.subject in self._driver.recordings:
+        if not (flip.control or run.shows_flip) and probe.subject in self._driver.recordings:
             run = yield from untainted(probe, run, lambda run: run.evidence.has_effect)
         is_certain = True
         change = changed_value(run.sent, *run.flipped_bit(flip))
@@ -103,7 +103,7 @@ class FlipJudge:
             witnessed = yield from self._flip_witness(probe, run)
             if witnessed is not None and witnessed.evidence.failure is not None:
                 return completed.with_evidence(possible_check=POSSIBLE_CHECK, is_wrong=False), True
-        if result_of(completed.evidence) not in FINDINGS or not self._confirms:
+        if result_of(completed.evidence) not in FINDINGS or run.shows_flip or not self._confirms:
             return completed, True
 
         def effect_of(attempt: SubjectRun) -> FlipResult:

@@ -11,7 +11,7 @@ from straybit.capture.messages import Capture, CapturedMessage
 from straybit.check.judge import FlipEvidence
 from straybit.check.tracing.digests import Digests, WatchedDamage
 from straybit.experiment.wire_evidence import ERROR_REPLY_WORDS
-from straybit.state.facts import StoredFacts
+from straybit.state.facts import Difference, StoredFacts
 from straybit_faults.receipt import Receipt
 
 
@@ -58,8 +58,10 @@ class SubjectRun(msgspec.Struct, frozen=True, kw_only=True):
     `seen` is empty unless `was_watched`. The process of a command cannot be watched, and a test's
     process may have died.
     `sent` is the flipped message.
-    `differences` says how `state` differs from that of baseline runs.
+    `differences` says how `state` differs from that of baseline runs,
+    and `wrong_facts` has the facts that it describes.
     `began_clean` means that the subject had passed a baseline run since the previous flip.
+    `shows_flip` means that the result has the flipped bit and no other change; see `command.proof`.
     """
 
     evidence: FlipEvidence
@@ -72,7 +74,9 @@ class SubjectRun(msgspec.Struct, frozen=True, kw_only=True):
     receipt: Receipt | None = None
     sent: CapturedMessage | None = None
     differences: tuple[str, ...] = ()
+    wrong_facts: tuple[Difference, ...] = ()
     began_clean: bool = True
+    shows_flip: bool = False
 
     def flipped_bit(self, flip: PlannedFlip) -> tuple[str, int]:
         """Return the field and the bit that were flipped. For a path, the proxy chose them."""

@@ -47,6 +47,7 @@ class CheckSession:
     Without a tracer, a check is recognised by its error message or by a `witness`.
     `only` names the links to flip on. If it is empty, all links are used.
     If `control` is true, the check runs as usual but changes no bits.
+    `driver` replaces the usual driver for these links and this runner.
     """
 
     def __init__(
@@ -58,13 +59,14 @@ class CheckSession:
         seed: int = 0,
         only: Collection[str] = (),
         control: bool = False,
+        driver: CheckDriver | None = None,
     ) -> None:
         self.links = links
         self.runner = runner
         self.seed = seed
         self.only = only
         self.control = control
-        self.driver = CheckDriver(links, runner, inside)
+        self.driver = driver or CheckDriver(links, runner, inside)
         self.judge = FlipJudge(self.driver)
         self.repetitions: list[Repetition] = []
         self.on_repetition: Callable[[Repetition], None] = lambda _: None

@@ -4,18 +4,18 @@ from __future__ import annotations
 
 import re
 import sys
-from collections.abc import Callable, Iterator
-from contextlib import closing, contextmanager
+import time
+from collections.abc import Callable
+from contextlib import ExitStack, closing
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
 import click
-from rich.console import Console
-from rich.progress import BarColumn, MofNCompleteColumn, Progress, TextColumn, TimeRemainingColumn
 
 from straybit.capture.allowlist import HostAllowlist
 from straybit.capture.proxy_links import ProxyLinks, ProxyProcess
 from straybit.check.baseline import read_baseline
+from straybit.check.command.progress import CheckProgress
 from straybit.check.command.run import CommandCheck
 from straybit.check.command.settings import CommandSettings, find_servers
 from straybit.check.gates import Gates, judge_gates
@@ -23,7 +23,7 @@ from straybit.check.report.files import remove_files, write_reports
 from straybit.check.report.reader import RecordedCheck
 from straybit.check.report.terminal import result_lines, unread_lines
 from straybit.check.report.writer import CheckJournal
-from straybit.check.result import CheckResult, Repetition
+from straybit.check.result import CheckResult
 from straybit.cli._errors import one_line
 from straybit.cli._options import (
     DURATION,
@@ -226,6 +226,8 @@ def _run(
     settings: CommandSettings, journal: CheckJournal, judge: Callable[[CheckResult], Gates]
 ) -> None:
     """Check the command, and close the journal however the check ends."""
+    began = time.monotonic()
+    progress = CheckProgress()
     check: CommandCheck | None = None
 
     def result_so_far() -> CheckResult:
@@ -233,14 +235,21 @@ def _run(
             return CheckResult(seed=settings.seed, targets=(), repetitions=())
         return check.result()
 
+    def open_check(cleanup: ExitStack, *, sample: bool) -> CommandCheck:
+        proxy = cleanup.enter_context(closing(ProxyProcess()))
+        scratch = cleanup.enter_context(TemporaryDirectory(prefix="straybit-"))
+        links = ProxyLinks(proxy.address, brief=True, sample=sample)
+        return CommandCheck(settings, links, Path(scratch), progress, began=began)
+
     try:
-        with closing(ProxyProcess()) as proxy, TemporaryDirectory(prefix="straybit-") as scratch:
-            links = ProxyLinks(proxy.address, brief=True)
-            check = CommandCheck(settings, links, Path(scratch), _say)
+        with progress.shown(), ExitStack() as cleanup:
+            check = open_check(cleanup, sample=True)
             check.record()
+            if check.needs_all_rows():
+                check = open_check(cleanup, sample=False)
+                check.record()
             journal.start_flips(check.result())
-            with _progress(settings.flips, journal.add) as on_repetition:
-                check.flip(on_repetition)
+            check.flip(journal.add)
         result = check.result()
         gates = judge(result)
     except KeyboardInterrupt:
@@ -250,25 +259,6 @@ def _run(
         journal.close(result_so_far(), trouble=str(error) or type(error).__name__)
         raise
     journal.close(result, gates.expectations, gates.trouble)
-
-
-@contextmanager
-def _progress(
-    flips: int, record: Callable[[Repetition], None]
-) -> Iterator[Callable[[Repetition], None]]:
-    """Show a progress bar on a terminal. Yield a callback for each finished flip."""
-    console = Console(stderr=True)
-    columns = (BarColumn(), MofNCompleteColumn(), TextColumn("flips"), TimeRemainingColumn())
-    with Progress(
-        *columns, console=console, transient=True, disable=not console.is_terminal
-    ) as bar:
-        task = bar.add_task("", total=flips)
-
-        def on_repetition(repetition: Repetition) -> None:
-            record(repetition)
-            bar.advance(task)
-
-        yield on_repetition
 
 
 def _say(text: str) -> None:

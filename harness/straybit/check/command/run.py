@@ -10,11 +10,15 @@ from pathlib import Path
 
 import msgspec
 
+from straybit.backends.signals import TimeLimit, TimeLimitReached
 from straybit.capture.addresses import with_address
 from straybit.capture.link_names import is_down
 from straybit.capture.proxy_links import ProxyLinks
+from straybit.capture.unread import SAMPLED_ROWS
+from straybit.check.command.driver import CommandDriver
 from straybit.check.command.ignore import advise_on_varying_lines
 from straybit.check.command.passed_on import as_a_whole, passed_on
+from straybit.check.command.progress import CheckProgress
 from straybit.check.command.settings import CommandSettings
 from straybit.check.gates import flip_baseline
 from straybit.check.repeat import flips_to_repeat
@@ -24,29 +28,52 @@ from straybit.check.worst_findings import confirm
 from straybit.experiment.command import PATIENCE_S, CommandRunner
 from straybit.state.facts import BaselineFacts
 from straybit.targets.command import filled
+from straybit_faults.flip import Flip
 
 HANG_SHARE_OF_TIME = 0.2
 """Share of `--time` that the first hung command may keep running."""
 
+RESERVED_RUNS = 2
+"""No flip begins unless there is time for this many runs: its own, and one that restores."""
+
+_NO_TIME = "the time was over before the first flip; allow more with --time"
+
 
 class CommandCheck:
-    """The check of one command. `scratch` is an empty folder, and `say` prints a remark."""
+    """The check of one command. `scratch` is an empty folder.
+
+    `began` is the monotonic time from which the settings' `time_s` counts.
+    """
 
     def __init__(
         self,
         settings: CommandSettings,
         links: ProxyLinks,
         scratch: Path,
-        say: Callable[[str], None],
+        progress: CheckProgress,
+        *,
+        began: float,
     ) -> None:
         self._settings = settings
-        self._say = say
+        self._progress = progress
+        self._say = progress.say
+        self._deadline = None if settings.time_s is None else began + settings.time_s
+        self._time_limit = TimeLimit(self._time_left_s())
         self._name = Path(settings.words[0]).name
         self._runner = _create_runner(settings, links, scratch)
-        self._session = CheckSession(links, self._runner, seed=settings.seed)
+        self._driver = CommandDriver(links, self._runner, self._time_limit)
+        self._session = CheckSession(links, self._runner, seed=settings.seed, driver=self._driver)
 
     def record(self) -> None:
         """Do the baseline runs. Raises ValueError if they fail, or send nothing to flip."""
+        self._progress.activity = f"Running {self._name} without a flip"
+        try:
+            with self._time_limit.enforced():
+                self._record()
+        except TimeLimitReached:
+            raise ValueError(_NO_TIME) from None
+
+    def _record(self) -> None:
         session = self._session
         session.record([self._name])
         if session.skipped:
@@ -61,10 +88,12 @@ class CommandCheck:
             )
 
         recording = session.recordings[self._name]
+        sampled = " (a sample)" if self._is_sampled() else ""
         self._say(
             f"{self._name} takes {recording.took_s:.2g} s "
-            f"and exchanges {len(recording.targets)} messages with its server"
+            f"and exchanges {len(recording.targets)} messages{sampled} with its server"
         )
+        self._progress.activity = f"Reading the result of {self._name}"
         for baseline in self._baseline_results():
             for advice in advise_on_varying_lines(baseline):
                 self._say(advice)
@@ -72,17 +101,42 @@ class CommandCheck:
             session.recordings[self._name] = as_a_whole(recording)
         gc.freeze()  # stop the collector from rescanning millions of long-lived recorded objects
 
+    def needs_all_rows(self) -> bool:
+        """Return whether `--repeat` may name a row that is not in the sample."""
+        repeat = self._settings.repeat
+        if repeat is None or not self._is_sampled():
+            return False
+        return not flips_to_repeat(repeat, self._session.targets())
+
     def flip(self, on_repetition: Callable[[Repetition], None]) -> None:
-        """Flip bits, and pass on each result. Raises ValueError if `--repeat` matches nothing."""
-        self._session.on_repetition = on_repetition
-        if self._settings.repeat is None:
-            self._flip_values()
-            return
-        flips = flips_to_repeat(self._settings.repeat, self._session.targets())
-        if not flips:
-            raise ValueError(f"{self._name} does not send the message that --repeat names")
-        for flip in flips:
-            self._session.add(self._session.repeat(flip))
+        """Flip bits, and pass on each result.
+
+        Raises ValueError if `--repeat` matches nothing, or if there is no time for a single flip.
+        """
+        session = self._session
+
+        def count(repetition: Repetition) -> None:
+            on_repetition(repetition)
+            self._show_flips()
+
+        session.on_repetition = count
+        try:
+            if self._settings.repeat is None:
+                self._flip_values()
+            else:
+                self._repeat(self._settings.repeat)
+            self._progress.activity = f"Running {self._name} once more without a flip"
+            self._driver.finish(self._name)
+        except TimeLimitReached:
+            self._say(f"--time stopped {self._name}. The server may still have data from a flip.")
+        if not session.repetitions and self._time_for_flips_s() == 0:
+            raise ValueError(_NO_TIME)
+        if self._name not in session.recordings and session.states[self._name] is not None:
+            self._say(
+                f"A flip left data behind that {self._name} does not replace, "
+                "so the check ended early. "
+                "Let COMMAND begin by removing everything, for example with FLUSHALL or DROP TABLE."
+            )
 
     def result(self) -> CheckResult:
         """Return the result so far."""
@@ -98,32 +152,47 @@ class CommandCheck:
         results = (self._runner.printed, self._session.states[self._name])
         return [result for result in results if result is not None]
 
+    def _is_sampled(self) -> bool:
+        unread = self._session.recordings[self._name].unread
+        return any(part.reason == SAMPLED_ROWS for part in unread)
+
+    def _show_flips(self) -> None:
+        done = len(self._session.repetitions)
+        self._progress.activity = f"Flipping: {done} of at most {self._settings.flips} done"
+
+    def _time_left_s(self, reserved_s: float = 0.0) -> float | None:
+        if self._deadline is None:
+            return None
+        return max(0.0, self._deadline - reserved_s - time.monotonic())
+
+    def _time_for_flips_s(self) -> float | None:
+        recording = self._session.recordings.get(self._name)
+        return self._time_left_s(0.0 if recording is None else RESERVED_RUNS * recording.took_s)
+
+    def _repeat(self, repeat: Flip) -> None:
+        flips = flips_to_repeat(repeat, self._session.targets())
+        if not flips:
+            raise ValueError(f"{self._name} does not send the message that --repeat names")
+        self._progress.activity = "Repeating the flip"
+        for flip in flips:
+            self._session.add(self._session.repeat(flip))
+
     def _flip_values(self) -> None:
         """Flip the baseline's values, then the data that the command passes on, then the rest."""
         session = self._session
         settings = self._settings
-        began = time.monotonic()
-
-        def time_left_s() -> float | None:
-            if settings.time_s is None:
-                return None
-            return max(0.0, began + settings.time_s - time.monotonic())
-
-        data = passed_on(session.recordings[self._name], self._baseline_results())
+        time_left_s = self._time_for_flips_s
+        with self._time_limit.enforced():
+            data = passed_on(session.recordings[self._name], self._baseline_results())
+        self._show_flips()
         if settings.baseline is not None:
             flip_baseline(session, settings.baseline, time_left_s())
         max_repetitions = len(session.repetitions) + settings.flips
         session.run(settings.flips, time_left_s(), among=data.targets)
         session.run(max_repetitions - len(session.repetitions), time_left_s())
 
-        was_skipped = self._name not in session.recordings
-        if was_skipped and session.states[self._name] is not None:
-            self._say(
-                f"A flip left data behind that {self._name} does not replace, "
-                "so the check ended early. "
-                "Let COMMAND begin by removing everything, for example with FLUSHALL or DROP TABLE."
-            )
-        elif time_left_s() != 0:
+        if time_left_s() != 0:
+            self._progress.activity = "Repeating the worst findings"
             confirm(session)
 
 
@@ -150,4 +219,5 @@ def _create_runner(settings: CommandSettings, links: ProxyLinks, scratch: Path) 
         is_test=settings.is_test,
         limit_s=settings.timeout_s,
         patience_s=patience_s,
+        streams=True,
     )
