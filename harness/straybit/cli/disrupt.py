@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import shlex
 import sys
+from contextlib import ExitStack
 from pathlib import Path
 
 import click
@@ -22,7 +23,9 @@ from straybit.disrupt.recorder import DisruptRecorder
 from straybit.disrupt.results import DisruptReport
 from straybit.disrupt.subjects import open_subject
 from straybit.disrupt.text import format_report
+from straybit.experiment.allowance import TimeAllowance
 from straybit.experiment.command import require_program
+from straybit.experiment.progress import RunProgress
 from straybit.journal.file import JOURNAL, Journal
 from straybit.journal.records import Verdict
 from straybit.journal.result import RunResult, exit_code
@@ -158,11 +161,17 @@ def _check_options(options: DisruptOptions) -> None:
 
 
 def _run(options: DisruptOptions, folder: Path, baseline: DisruptReport | None) -> None:
+    allowance = TimeAllowance(options.time_s)
+    progress = RunProgress()
+    progress.show("Running the test without a fault")
     with Journal(folder / JOURNAL) as journal:
         recorder = DisruptRecorder(journal, options, baseline)
         try:
-            with recording_errors(journal), open_subject(options, say) as (driver, usual):
-                explore(driver, usual, options, recorder, say)
+            with recording_errors(journal), progress.shown(), ExitStack() as cleanup:
+                with allowance.preparing():
+                    driver, usual = cleanup.enter_context(open_subject(options, progress.say))
+                cleanup.callback(progress.show, "Removing the proxies")
+                explore(driver, usual, options, recorder, progress, time_s=allowance.left_s())
         except ProxyError as error:
             raise DisruptError(f"The run broke off: {error}. Try again.") from error
         finally:

@@ -6,12 +6,10 @@ import os
 import shlex
 import sys
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import AbstractContextManager, contextmanager
+from contextlib import AbstractContextManager, ExitStack, contextmanager
 from pathlib import Path
 
 import click
-from rich.console import Console
-from rich.text import Text
 
 from straybit.capture.allowlist import HostAllowlist
 from straybit.cli._applications import say
@@ -24,7 +22,9 @@ from straybit.cli._subjects import (
     remove_old_files,
     subject_options,
 )
+from straybit.experiment.allowance import TimeAllowance
 from straybit.experiment.command import require_program
+from straybit.experiment.progress import RunProgress
 from straybit.follow.baseline import LATE_S
 from straybit.follow.errors import TraceError
 from straybit.follow.files import ALL_FILES, ROUTE_FILE, load_route, read_route, rewrite
@@ -181,8 +181,16 @@ def _follow(
     options: FollowOptions, recorder: BaselineRecorder, time_s: float | None, earlier: Route | None
 ) -> list[str]:
     """Follow one value, and return the others that could be followed."""
+    allowance = TimeAllowance(time_s)
+    progress = RunProgress()
+    progress.show("Running the test without a flip")
+    recorder.on_progress = _hop_display(progress)
     try:
-        with _open_subject(options) as tracer, _progress() as recorder.on_progress:
+        with progress.shown(), ExitStack() as cleanup:
+            with allowance.preparing():
+                tracer = cleanup.enter_context(_open_subject(options, progress.say))
+            cleanup.callback(progress.show, "Removing the proxies")
+            progress.show("Finding the route")
             values = tracer.values(options.value)
             if earlier is not None and options.value is None:
                 values = _with_value_of(earlier, tracer, values)
@@ -191,8 +199,9 @@ def _follow(
                 advice = " ".join(unread) or "Choose one with --follow VALUE."
                 raise TraceError(f"No data of the test was found in its messages. {advice}")
             best, *others = values
-            say(f"Following {gate.quote(best)}.")
-            tracer.follow(best, recorder, seed=options.seed, time_s=time_s, only=options.repeat)
+            progress.say(f"Following {gate.quote(best)}.")
+            left_s = allowance.left_s()
+            tracer.follow(best, recorder, seed=options.seed, time_s=left_s, only=options.repeat)
             return others
     except ProxyError as error:
         raise TraceError(f"The run broke off: {error}. Try again.") from error
@@ -208,24 +217,23 @@ def _with_value_of(baseline: Route, tracer: ValueTracer, values: list[str]) -> l
     return [value, *(other for other in values if other != value)]
 
 
-@contextmanager
-def _progress() -> Iterator[Callable[[str], None]]:
-    """Yield a function that shows progress: in a spinner, or with one line per hop in a log."""
-    console = Console(stderr=True)
+def _hop_display(progress: RunProgress) -> Callable[[str], None]:
+    """Return a function that shows each flip, and gives each hop a line in a log."""
     hops_shown: set[str] = set()
-    with console.status("") as status:
 
-        def show(line: str) -> None:
-            status.update(Text(gate.quote(line)))
-            hop, _, _ = line.rpartition(":")
-            if not console.is_terminal and hop not in hops_shown:
-                hops_shown.add(hop)
-                say(gate.quote(hop))
+    def show(line: str) -> None:
+        progress.show(line)
+        hop, _, _ = line.rpartition(":")
+        if not progress.is_in_terminal and hop not in hops_shown:
+            hops_shown.add(hop)
+            progress.say(hop)
 
-        yield show
+    return show
 
 
-def _open_subject(options: FollowOptions) -> AbstractContextManager[ValueTracer]:
+def _open_subject(
+    options: FollowOptions, say: Callable[[str], None]
+) -> AbstractContextManager[ValueTracer]:
     if options.through:
         allowlist = HostAllowlist(options.hints.may_damage)
         return through_servers(options.test, options.through, allowlist, say)

@@ -12,6 +12,7 @@ from straybit.backends.containers.engine import find_engine
 from straybit.cli._applications import application_options, may_restart_option, say
 from straybit.cli._errors import one_line
 from straybit.experiment.command import require_program
+from straybit.experiment.progress import RunProgress
 from straybit.experiment.rerun import BASELINE_LIMIT_S
 from straybit.quoting import gate
 from straybit.targets.compose.application import Application
@@ -74,7 +75,14 @@ def command(
 def _print_used(application: ContainerGroup, test: Sequence[str], overrides: Hints) -> None:
     hints = read_hints(application, overrides, say)
     run_test = command_as_test(test)
-    with behind_proxies(application, hints, run_test, say=say, show_progress=say) as session:
+    progress = RunProgress()
+    progress.show("Running the command")
+    with (
+        progress.shown(),
+        behind_proxies(
+            application, hints, run_test, say=progress.say, show_progress=progress.say
+        ) as session,
+    ):
 
         def count_messages() -> Counter[str]:
             traffic = ComposeTraffic(session.proxies.server)
@@ -85,7 +93,7 @@ def _print_used(application: ContainerGroup, test: Sequence[str], overrides: Hin
             return Counter(message.link for message in traffic.exchange().messages)
 
         reasons = _describe_links(session, session.repeat_if_excused(count_messages))
-        _print(reasons, "The command used no link.")
+    _print(reasons, "The command used no link.")
 
 
 def _describe_links(

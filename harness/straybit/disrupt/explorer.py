@@ -26,6 +26,7 @@ from straybit.disrupt.text import describe_call
 from straybit.experiment.command import SLOWDOWN_FACTOR
 from straybit.experiment.loop import ExperimentLimits, run_experiment
 from straybit.experiment.model import Probe
+from straybit.experiment.progress import RunProgress
 from straybit.targets.compose.traffic import TEST
 
 
@@ -47,9 +48,11 @@ def explore(
     usual: UsualOrder,
     options: DisruptOptions,
     recorder: DisruptRecorder,
-    say: Callable[[str], None],
+    progress: RunProgress,
+    *,
+    time_s: float | None,
 ) -> None:
-    """Try the planned faults within the time limit. Raises DisruptError."""
+    """Try the planned faults. None begins after `time_s`. Raises DisruptError."""
     services = driver.services
     plan = plan_faults(
         usual,
@@ -66,18 +69,20 @@ def explore(
     ]
     recorder.begin(plan, chosen, [*describe_gaps(usual), *gaps], usual.unread)
 
-    say(_announce(len(chosen), usual, options))
+    progress.say(_announce(len(chosen), usual, options.budget_s, time_s))
     driver.network.late_s = usual.settle_s
     driver.runner.limit_s = SLOWDOWN_FACTOR * usual.max_took_s + LATE_S + options.patience_s
 
     def probes(_: Sequence[FaultResult]) -> Iterator[Probe[Turn]]:
-        return (Probe(TEST, Turn(planned)) for planned in chosen)
+        for number, planned in enumerate(chosen, start=1):
+            progress.show(f"Trying {number} of {len(chosen)}")
+            yield Probe(TEST, Turn(planned))
 
     def accept(result: FaultResult) -> None:
         recorder.add(result)
         line = describe_call(describe_plan(result.planned))
         number = chosen.index(result.planned) + 1
-        say(f"{number} of {len(chosen)}, {line}: {result.verdict or 'not applied'}")
+        progress.say(f"{number} of {len(chosen)}, {line}: {result.verdict or 'not applied'}")
         if result.breakdown:
             raise DisruptError(
                 f"The application did not come back after {line}, even after restarts: "
@@ -85,16 +90,16 @@ def explore(
             )
 
     judge = DisruptionJudge(usual, options.budget_s, options.patience_s)
-    limits = ExperimentLimits(time_s=options.time_s)
+    limits = ExperimentLimits(time_s=time_s)
     run_experiment(driver, probes, judge, limits=limits, on_result=accept)
     recorder.finish()
 
 
-def _announce(count: int, usual: UsualOrder, options: DisruptOptions) -> str:
+def _announce(count: int, usual: UsualOrder, budget_s: float, time_s: float | None) -> str:
     """Return a line that says how long the disruptions take if there is no finding."""
-    each_s = (STEADY_RUNS + 1) * usual.max_took_s + usual.settle_s + options.budget_s / 2
-    if options.time_s is not None and options.time_s < count * each_s:
-        fitting = math.ceil(options.time_s / each_s)
+    each_s = (STEADY_RUNS + 1) * usual.max_took_s + usual.settle_s + budget_s / 2
+    if time_s is not None and time_s < count * each_s:
+        fitting = math.ceil(time_s / each_s)
         return f"About {fitting} of the {count} disruptions fit into the time limit."
     noun = "disruption" if count == 1 else "disruptions"
     return f"Trying {count} {noun}. That takes {math.ceil(count * each_s / 60)} min or more."

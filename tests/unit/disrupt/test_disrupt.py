@@ -237,9 +237,10 @@ def test_a_control_finds_nothing_in_a_defective_client(disrupt):
 
 
 @pytest.mark.slow
-def test_the_time_limit_names_what_was_not_tried(disrupt):
-    done = disrupt("--time", "200ms", PATHS="/once")
-    shuffled = disrupt("--time", "200ms", "--seed", "2", PATHS="/once")
+def test_the_time_limit_names_what_was_not_tried(disrupt, monkeypatch):
+    monkeypatch.setattr("straybit.experiment.allowance.TimeAllowance.left_s", lambda _: 0.2)
+    done = disrupt("--time", "5m", PATHS="/once")
+    shuffled = disrupt("--time", "5m", "--seed", "2", PATHS="/once")
 
     assert list(verdicts(done)) == ["reply lost"] != list(verdicts(shuffled))
     assert not done.report["finished"]
@@ -261,3 +262,16 @@ def test_a_state_that_cannot_give_an_answer_is_refused_in_one_line(disrupt, stat
     assert done.exit_code == 2
     assert message in done.stderr.splitlines()[-1]
     assert done.report is None
+
+
+@pytest.mark.slow
+def test_a_slow_state_shows_progress_and_is_stopped_by_the_time_limit(disrupt, monkeypatch):
+    """`--time` also holds before the first fault."""
+    monkeypatch.setattr("straybit.experiment.allowance.MIN_PREPARATION_S", 0.0)
+    monkeypatch.setattr("straybit.experiment.progress.MIN_PAUSE_S", 0.1)
+
+    done = disrupt("--time", "2s", state="exec tail -f ledger")
+
+    assert done.exit_code == 2
+    assert "Running the test without a fault (" in done.stderr
+    assert "The time was over before the first fault" in done.stderr.splitlines()[-1]

@@ -401,3 +401,15 @@ def test_a_run_without_time_for_any_hop_has_no_verdict(shop):
         done = run("--time", "0.001ms", "--json")
     assert (done.returncode, "the time limit was reached" in done.stderr) == (2, True)
     assert [hop["verdict"] for hop in json.loads(done.stdout)["hops"]] == ["unseen", "unseen"]
+
+
+@pytest.mark.slow
+def test_a_slow_test_shows_progress_in_a_log_and_is_stopped_by_the_time_limit(shop, monkeypatch):
+    """`--time` also holds while the test runs without a flip."""
+    monkeypatch.setattr("straybit.experiment.allowance.MIN_PREPARATION_S", 0.0)
+    monkeypatch.setattr("straybit.experiment.progress.MIN_PAUSE_S", 0.1)
+    with shop() as run:
+        done = run("--time", "2s", script="import signal; signal.pause()")
+    assert done.returncode == 2
+    assert "Running the test without a flip (" in done.stderr
+    assert "The time was over before the first fault" in done.stderr.splitlines()[-1]
