@@ -535,7 +535,7 @@ def test_the_test_it_prints_runs_as_it_is(flip, defences, fails, pytester):
     )
     assert len(text.splitlines()) <= 15
     assert (
-        f'"""It ended {"SPREAD: gossip-" if fails else "DETECTED: noticed by gossip-crc, and"}'
+        f'"""It ended {"SPREAD: gossip-" if fails else "DETECTED: detected by gossip-crc, and"}'
         in text
     )
     pytester.makepyfile(text)
