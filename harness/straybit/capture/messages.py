@@ -16,14 +16,18 @@ import msgspec
 
 from straybit.capture.credentials import learn_credentials
 from straybit_faults.about import WholeMessage, clip_fields
+from straybit_faults.identity import matches
+from straybit_faults.proxy.reader import ENDLESS, UnreadableError
 from straybit_faults.proxy.reader import Reader as WireReader
-from straybit_faults.proxy.reader import UnreadableError
 from straybit_faults.sampling import ROW_KINDS, rows_to_omit
 from straybit_faults.traffic import TrafficEvent
 from straybit_faults.values import Leaf, about_wire
 from straybit_faults.values.places import all_leaves
 from straybit_faults.wire import Direction, Field, Message, Part
 from straybit_faults.wires import find_wire, recognise_wire
+
+ROWS_OUT_OF_FOCUS = 32
+"""Number of rows that are read of a result in which nothing is flipped."""
 
 
 class CapturedMessage(WholeMessage, frozen=True, kw_only=True, dict=True):
@@ -108,10 +112,13 @@ class TrafficReader:
         self._wires = wires
         self._connections: dict[tuple[str, int], _Connection] = {}
 
-    def read(self, events: Iterable[TrafficEvent], *, since: float = 0.0) -> Capture:
+    def read(
+        self, events: Iterable[TrafficEvent], *, since: float = 0.0, focus: str = "*"
+    ) -> Capture:
         """Return the messages and the ends of connections from `since` on.
 
         `since` is in CLOCK_MONOTONIC seconds.
+        With `sample`, results whose identity does not match `focus` keep only their first rows.
         """
         events = list(events)
         outdated = _outdated_connections(events, since)
@@ -123,7 +130,7 @@ class TrafficReader:
             connection = self._connection(*key)
             match event.event:
                 case "data" if key not in outdated:
-                    connection.feed(event)
+                    connection.feed(event, focus)
                     reason = connection.streams[event.direction].unreadable
                     if reason and event.t >= since:
                         unreadable.add((event.proxy, reason))
@@ -182,10 +189,10 @@ class _Connection(msgspec.Struct):
     turns: int = 0
     streams: dict[Direction, _Stream] = {}
 
-    def feed(self, event: TrafficEvent) -> None:
+    def feed(self, event: TrafficEvent, focus: str) -> None:
         if not self.streams:
             self._open_streams(event)
-        self.streams[event.direction].feed(event)
+        self.streams[event.direction].feed(event, focus)
 
     def _open_streams(self, first: TrafficEvent) -> None:
         from_client = first.data if first.direction is Direction.UP else b""
@@ -283,15 +290,18 @@ class _Stream:
         self._last_row: _PendingMessage | None = None
         """The last row that was kept, unless another message has ended its result."""
 
-    def feed(self, event: TrafficEvent) -> None:
+    def feed(self, event: TrafficEvent, focus: str) -> None:
         """Add the next bytes, and count those that were not recorded."""
         if self.unreadable:
             return
         self._arrivals.append((self._buffer.end, event.t))
         self._buffer.append(event.data)
+        data = memoryview(event.data)
         try:
-            for start, parsed in self._reader.feed(memoryview(event.data)):
+            self._pass_rows(data, focus, is_fed=False)
+            for start, parsed in self._reader.feed(data):
                 self._add(start, parsed)
+                self._pass_rows(data, focus, is_fed=True)
         except UnreadableError as error:
             self.unreadable = str(error) or "the wire failed"
             self._end_last_message(self._reader.at)
@@ -330,6 +340,18 @@ class _Stream:
         if (message.kind, message.identity) != (last.message.kind, last.message.identity):
             return 0
         return last.row + last.omitted_rows + 1
+
+    def _pass_rows(self, data: memoryview, focus: str, *, is_fed: bool) -> None:
+        """Count the next rows in `data` without parsing them, if their result is out of focus."""
+        last = self._last_row
+        if last is None or last.row + 1 < ROWS_OUT_OF_FOCUS:
+            return
+        row = last.message
+        if row.kind not in self._reader.row_kinds or matches(focus, row.identity or row.kind):
+            return
+        rest = self._reader.unread_part(data, is_fed=is_fed)
+        _, count = self._reader.pass_rows(rest, max_count=len(rest), max_size=ENDLESS, whole=False)
+        self._omit_rows(count)
 
     def _omit_rows(self, count: int) -> None:
         self._connection.turns += count

@@ -127,6 +127,7 @@ class ProxyLinks:
         self.armed: str | None = None
         """The link that has an armed flip."""
         self._receipt: Receipt | None = None
+        self._focus = "*"  # the results whose rows are needed in the next capture
 
     def through(self, host: str, port: int) -> Address:
         """Return the address that leads to `host`:`port` through the proxy.
@@ -213,7 +214,8 @@ class ProxyLinks:
                 f"one run has more than {MAX_TRAFFIC >> 20} MiB of messages, not counting the rows "
                 "of long results and the ends of long messages; check it with less data"
             )
-        return self.read(events, since=since)
+        focus, self._focus = self._focus, "*"
+        return self._reader.read(events, since=since, focus=focus)
 
     def read(self, events: Iterable[TrafficEvent], *, since: float = 0.0) -> Capture:
         """Return the messages in these events, which must be all events since the last call."""
@@ -235,6 +237,8 @@ class ProxyLinks:
         """Arm a flip in the next message that `planned` names."""
         toxic_for_wire(planned.wire, planned.flip).arm(self.server, FLIP)
         self.armed = planned.link
+        if planned.by_path is None:  # a value that varies is looked for in other messages too
+            self._focus = planned.kind
 
     def arm_at(self, link: str, direction: Direction, aim: Mapping[str, Any]) -> None:
         """Add a flip with these attributes."""

@@ -141,7 +141,8 @@ def _common_messages(
     """
     kinds = _kinds_by_identity(runs)
     for kind in sorted(set(kinds.values())):
-        matching_by_run = [dict(with_ordinals(_matching(kind, run))) for run in runs]
+        identities = {identity for identity in kinds if matches(kind, identity)}
+        matching_by_run = [dict(with_ordinals(_matching(identities, run))) for run in runs]
         spread = evenly_spread(matching_by_run[-1])
         path_counts = [Counter[str]() for _ in runs]
         for ordinal, latest in matching_by_run[-1].items():
@@ -162,8 +163,8 @@ def _common_messages(
                 yield kind, ordinal, versions, earlier
 
 
-def _matching(kind: str, messages: Sequence[CapturedMessage]) -> list[CapturedMessage]:
-    return [message for message in messages if matches(kind, message.identity)]
+def _matching(identities: set[str], messages: Sequence[CapturedMessage]) -> list[CapturedMessage]:
+    return [message for message in messages if message.identity in identities]
 
 
 def _count_paths(

@@ -9,6 +9,7 @@ from contextlib import closing
 import pytest
 import servers
 
+from straybit.capture.messages import TrafficReader
 from straybit.capture.proxy_links import ProxyLinks, ProxyProcess
 from straybit.capture.rows import with_ordinals
 
@@ -75,6 +76,27 @@ def test_a_long_result_is_sampled_and_its_rows_keep_their_numbers(server, sql):
     for ordinal, row in with_ordinals(rows):
         assert re.search(rb"(?<!\d)%d[\t\0]" % ordinal, row.data[5:])
     assert messages[-2].kind == "ready_for_query"
+
+
+def test_results_in_which_nothing_is_flipped_are_only_counted(server):
+    """They keep their first rows, and the result with the flip keeps its whole sample."""
+    with closing(ProxyProcess()) as proxy:
+        links = ProxyLinks(proxy.address, brief=True, sample=True)
+        psql(links.through(*server), "COPY alder TO STDOUT; SELECT 1")
+        psql(links.through(*server), "COPY birch TO STDOUT")
+        events = links.passages()
+    everything = TrafficReader(sample=True).read(events).messages
+    focused = TrafficReader(sample=True).read(events, focus="COPY birch*").messages
+
+    def rows_of(table, messages):
+        return [one for one in messages if one.kind == "copy_data" and table in one.identity]
+
+    assert len(rows_of("birch", focused)) > 500
+    assert rows_of("birch", focused) == rows_of("birch", everything)
+    assert len(rows_of("alder", focused)) < 100
+    assert sum(1 + row.omitted_rows for row in rows_of("alder", focused)) == ROWS
+    others = [message for message in everything if message.kind != "copy_data"]
+    assert [message for message in focused if message.kind != "copy_data"] == others
 
 
 @pytest.mark.parametrize(
