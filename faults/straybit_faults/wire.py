@@ -207,6 +207,10 @@ class Parser(Protocol):
     # with a few bytes that no toxic needs. It returns True if they consist of whole messages,
     # and later messages will be read as if these had been. Otherwise it changes nothing.
 
+    # The caller's parser may have `exchange_skimmer()` as well. It is called while both directions
+    # are between two messages, and returns None or a function that takes the next bytes of the
+    # caller and then of the callee, as `skim` does. That is used until a parser is called again.
+
     # A parser with `row_kinds`, a set of kinds, also has
     # `measure_rows(data: memoryview, *, max_count, max_size, whole) -> tuple[int, int]`.
     # That may be called instead of `read` if the latest message has such a kind. It returns the

@@ -153,8 +153,7 @@ class TcpConnection:
     def arm(self) -> None:
         """Apply the proxy's toxics to both directions."""
         server, streams = self.proxy.server, (self.up, self.down)
-        for stream in streams:
-            stream.leave_relay()
+        self.up.leave_relay()
         matchers = {stream: self.proxy.matchers_for(self, stream.direction) for stream in streams}
         wires = {matcher.attributes.wire for both in matchers.values() for matcher in both} - {None}
         if self.proxy.wire is not None:
@@ -187,8 +186,8 @@ class TcpConnection:
     def hang_up(self) -> None:
         """Pass on nothing more, and close both ends once they have got what was passed on."""
         self.has_hung_up = True
+        self.up.leave_relay()
         for stream in (self.up, self.down):
-            stream.leave_relay()
             if stream.editor is not None:
                 stream.editor.silence()
         self.up.later(self._end_streams)  # observers first record the bytes that were just read

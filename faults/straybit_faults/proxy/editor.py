@@ -196,8 +196,7 @@ class Editor:
             self._aim_at_content(matcher, bytes(data))
         if not (self.matchers or self.kept or self._marks):
             self._release(data)
-            if not self._skim(data):
-                self._read(data)
+            self._follow_sent(data)
             return
         self._read(data)
         end = self.base + len(data)
@@ -211,18 +210,20 @@ class Editor:
             self._let_go(self.held[0], f"more than {MAX_HELD} bytes would be held back")
             self.drain()
 
-    def skimmer(self) -> Callable[[bytes], bool] | None:
-        """Return a function that can take small messages in the editor's place, or None.
+    def skimming_reader(self) -> Reader | None:
+        """Return the only reader, if it may skim the next bytes."""
+        if len(self.readers) == 1 and self.readers[0].can_skim and self.only_reads:
+            return self.readers[0]
+        return None
 
-        It is valid until it returns False, or the toxics change.
-        The bytes that it accepts must be counted with `add_skimmed`.
-        """
-        if len(self.readers) != 1 or not self.only_reads:
-            return None
-        return self.readers[0].skimmer()
+    def read_copy(self, data: bytes) -> None:
+        """Read a few bytes that bypassed the editor, which `only_reads`."""
+        self.base += len(data)
+        self.out += len(data)
+        self._follow_sent(memoryview(data))
 
     def add_skimmed(self, count: int) -> None:
-        """Count bytes that `skimmer` has accepted, and that bypassed the editor."""
+        """Count bytes that bypassed the editor, and that its `skimming_reader` need not see."""
         self.base += count
         self.out += count
         self.readers[0].add_skimmed(count)
@@ -420,14 +421,13 @@ class Editor:
 
     # -- messages ----------------------------------------------------------------------------------
 
-    def _skim(self, data: memoryview) -> bool:
-        """Let the parser skim bytes that were passed on; return False if they must be read."""
-        skim = self.skimmer() if len(data) <= MAX_SKIMMED else None
-        if skim is None or not skim(bytes(data)):
-            return False
-        self.readers[0].add_skimmed(len(data))
-        self.last_size = 0
-        return True
+    def _follow_sent(self, data: memoryview) -> None:
+        """Skim or read bytes that were passed on already."""
+        reader = self.skimming_reader() if len(data) <= MAX_SKIMMED else None
+        if reader is not None and reader.skim(bytes(data)):
+            self.last_size = 0
+        else:
+            self._read(data)
 
     def _read(self, data: memoryview) -> None:
         for reader in tuple(self.readers):

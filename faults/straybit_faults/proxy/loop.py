@@ -47,6 +47,8 @@ class Loop:
         self.timers: list[LoopTimer] = []
         self.soon: deque[Callable[[], None]] = deque()
         """Callbacks to run in one of the next turns, in order; other threads use `submit`."""
+        self.unread: deque[tuple[Callable[[bytes], None], bytes]] = deque()
+        """Readers, each with bytes to read after this turn's events and before its timers."""
         self.running = False
         self.failed: Callable[[Exception], None] = _raise
         """Called with an unexpected exception from a callback; the other callbacks still run."""
@@ -109,11 +111,23 @@ class Loop:
                         ready(bits)
                     except Exception as error:
                         self.failed(error)
+            if self.unread:
+                self.catch_up()
             if self.timers:
                 self._fire()
             if self.soon:
                 for _ in range(min(len(self.soon), _MOST_CALLS)):
                     self._try(self.soon.popleft())
+
+    def catch_up(self) -> None:
+        """Pass the `unread` bytes to their readers now, in order."""
+        unread = self.unread
+        while unread:
+            read, data = unread.popleft()
+            try:
+                read(data)
+            except Exception as error:
+                self.failed(error)
 
     def stop(self) -> None:
         """Make `run` return after the current turn."""

@@ -87,13 +87,20 @@ class Reader:
         self._fed += count
         return True
 
-    def skimmer(self) -> Callable[[bytes], bool] | None:
-        """Return the parser's `skim`, if it has one and the next byte begins a message."""
-        is_between = self.at == self._fed and not self.is_late
-        return self._skim if is_between else None
+    @property
+    def can_skim(self) -> bool:
+        """Return whether the parser can skim, and the next byte begins a message."""
+        return self._skim is not None and self.at == self._fed and not self.is_late
+
+    def skim(self, data: bytes) -> bool:
+        """Let the parser skim the next bytes, if it `can_skim`; return False if it declines."""
+        if self._skim is None or not self._skim(data):
+            return False
+        self.add_skimmed(len(data))
+        return True
 
     def add_skimmed(self, count: int) -> None:
-        """Count bytes that `skimmer` has accepted."""
+        """Count bytes that the parser has skimmed."""
         self.at = self._fed = self._fed + count
 
     def unread_part(self, data: memoryview, *, is_fed: bool) -> memoryview:

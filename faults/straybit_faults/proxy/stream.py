@@ -5,8 +5,8 @@ A direction is always in one of three modes:
 *read* reads into a buffer shared by all connections and passes the bytes to the first toxic,
 or sends them at once;
 *splice* moves bytes through a pooled pipe inside the kernel;
-*relay* sends each small read at once, if the connection has no toxics and its wire can skim it.
-Relaying starts after a small read. The editor only learns how many bytes it missed when it ends.
+*relay* sends each small read at once, and a wire reads it afterwards; see `Relay`.
+Both directions relay together: after a small read without toxics, and until a larger one.
 Splicing starts when a read has filled the buffer and no toxic needs the bytes that follow.
 It ends before the next byte that a toxic needs (a flip by offset needs only one),
 and after several short reads.
@@ -37,6 +37,7 @@ from straybit_faults.proxy.proxy import Proxy
 from straybit_faults.proxy.reader import ENDLESS, MAX_SKIMMED
 from straybit_faults.proxy.receipts import DeliveryWatch
 from straybit_faults.proxy.recorder import Recorder
+from straybit_faults.proxy.relay import Relay
 from straybit_faults.proxy.reply_filter import ReplyFilter
 from straybit_faults.receipt import Receipt
 from straybit_faults.toxics import Armed, Stage
@@ -130,8 +131,9 @@ class TcpStream:
     """The other direction."""
     left: bytearray | None = None
     pipe: Pipe | None = None
-    skim: Callable[[bytes], bool] | None = None  # set while relaying
-    relayed_from: int = 0  # the value of `received` when relaying began
+    is_relaying: bool = False
+    relay: Relay | None = None  # shared by both directions while relaying, if they have editors
+    read_later: Callable[[bytes], None] | None = None  # its method for this direction
     opening: bytes = b""  # the first bytes, by which a protocol can be recognised
     received: int = 0
     sent: int = 0
@@ -152,10 +154,10 @@ class TcpStream:
         if bits | READ == _BUSY and back.left is None and back.pipe is None:
             if not bits & READ:
                 return
-            if self.skim is None:
-                self.resume()
+            if self.is_relaying:
+                self._relay()
             else:
-                self._relay(self.skim)
+                self.resume()
             return
         if bits & HANGUP:
             self.hung = True
@@ -179,62 +181,86 @@ class TcpStream:
 
         Does nothing if the connection is closed.
         """
-        if self.skim is not None:
-            self._relay(self.skim)
+        if self.is_relaying:
+            self._relay()
+            self.connection.loop.catch_up()
         elif self.pipe is None:
             self._read()
         else:
             self._splice(self.pipe)
 
-    def _relay(self, skim: Callable[[bytes], bool]) -> None:
+    def _relay(self) -> None:
+        connection = self.connection
         try:
-            data = self.source.recv(BUFFER)
+            count = self.source.recv_into(_shared)
         except BlockingIOError:
             return
         except OSError as error:
             self.leave_relay()
-            self.connection.handle_error(self, error)
+            connection.handle_error(self, error)
             return
-        count = len(data)
-        self.connection.speaker = self if count else self.connection.speaker
-        if not (0 < count <= MAX_SKIMMED and skim(data)):
+        data = _shared[:count]
+        if not 0 < count <= MAX_SKIMMED:
             self._read_instead(data)
             return
+        connection.speaker = self
         self.received += count
-        sent = self._send(data)
-        if 0 <= sent < count:
-            self._keep(memoryview(data)[sent:])
+        if self.read_later is not None:
+            connection.loop.unread.append((self.read_later, data.tobytes()))
+        try:  # as `push` does, without the cost of two calls
+            sent = self.sink.send(data)
+        except BlockingIOError:
+            sent = 0
+        except OSError:
+            connection.reset()
+            return
+        self.sent += sent
+        if sent < count:
+            self._keep(data[sent:])
 
-    def _read_instead(self, data: bytes) -> None:
+    def _read_instead(self, data: memoryview) -> None:
         """Pass bytes that cannot be relayed to the chain; no bytes mean the end of the stream."""
         self.leave_relay()
         if not data:
             self.stop()
             return
         self.received += len(data)
-        self.first.push(memoryview(data))
+        self.first.push(data)
+        self.connection.speaker = self
         if len(data) == BUFFER:
             self._read()
-        elif len(data) <= MAX_SKIMMED:
-            self._enter_relay()
+
+    @property
+    def _can_relay(self) -> bool:
+        if self.stages or self.filter is not None or self.pipe is not None or self.is_busy:
+            return False
+        if self.ended or self.hung or self.connection.closed:
+            return False
+        if self.watch is not None and (self.watch.unsent or self.watch.flying):
+            return False
+        return self.editor is None or self.editor.only_reads
 
     def _enter_relay(self) -> None:
-        if self.stages or self.filter is not None or self.left is not None or self.held:
+        if not (self.back._can_relay and self._can_relay):
             return
-        if self.ended or self.hung or self.connection.closed:
+        up, down = (self, self.back) if self.direction is Direction.UP else (self.back, self)
+        if up.editor is not None and down.editor is not None:
+            up.relay = down.relay = relay = Relay(up.editor, down.editor)
+            up.read_later, down.read_later = relay.take_up, relay.take_down
+        elif up.editor is not down.editor:
             return
-        other = self.back.editor
-        if other is not None and not other.only_reads:  # its toxics may answer in this direction
-            return
-        self.relayed_from = self.received
-        self.skim = bool if self.editor is None else self.editor.skimmer()
+        up.is_relaying = down.is_relaying = True
 
     def leave_relay(self) -> None:
-        """Stop relaying, and bring the editor up to date."""
-        if self.skim is not None:
-            self.skim = None
-            if self.editor is not None:
-                self.editor.add_skimmed(self.received - self.relayed_from)
+        """Stop relaying in both directions, and bring the editors up to date."""
+        if not self.is_relaying:
+            return
+        relay = self.relay
+        for stream in (self, self.back):
+            stream.is_relaying, stream.relay, stream.read_later = False, None, None
+        if relay is not None:
+            self.connection.loop.catch_up()
+            relay.settle()
 
     def _read(self) -> None:
         for _ in _ROUNDS:
@@ -269,7 +295,7 @@ class TcpStream:
                 if CAN_SPLICE and self.left is None and is_worth and self._enter_splice():
                     return
             elif not self.hung:
-                if count <= MAX_SKIMMED:
+                if count <= MAX_SKIMMED and self.received > count and self.back.received:
                     self._enter_relay()
                 return
         self.connection.loop.soon.append(self.resume)

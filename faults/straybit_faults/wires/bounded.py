@@ -18,6 +18,8 @@ class Pending(deque[T]):
     The connection may still be readable, for instance if answers are encrypted.
     """
 
+    __slots__ = ("limit", "lost")
+
     def __init__(self, limit: int = 65_536) -> None:
         super().__init__()
         self.limit = limit

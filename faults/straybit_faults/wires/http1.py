@@ -19,9 +19,10 @@ from __future__ import annotations
 
 import re
 from abc import ABC, abstractmethod
-from collections.abc import Iterator
-from dataclasses import dataclass
+from collections.abc import Callable, Iterator
 from typing import ClassVar
+
+import msgspec
 
 from straybit_faults.about import ProtocolInfo, Value, WholeMessage, whole
 from straybit_faults.wire import Conversation, Direction, Field, FieldClass, Message, Part, Wire
@@ -29,7 +30,7 @@ from straybit_faults.wires import websocket
 from straybit_faults.wires.bounded import Pending
 from straybit_faults.wires.content_codings import body_encoding, parse_codings
 from straybit_faults.wires.header_names import header_class
-from straybit_faults.wires.http1_skimming import is_one_reply, skim_request
+from straybit_faults.wires.http1_skimming import Skimmer, is_reply
 
 MAX_HEAD = 65_536
 """Maximum size of a head in bytes; most servers allow 8 to 64 KiB."""
@@ -74,8 +75,7 @@ _METHODS = (b"GET", b"HEAD", b"POST", b"PUT", b"DELETE", b"PATCH", b"OPTIONS")
 """The methods by which a request after a refused upload is told apart from its body."""
 
 
-@dataclass(eq=False, slots=True)
-class _Request:
+class _Request(msgspec.Struct, eq=False):
     """A request without a final reply."""
 
     method: bytes = b"GET"
@@ -95,10 +95,16 @@ class _Request:
 class _Requests(Pending[_Request]):
     """The requests that wait for a reply, and why either side can no longer be read."""
 
-    lost_up = ""
-    lost_down = ""
-    frames: dict[str, websocket.FrameParser] | None = None
-    """The parser for each sender after an upgrade to WebSocket."""
+    __slots__ = ("frames", "is_replying", "lost_down", "lost_up")
+
+    def __init__(self, limit: int = MAX_PIPELINED) -> None:
+        super().__init__(limit)
+        self.lost_up = ""
+        self.lost_down = ""
+        self.is_replying = False
+        """Whether more chunks of a reply will follow."""
+        self.frames: dict[str, websocket.FrameParser] | None = None
+        """The parser for each sender after an upgrade to WebSocket."""
 
 
 class _Parser(ABC):
@@ -255,7 +261,11 @@ class _Up(_Parser):
         ("target", FieldClass.ADDRESS),
         ("version", FieldClass.PROTOCOL),
     )
-    _unsent: _Request | None = None  # the request whose body may never come
+
+    def __init__(self, requests: _Requests) -> None:
+        super().__init__(requests)
+        self._unsent: _Request | None = None  # the request whose body may never come
+        self._skimmer = Skimmer()
 
     @property
     def unanswered(self) -> int:
@@ -281,15 +291,25 @@ class _Up(_Parser):
         self._unsent = None
         return super().read(data)
 
+    @property
+    def _expects_head(self) -> bool:
+        """Whether the next bytes are certain to be the head of a request."""
+        is_within = self._in_chunks or self._late or self._unsent
+        return not (is_within or self.requests.lost_up or self.requests.frames)
+
     def skim(self, data: bytes) -> bool:
         """Take `data` if it is one ordinary request."""
-        requests = self.requests
-        if self._in_chunks or self._late or self._unsent or requests.lost_up or requests.frames:
+        if not (self._expects_head and self._skimmer.is_request(data)):
             return False
-        line = skim_request(data)
-        if line is not None:
-            requests.add(_Request(*line))
-        return line is not None
+        method, target, _ = data.split(b" ", 2)
+        self.requests.add(_Request(method, target))
+        return True
+
+    def exchange_skimmer(self) -> Callable[[bytes, bytes], bool] | None:
+        """Return the check for an ordinary exchange, if all earlier ones are complete."""
+        requests = self.requests
+        is_idle = self._expects_head and not (requests or requests.lost or requests.is_replying)
+        return self._skimmer.is_exchange if is_idle else None
 
     def stop(self, reason: str) -> None:
         """Stop matching replies once the known requests have theirs."""
@@ -352,13 +372,19 @@ class _Down(_Parser):
         ("reason", FieldClass.PAYLOAD),
     )
 
+    def read(self, data: bytes) -> Message | Part | int:
+        """Return the next message or chunk."""
+        found = super().read(data)
+        self.requests.is_replying = self._in_chunks
+        return found
+
     def skim(self, data: bytes) -> bool:
         """Take `data` if it is one ordinary reply to a known request."""
         requests = self.requests
         if self._in_chunks or not requests or requests.frames:
             return False
         request = requests[0]
-        if not is_one_reply(data, request.method):
+        if not is_reply(data, request.method == b"HEAD"):
             return False
         request.is_refused = not request.is_invited
         requests.popleft()

@@ -1,67 +1,80 @@
 """Quick checks that some bytes are exactly one ordinary message of the wire `http1`.
 
-An ordinary message has no folded header, does not wait for `100 Continue`,
-and has at most one header that delimits its body. All its lines end with CRLF.
+An ordinary head is printable ASCII in lines that end with CRLF. It has no folded header,
+does not wait for `100 Continue`, and has at most one header that delimits its body.
 """
 
 from __future__ import annotations
 
 import re
 
+_REST_OF_HEADER = rb"[-0-9A-Za-z_]*+:[ -~]*+\r\n"
 _OTHER_HEADERS = (
     # The first letter rules out most names, which is faster than comparing them.
-    rb"(?:(?:[ABDF-SU-Zabdf-su-z]|(?!(?i:content-length|transfer-encoding|expect):)[CETcet])"
-    rb"[-0-9A-Za-z_]*+:[^\r]*+\r\n)*+"
+    rb"(?:[ABDF-SU-Zabdf-su-z]%b|[CETcet](?!(?i:ontent-length|ransfer-encoding|xpect))%b)*+"
+    % (_REST_OF_HEADER, _REST_OF_HEADER)
 )
-_HEADERS = rb"%b(?:(?i:content-length: ([0-9]{1,9})|transfer-encoding: (chunked))\r\n%b)?\r\n" % (
-    _OTHER_HEADERS,
-    _OTHER_HEADERS,
-)
-_REQUEST = re.compile(
-    rb"(GET|POST|PUT|DELETE|PATCH|HEAD|OPTIONS) ([!-~]++) HTTP/1\.[01]\r\n" + _HEADERS
-)
-_REPLY = re.compile(rb"HTTP/1\.[01] ([2-5][0-9][0-9]) [^\r]*+\r\n" + _HEADERS)
-_CHUNK = re.compile(rb"([0-9A-Fa-f]{1,8})\r\n")
-_WITHOUT_BODY = (b"204", b"304")
+_FRAMING = rb"(?i:content-length: ([0-9]{1,9})|transfer-encoding: (chunked))\r\n"
+_HEADERS = rb"%b(?:\r\n|%b%b\r\n)" % (_OTHER_HEADERS, _FRAMING, _OTHER_HEADERS)
+_LENGTH = 1  # the first group of `_HEADERS`; the second is `chunked`
+
+_REQUEST_LINE = rb"(?:GET|POST|PUT|DELETE|PATCH|HEAD|OPTIONS) [!-~]++ HTTP/1\.[01]\r\n"
+_STATUS_LINE = rb"HTTP/1\.[01] (?![23]04)[2-5][0-9][0-9] [ -~]*+\r\n"
+_ANY_STATUS_LINE = rb"HTTP/1\.[01] [2-5][0-9][0-9] [ -~]*+\r\n"
+
+_match_request_line = re.compile(_REQUEST_LINE).match
+_match_headers = re.compile(_HEADERS).match
+_match_reply_with_body = re.compile(_STATUS_LINE + _HEADERS).match
+_match_any_reply = re.compile(_ANY_STATUS_LINE + _HEADERS).fullmatch
+_match_chunk = re.compile(rb"([0-9A-Fa-f]{1,8})\r\n").match
 
 
-def skim_request(data: bytes) -> tuple[bytes, bytes] | None:
-    """Return the method and the target if `data` is one ordinary request, otherwise None."""
-    head = _REQUEST.match(data)
+class Skimmer:
+    """Checks the messages of one connection, whose client tends to repeat its headers."""
+
+    __slots__ = ("_headers",)
+
+    def __init__(self) -> None:
+        self._headers = b"\r\n"  # those of the latest request without a body
+
+    def is_request(self, data: bytes) -> bool:
+        """Return whether `data` is one ordinary request."""
+        line = _match_request_line(data)
+        if line is None:
+            return False
+        start = line.end()
+        if data[start:] == self._headers:
+            return True
+        head = _match_headers(data, start)
+        if head is None:
+            return False
+        if head.lastindex is not None:
+            return _is_body(data, head)
+        self._headers = head[0]
+        return head.end() == len(data)
+
+    def is_exchange(self, request: bytes, reply: bytes) -> bool:
+        """Return whether these are one ordinary request and its reply."""
+        return self.is_request(request) and is_reply(reply, request[:5] == b"HEAD ")
+
+
+def is_reply(data: bytes, answers_head: bool) -> bool:
+    """Return whether `data` is one ordinary, final reply."""
+    head = None if answers_head else _match_reply_with_body(data)
     if head is None:
-        return None
-    method, target, length, chunked = head.groups()
-    body = head.end()
-    is_whole = _is_chunked_body(data, body) if chunked else body + int(length or 0) == len(data)
-    return (method, target) if is_whole and _has_plain_line_ends(data, body) else None
+        has_no_body = answers_head or data[9:12] in (b"204", b"304")
+        return has_no_body and _match_any_reply(data) is not None
+    return _is_body(data, head)
 
 
-def is_one_reply(data: bytes, method: bytes) -> bool:
-    """Return whether `data` is one ordinary, final reply to a request with this method."""
-    head = _REPLY.match(data)
-    if head is None:
-        return False
-    status, length, chunked = head.groups()
-    body = head.end()
-    if method == b"HEAD" or status in _WITHOUT_BODY:
-        is_whole = body == len(data)
-    elif length:
-        is_whole = body + int(length) == len(data)
-    else:
-        is_whole = chunked is not None and _is_chunked_body(data, body)
-    return is_whole and _has_plain_line_ends(data, body)
-
-
-def _has_plain_line_ends(data: bytes, stop: int) -> bool:
-    """Return whether a head has no line feed of its own, which the patterns would overlook."""
-    return data.count(b"\n", 0, stop) == data.count(b"\r", 0, stop)
-
-
-def _is_chunked_body(data: bytes, at: int) -> bool:
-    """Return whether the rest of `data` is a complete series of chunks, without trailers."""
-    while line := _CHUNK.match(data, at):
-        size = int(line[1], 16)
+def _is_body(data: bytes, head: re.Match[bytes]) -> bool:
+    """Return whether the rest of `data` is the body that `head` announces, without trailers."""
+    at = head.end()
+    if head.lastindex == _LENGTH:
+        return len(data) - at == int(head[_LENGTH])
+    while head.lastindex is not None and (chunk := _match_chunk(data, at)):
+        size = int(chunk[1], 16)
         if not size:
-            return data[line.end() :] == b"\r\n"
-        at = line.end() + size + 2
+            return data[chunk.end() :] == b"\r\n"
+        at = chunk.end() + size + 2
     return False

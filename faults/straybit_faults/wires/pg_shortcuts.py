@@ -12,10 +12,9 @@ These are read in their order before any other message, which brings the session
 
 from __future__ import annotations
 
-from collections import OrderedDict
+from collections.abc import Callable
 from struct import Struct
 from struct import error as StructError  # noqa: N812 - an exception
-from typing import NamedTuple
 
 from straybit_faults.wire import Conversation, Message
 from straybit_faults.wires.framed import Framed, FramedParser
@@ -27,7 +26,7 @@ MAX_FORMS = 64
 _head_at = Struct(">BI").unpack_from
 """Returns the type and the length of a message. The length counts itself, but not the type."""
 
-_QUERY, _PARSE, _BIND, _COLUMNS, _NO_DATA, _ROW, _COMPLETE, _COPIED = b"QPBTnDCd"
+_QUERY, _PARSE, _BIND, _ROW, _COMPLETE, _COPIED = b"QPBDCd"
 _ROW_TYPES = {"data_row": _ROW, "copy_data": _COPIED}
 _READY = frozenset(b"Z\0\0\0\5" + status for status in (b"I", b"T"))
 _EXECUTE = b"E\0\0\0\x09\0\0\0\0\0" + b"S\0\0\0\4"  # all rows of the unnamed portal, then `sync`
@@ -35,21 +34,62 @@ _DESCRIBE_AND_EXECUTE = b"D\0\0\0\6P\0" + _EXECUTE
 _BOUND = b"2\0\0\0\4"
 
 
-class _Reply(NamedTuple):
-    """How an ordinary reply begins: with fixed bytes, and then perhaps with a description."""
+_Reply = tuple[bytes, bytes, bool]
+"""How an ordinary reply begins.
 
-    opening: bytes
-    descriptions: tuple[int, ...]
-    needs_description: bool
+It has fixed bytes, then one of these types of description, and whether that is required.
+"""
 
-
-_TO_QUERY = _Reply(b"", (_COLUMNS,), needs_description=False)
-_TO_PARSE = _Reply(b"1\0\0\0\4" + _BOUND, (_COLUMNS, _NO_DATA), needs_description=True)
-_TO_BIND = {
-    _EXECUTE: _Reply(_BOUND, (), needs_description=False),
-    _DESCRIBE_AND_EXECUTE: _Reply(_BOUND, (_COLUMNS, _NO_DATA), needs_description=True),
+_TO_QUERY: _Reply = (b"", b"T", False)
+_TO_PARSE: _Reply = (b"1\0\0\0\4" + _BOUND, b"Tn", True)
+_TO_BIND: dict[bytes, _Reply] = {
+    _EXECUTE: (_BOUND, b"", False),
+    _DESCRIBE_AND_EXECUTE: (_BOUND, b"Tn", True),
 }
 """The replies to a prepared statement, by what follows its `bind`."""
+
+
+def _classify(request: bytes) -> tuple[object, _Reply] | None:
+    """Return the form of an ordinary request and the reply to expect; None for other bytes."""
+    try:
+        kind, length = _head_at(request)
+        end = length + 1
+        if kind == _QUERY:
+            return (kind, _TO_QUERY) if end == len(request) else None
+        if length < 6 or request[5]:  # it names its portal or its new statement
+            return None
+        if kind == _BIND:
+            statement = request[6 : request.index(0, 6, end)]
+            reply = _TO_BIND.get(request[end:])
+            return ((statement, len(request) - end), reply) if statement and reply else None
+        following, length = _head_at(request, end)
+    except (StructError, IndexError, ValueError):  # it is incomplete
+        return None
+    is_bound = following == _BIND and length > 5 and request[end + 5 : end + 7] == b"\0\0"
+    if kind == _PARSE and is_bound and request[end + length + 1 :] == _DESCRIBE_AND_EXECUTE:
+        return request[:end], _TO_PARSE
+    return None
+
+
+def _is_success(reply: bytes, expected: _Reply) -> bool:
+    """Return whether the bytes are a whole, ordinary reply."""
+    opening, descriptions, needs_description = expected
+    at = len(opening)
+    if reply[:at] != opening:
+        return False
+    try:
+        kind, length = _head_at(reply, at)
+        if kind in descriptions and length >= 4:
+            at += length + 1
+            kind, length = _head_at(reply, at)
+        elif needs_description:
+            return False
+        while kind == _ROW and length >= 4:
+            at += length + 1
+            kind, length = _head_at(reply, at)
+    except StructError:  # it is incomplete
+        return False
+    return kind == _COMPLETE and length >= 4 and reply[at + length + 1 :] in _READY
 
 
 class _Backlog:
@@ -62,10 +102,10 @@ class _Backlog:
         """The parser that has read last."""
         self._up, self._down = up, down
         self._plain_frames = up.frames
-        self._exchanges: OrderedDict[object, tuple[bytes, bytes]] = OrderedDict()
-        """The latest request and reply of each form, oldest first."""
-        self._unanswered: tuple[object, bytes, _Reply] | None = None
-        """The form and the bytes of a request without a reply, and the reply to expect."""
+        self._exchanges: dict[object, tuple[int, bytes, bytes]] = {}
+        """The number, the request and the reply of the latest exchange of each form."""
+        self._count = 0
+        self._unanswered = b""  # a request that was kept, until its reply comes
         self._failure = ""
 
     @property
@@ -74,63 +114,38 @@ class _Backlog:
         answers = self._down.answers
         return self._up.frames is self._plain_frames and not (answers or answers.lost)
 
+    @property
+    def is_idle(self) -> bool:
+        """Whether every request so far has its complete reply."""
+        if self.is_behind:
+            return not (self._unanswered or self._failure)
+        session = self.session
+        return self.is_plain and not (session.waiting or session.waiting.lost or session.copies)
+
     def skim_request(self, data: bytes) -> bool:
         """Keep `data` if it is an ordinary request, and no other one waits for a reply."""
-        if self._unanswered is not None or not (self.is_behind or self._is_idle()):
+        if not self.is_idle or _classify(data) is None:
             return False
-        form: object
-        reply: _Reply | None
-        try:
-            kind, length = _head_at(data)
-            end = length + 1
-            if kind == _QUERY and end == len(data):
-                form, reply = kind, _TO_QUERY
-            elif kind == _BIND and length > 5 and data[5] == 0:  # to the unnamed portal
-                statement = data[6 : data.index(0, 6, end)]
-                reply = _TO_BIND.get(data[end:]) if statement else None
-                form = statement, len(data) - end
-            elif kind == _PARSE and length > 4 and data[5] == 0:  # as the unnamed statement
-                kind, length = _head_at(data, end)
-                binds_it = kind == _BIND and length > 5 and data[end + 5 : end + 7] == b"\0\0"
-                is_ordinary = binds_it and data[end + length + 1 :] == _DESCRIBE_AND_EXECUTE
-                form, reply = data[:end], _TO_PARSE if is_ordinary else None
-            else:
-                return False
-        except (StructError, IndexError, ValueError):  # it is incomplete
-            return False
-        if reply is None:
-            return False
-        self._unanswered = form, data, reply
+        self._unanswered = data
         self.is_behind = True
         return True
 
     def skim_reply(self, data: bytes) -> bool:
-        """Keep `data` if it is the whole reply to the request that was kept, and a success."""
-        if self._unanswered is None:
+        """Keep `data` if it is the ordinary reply to the request that was kept."""
+        if not (self._unanswered and self.skim_exchange(self._unanswered, data)):
             return False
-        form, request, (opening, descriptions, needs_description) = self._unanswered
-        if not data.startswith(opening):
+        self._unanswered = b""
+        return True
+
+    def skim_exchange(self, request: bytes, reply: bytes) -> bool:
+        """Keep both if they are an ordinary exchange. No earlier one may be incomplete."""
+        found = _classify(request)
+        if found is None or not _is_success(reply, found[1]):
             return False
-        at = len(opening)
-        try:
-            kind, length = _head_at(data, at)
-            if kind in descriptions and length >= 4:
-                at += length + 1
-                kind, length = _head_at(data, at)
-            elif needs_description:
-                return False
-            while kind == _ROW and length >= 4:
-                at += length + 1
-                kind, length = _head_at(data, at)
-        except StructError:  # it is incomplete
-            return False
-        if kind != _COMPLETE or length < 4 or data[at + length + 1 :] not in _READY:
-            return False
-        self._unanswered = None
-        exchanges = self._exchanges
-        exchanges[form] = request, data
-        exchanges.move_to_end(form)
-        if len(exchanges) > MAX_FORMS:
+        self._count += 1
+        self._exchanges[found[0]] = self._count, request, reply
+        self.is_behind = True
+        if len(self._exchanges) > MAX_FORMS:
             self._read_oldest()
         return True
 
@@ -138,19 +153,15 @@ class _Backlog:
         """Read everything that was kept. Raises ValueError if any of it is malformed."""
         while self._exchanges:
             self._read_oldest()
-        if self._unanswered is not None:
-            self._read(self._up, self._unanswered[1])
-            self._unanswered = None
+        self._read(self._up, self._unanswered)
+        self._unanswered = b""
         if self._failure:
             raise ValueError(self._failure)
         self.is_behind = False
 
-    def _is_idle(self) -> bool:
-        session = self.session
-        return self.is_plain and not (session.waiting or session.waiting.lost or session.copies)
-
     def _read_oldest(self) -> None:
-        _, (request, reply) = self._exchanges.popitem(last=False)
+        oldest = min(self._exchanges, key=self._exchanges.__getitem__)
+        _, request, reply = self._exchanges.pop(oldest)
         self._read(self._up, request)
         self._read(self._down, reply)
 
@@ -186,6 +197,10 @@ class PostgresParser:
         backlog.speaker = self
         self._row_type = None if isinstance(found, int) else _ROW_TYPES.get(found.kind)
         return found
+
+    def exchange_skimmer(self) -> Callable[[bytes, bytes], bool] | None:
+        """Return the function that keeps an ordinary exchange, if all earlier ones are complete."""
+        return self._backlog.skim_exchange if self._backlog.is_idle else None
 
     def measure_rows(
         self, data: memoryview, *, max_count: int, max_size: int, whole: bool

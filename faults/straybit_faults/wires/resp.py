@@ -20,13 +20,18 @@ so a large last value is not held back.
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from typing import ClassVar
 
 from straybit_faults.about import COUNT, ProtocolInfo, Value, WholeMessage, whole
 from straybit_faults.wire import Conversation, Direction, Field, FieldClass, Message, Part, Wire
 from straybit_faults.wires.bounded import Pending
-from straybit_faults.wires.resp_skimming import is_one_reply, skim_command
+from straybit_faults.wires.resp_skimming import (
+    is_exchange,
+    is_one_reply,
+    is_ordinary_command,
+    split_array,
+)
 from straybit_faults.wires.resp_streams import name_arguments, name_items
 from straybit_faults.wires.snapshot import values_at
 from straybit_faults.wires.sql import rename_value
@@ -64,10 +69,14 @@ _SIZED = b"*~>%|"
 class _Commands(Pending[str | list[bytes]]):
     """The commands that wait for a reply: their identities, or their first words if skimmed."""
 
-    replicates = False
-    """Whether the client asked to be a replica."""
-    unreadable = ""
-    """The reason why the server's side cannot be read; empty if it can."""
+    __slots__ = ("replicates", "unreadable")
+
+    def __init__(self, limit: int = MAX_PIPELINED) -> None:
+        super().__init__(limit)
+        self.replicates = False
+        """Whether the client asked to be a replica."""
+        self.unreadable = ""
+        """The reason why the server's side cannot be read; empty if it can."""
 
 
 class RespParser:
@@ -78,6 +87,7 @@ class RespParser:
         # a client sends `command`; a server `reply`, and to a replica `snapshot`, then `replicated`
         self._kind = kind
         self._mark = b""  # ends the current snapshot
+        self.skim = self._skim_command if kind == "command" else self._skim_reply
         self._begin()
 
     @property
@@ -112,20 +122,29 @@ class RespParser:
         self._begin()
         return found
 
-    def skim(self, data: bytes) -> bool:
-        """Take `data` if it is one ordinary command, or the reply to one."""
+    def _skim_command(self, data: bytes) -> bool:
+        """Take `data` if it is one ordinary command."""
+        lines = split_array(data)
+        if lines is None or not is_ordinary_command(lines[2]):
+            return False
+        self.commands.add(lines[2:5:2])
+        return True
+
+    def _skim_reply(self, data: bytes) -> bool:
+        """Take `data` if it is one reply to a command that was skimmed."""
         commands = self.commands
-        if self._kind == "command":
-            words = skim_command(data)
-            if words is not None:
-                commands.add(words)
-            return words is not None
         if commands.replicates or commands.unreadable or self._kind != "reply":
             return False
         if not commands or isinstance(commands[0], str) or not is_one_reply(data):
             return False
         commands.popleft()
         return True
+
+    def exchange_skimmer(self) -> Callable[[bytes, bytes], bool] | None:
+        """Return the check for an ordinary exchange, if all earlier ones are complete."""
+        commands = self.commands
+        is_special = commands.replicates or commands.unreadable or commands.lost
+        return None if commands or is_special else is_exchange
 
     def _snapshot(self, data: bytes) -> Message | Part | int:
         """Return the next part of a snapshot."""

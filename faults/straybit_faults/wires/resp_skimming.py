@@ -1,6 +1,7 @@
 """Quick checks that some bytes are exactly one ordinary message of the wire `resp`.
 
 They reject a value that contains a line end, which leaves it to the parser.
+They run for every request, so they look up what they could compute.
 """
 
 from __future__ import annotations
@@ -17,38 +18,39 @@ _SPECIAL = re.compile(
 _ONE_LINE = frozenset(b"+-:,(#_")
 _EMPTY = frozenset({b"$-1", b"*-1", b"*0"})
 
+_STRING_SIZES = {b"$%d" % size: size for size in range(4_097)}
+_ARRAY_ENDS = {b"*%d" % count: 2 * count + 1 for count in range(1, 257)}
+"""The index of the empty line after an array of strings, by the array's first line."""
 
-def skim_command(data: bytes) -> list[bytes] | None:
-    """Return the name and any first argument if `data` is one ordinary command, otherwise None."""
+
+def split_array(data: bytes) -> list[bytes] | None:
+    """Return the lines of `data` if it is one array of one or more strings, otherwise None."""
     lines = data.split(b"\r\n")
-    if _is_array(lines) and _is_ordinary(lines[2]):
-        return lines[2:5:2]
-    return None
+    index = len(lines) - 1
+    if _ARRAY_ENDS.get(lines[0]) != index or lines[index]:
+        return None
+    while index > 1:
+        index -= 2
+        if _STRING_SIZES.get(lines[index]) != len(lines[index + 1]):
+            return None
+    return lines
+
+
+@lru_cache(maxsize=256)
+def is_ordinary_command(name: bytes) -> bool:
+    """Return whether a command has exactly one reply, and no effect on how others are read."""
+    return _SPECIAL.match(name) is None
 
 
 def is_one_reply(data: bytes) -> bool:
     """Return whether `data` is one reply: a single value, or an array of strings."""
-    lines = data.split(b"\r\n")
-    count = len(lines)
-    if count == 2:
-        return not lines[1] and (data[0] in _ONE_LINE or lines[0] in _EMPTY)
-    if count == 3:
-        return not lines[2] and lines[0] == b"$%d" % len(lines[1])
-    return _is_array(lines)
+    line, end, rest = data.partition(b"\r\n")
+    if not rest:
+        return bool(end) and (data[0] in _ONE_LINE or line in _EMPTY)
+    return _STRING_SIZES.get(line) == len(rest) - 2 or split_array(data) is not None
 
 
-def _is_array(lines: list[bytes]) -> bool:
-    """Return whether the lines are an array of one or more strings, and nothing else."""
-    last = len(lines) - 1
-    if last < 3 or not last & 1 or lines[last] or lines[0] != b"*%d" % (last >> 1):
-        return False
-    while last > 1:
-        last -= 2
-        if lines[last] != b"$%d" % len(lines[last + 1]):
-            return False
-    return True
-
-
-@lru_cache(maxsize=256)
-def _is_ordinary(name: bytes) -> bool:
-    return _SPECIAL.match(name) is None
+def is_exchange(command: bytes, reply: bytes) -> bool:
+    """Return whether these are one ordinary command and one reply."""
+    lines = split_array(command)
+    return lines is not None and is_ordinary_command(lines[2]) and is_one_reply(reply)

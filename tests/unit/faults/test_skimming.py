@@ -11,8 +11,23 @@ from test_stream import TurnedLink
 
 from straybit_faults.proxy.editor import Editor
 from straybit_faults.proxy.reader import Reader, UnreadableError
+from straybit_faults.proxy.stream import TcpStream
 from straybit_faults.wire import Message
 from straybit_faults.wires import find_wire, pg_shortcuts
+
+
+def skim_exchange(readers, pieces):
+    """Let the wire skim two pieces together, if they are a request and its reply."""
+    up, down = readers[True], readers[False]
+    if [is_up for is_up, _ in pieces] != [True, False] or not (up.can_skim and down.can_skim):
+        return False
+    (_, request), (_, reply) = pieces
+    skim = up.parser.exchange_skimmer()
+    if skim is None or not skim(request, reply):
+        return False
+    up.add_skimmed(len(request))
+    down.add_skimmed(len(reply))
+    return True
 
 
 def read_all(wire, pieces, skims):
@@ -22,12 +37,15 @@ def read_all(wire, pieces, skims):
         True: Reader(find_wire(wire), both.up, 0),
         False: Reader(find_wire(wire), both.down, 0),
     }
-    found = {}
+    found, skimmed_reply = {}, None
     for number, (is_up, data) in enumerate(pieces):
         reader = readers[is_up]
-        skim = reader.skimmer() if number in skims else None
-        if skim is not None and skim(data):
-            reader.add_skimmed(len(data))
+        if number == skimmed_reply:
+            continue
+        if {number, number + 1} <= set(skims) and skim_exchange(readers, pieces[number:][:2]):
+            skimmed_reply = number + 1
+            continue
+        if number in skims and reader.can_skim and reader.skim(data):
             continue
         try:
             found[number] = [
@@ -139,7 +157,8 @@ def play(wire, seed):
 def test_flips_hit_the_same_bytes_with_and_without_skimming(wire, monkeypatch):
     """Flips are added between any two reads, also in the middle of a message."""
     skimming = [play(wire, seed) for seed in range(16)]
-    monkeypatch.setattr(Reader, "skimmer", lambda _: None)
+    monkeypatch.setattr(Reader, "can_skim", False)
+    monkeypatch.setattr(TcpStream, "_can_relay", False)
     assert skimming == [play(wire, seed) for seed in range(16)]
     assert sum(len(receipts) for *_, receipts in skimming) > 10
 
@@ -153,9 +172,9 @@ EXCHANGES = {
 
 @pytest.mark.parametrize("wire", TALKS)
 def test_ordinary_requests_bypass_the_editor(wire, monkeypatch):
-    """Only the first request and the first reply reach it."""
-    pushed, push = [], Editor.push
-    monkeypatch.setattr(Editor, "push", lambda *both: (pushed.append(1), push(*both)))
+    """Only the first two requests and their replies reach it."""
+    seen, follow = [], Editor._follow_sent
+    monkeypatch.setattr(Editor, "_follow_sent", lambda *both: (seen.append(1), follow(*both)))
     request, reply = EXCHANGES[wire]
     with ExitStack() as stack:
         link = TurnedLink(stack, wire)
@@ -164,7 +183,7 @@ def test_ordinary_requests_bypass_the_editor(wire, monkeypatch):
             assert link.read(link.server, len(request)) == request
             link.server.sendall(reply)
             assert link.read(link.client, len(reply)) == reply
-    assert len(pushed) == 2
+    assert len(seen) == 4
 
 
 @pytest.mark.parametrize("wire", [None, "resp"])
@@ -172,6 +191,7 @@ def test_relayed_requests_wait_for_a_receiver_that_blocks(wire):
     """None is lost or overtaken, and a flip that is added meanwhile hits the next request."""
     with ExitStack() as stack:
         link, sent = TurnedLink(stack, wire), b""
+        link.fill(link.server, b"+OK\r\n")
         while not link.connection.up.is_blocked:
             request = b"*2\r\n$3\r\nGET\r\n$999\r\n%999d\r\n" % len(sent)
             link.fill(link.client, request)
@@ -188,7 +208,10 @@ def test_the_end_of_a_stream_follows_a_relayed_request():
     request, _ = EXCHANGES["resp"]
     with ExitStack() as stack:
         link = TurnedLink(stack, "resp")
+        link.fill(link.server, b"+OK\r\n")
         link.fill(link.client, request)
+        link.fill(link.client, request)
+        assert link.connection.up.is_relaying
         link.client.sendall(request)
         link.client.shutdown(socket.SHUT_WR)
-        assert link.read(link.server, 1000) == request * 2
+        assert link.read(link.server, 1000) == request * 3
