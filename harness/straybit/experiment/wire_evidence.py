@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterator, Sequence
+from functools import cache, partial
 from typing import NamedTuple
 
 from straybit.capture.candidates import PlannedFlip
@@ -53,11 +54,12 @@ def wire_evidence(
 def locate(flip: PlannedFlip, capture: Capture) -> LocatedMessage:
     """Find the message that a flip is aimed at, as its sender sent it."""
     wanted = (flip.link, flip.direction, flip.message)
+    is_of_kind = cache(partial(matches, flip.kind))  # thousands of rows have one identity
     candidates = (
         message
         for message in capture.messages
         if (message.link, message.direction, message.kind) == wanted
-        and matches(flip.kind, message.identity)
+        and is_of_kind(message.identity)
     )
     for ordinal, message in with_ordinals(candidates):
         if ordinal == flip.ordinal:
@@ -92,6 +94,8 @@ def _count_errors(capture: Capture) -> Counter[tuple[str, str]]:
     """Count error replies by link and code."""
     counts: Counter[tuple[str, str]] = Counter()
     for message in capture.messages:
+        if message.row:  # the rows of a long result report no errors
+            continue
         code = error_in(message)
         # Clients use set-up messages to ask what a server can do, so errors are expected there.
         if code and not is_setup(message):
