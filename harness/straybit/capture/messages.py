@@ -287,6 +287,7 @@ class _Stream:
         # The kind and identities of the last reply, if it only sets up the connection.
         self._setup_reply: tuple[str, str | None, str] | None = None
         self._row_kinds = ROW_KINDS.get(reader.wire.name, ()) if connection.sample else ()
+        self._first_row_bytes = 0
         self._last_row: _PendingMessage | None = None
         """The last row that was kept, unless another message has ended its result."""
 
@@ -323,7 +324,9 @@ class _Stream:
 
     def _add_message(self, start: int, message: Message) -> None:
         row = self._row_number(message)
-        if rows_to_omit(row):
+        if row == 0:
+            self._first_row_bytes = message.size or 0
+        if rows_to_omit(row, self._first_row_bytes):
             self._omit_rows(1)
             return
         end = None if message.open or message.size is None else start + message.size

@@ -145,13 +145,16 @@ def _common_messages(
         matching_by_run = [dict(with_ordinals(_matching(identities, run))) for run in runs]
         spread = evenly_spread(matching_by_run[-1])
         path_counts = [Counter[str]() for _ in runs]
+        read_count = 0
         for ordinal, latest in matching_by_run[-1].items():
             messages = [matching[ordinal] for matching in matching_by_run if ordinal in matching]
             if len(messages) < len(runs):
                 continue
             # `SET a:*` also matches `SET a:*:b`, which is a kind of its own.
             is_target = kinds[latest.identity] == kind and not is_setup(latest)
-            has_paths = ordinal < MAX_MESSAGES_BY_PATH
+            # Values are counted through all earlier messages, so none of them may be omitted.
+            has_paths = ordinal == read_count < MAX_MESSAGES_BY_PATH
+            read_count += 1
             # A value that differs between runs can only be flipped in the first rows.
             may_move = has_paths and any(message.data != latest.data for message in messages)
             is_target = is_target and (ordinal in spread or may_move)

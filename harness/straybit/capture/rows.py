@@ -8,7 +8,6 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping
 
 from straybit.capture.messages import CapturedMessage
-from straybit_faults.sampling import stride_at
 
 
 def with_ordinals(messages: Iterable[CapturedMessage]) -> Iterator[tuple[int, CapturedMessage]]:
@@ -24,13 +23,21 @@ def evenly_spread(messages: Mapping[int, CapturedMessage]) -> set[int]:
 
     A sample is densest at the start of a result, where it would attract most of the flips.
     """
-    ordinals = set()
-    strides: dict[int, int] = {}
-    for ordinal, message in reversed(list(messages.items())):
-        last_row = message.row + message.omitted_rows
-        stride = strides.setdefault(message.connection, stride_at(last_row))
-        if message.row % stride == 0:
-            ordinals.add(ordinal)
-        if message.row == 0:
-            del strides[message.connection]
+    ordinals: set[int] = set()
+    for result in _results_in(messages):
+        longest_gap = max(message.omitted_rows for message in result.values())
+        stride = 1 << longest_gap.bit_length()
+        ordinals.update(ordinal for ordinal, message in result.items() if message.row % stride == 0)
     return ordinals
+
+
+def _results_in(messages: Mapping[int, CapturedMessage]) -> list[dict[int, CapturedMessage]]:
+    """Group the rows by their results. Any other message is a group of its own."""
+    results: list[dict[int, CapturedMessage]] = []
+    by_connection: dict[int, dict[int, CapturedMessage]] = {}
+    for ordinal, message in messages.items():
+        if message.row == 0 or message.connection not in by_connection:
+            results.append({})
+            by_connection[message.connection] = results[-1]
+        by_connection[message.connection][ordinal] = message
+    return results

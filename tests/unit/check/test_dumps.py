@@ -11,6 +11,7 @@ import servers
 
 from straybit.capture.messages import TrafficReader
 from straybit.capture.proxy_links import ProxyLinks, ProxyProcess
+from straybit.capture.recording import record
 from straybit.capture.rows import with_ordinals
 
 pytestmark = [pytest.mark.fetched, pytest.mark.timeout(600)]
@@ -76,6 +77,30 @@ def test_a_long_result_is_sampled_and_its_rows_keep_their_numbers(server, sql):
     for ordinal, row in with_ordinals(rows):
         assert re.search(rb"(?<!\d)%d[\t\0]" % ordinal, row.data[5:])
     assert messages[-2].kind == "ready_for_query"
+
+
+def test_a_restore_in_large_pieces_gets_a_smaller_sample(server, tmp_path):
+    """psql sends 8 KiB at a time. The pieces that may be flipped are spread over all of them."""
+    (tmp_path / "rows").write_bytes(4 * psql(server, "COPY alder TO STDOUT"))
+    restore = f"CREATE TEMP TABLE copy (LIKE alder);\n\\copy copy FROM {tmp_path}/rows"
+    (tmp_path / "restore.sql").write_text(restore)
+    command = [
+        servers.program("psql", "postgresql"),
+        *LOGIN.split(),
+        "-qf",
+        f"{tmp_path}/restore.sql",
+    ]
+    with closing(ProxyProcess()) as proxy:
+        links = ProxyLinks(proxy.address, brief=True, sample=True)
+        subprocess.run(servers.named(command, links.through(*server)), check=True)
+        capture = links.exchange(0.0)
+    pieces = [message for message in capture.messages if message.kind == "copy_data"]
+    count = sum(1 + piece.omitted_rows for piece in pieces)
+    assert len(pieces) < count / 8
+    targets = record("psql", [(capture, 1.0)] * 3).targets
+    ordinals = [target.ordinal for target in targets if target.sent.kind == "copy_data"]
+    assert len(ordinals) >= 8
+    assert ordinals == list(range(0, count, ordinals[1]))
 
 
 def test_results_in_which_nothing_is_flipped_are_only_counted(server):
