@@ -18,7 +18,7 @@ A toxic counts the messages that begin after it was added,
 and changes a message only if none of it has been sent.
 
 A toxic that interrupts the connection holds no message: see `Interrupter`.
-If a toxic has a `min_size`, all decisions about a message of unknown size wait until it is known.
+If a toxic has a `min_size`, all decisions about a message of unknown size wait: see `Sizer`.
 
 Messages that no toxic needs may not reach `_begin`: a parser can skim them, or pass over a series.
 """
@@ -27,11 +27,9 @@ from __future__ import annotations
 
 from bisect import insort
 from collections.abc import Callable, Iterable
-from dataclasses import dataclass
 
 from straybit_faults.aim import keep_beginning
 from straybit_faults.draw import draw
-from straybit_faults.identity import matches
 from straybit_faults.proxy.alteration import Alteration
 from straybit_faults.proxy.bulk import KEPT, Bulk
 from straybit_faults.proxy.edit import Edit
@@ -40,6 +38,8 @@ from straybit_faults.proxy.interrupter import EditedConnection, Interrupter
 from straybit_faults.proxy.reader import ENDLESS, MAX_HELD, MAX_SKIMMED, Reader, UnreadableError
 from straybit_faults.proxy.recorder import Recorder
 from straybit_faults.proxy.series import Series
+from straybit_faults.proxy.sizer import Sizer
+from straybit_faults.proxy.staller import Staller
 from straybit_faults.toxics import Content, Matcher, Next, Timer, Whole
 from straybit_faults.toxics.content import Change, Decision
 from straybit_faults.toxics.copies import Copy, FieldPiece
@@ -53,16 +53,6 @@ PATIENCE_S = 2.0
 _REQUESTS = ("request", "command")  # the kinds of messages that get exactly one reply
 _TOO_LARGE = f"it cannot be held back: it has more than {MAX_HELD} bytes"
 _TOO_LATE = "it had been sent before enough of its message came to read it"
-
-
-@dataclass(eq=False)
-class _Unsized:
-    """A message that is held back until it has `needed` bytes or ends, and its parts so far."""
-
-    start: int
-    message: Message
-    needed: int
-    parts: list[tuple[int, Part]]
 
 
 class Editor:
@@ -102,8 +92,9 @@ class Editor:
         self.examiner = Examiner(record, self._place, self.drain)
         self.interrupter = Interrupter(self)
         self._marks = self.interrupter.marks
-        self._unsized: dict[Reader, _Unsized] = {}
-        self._stall: Timer | None = None
+        self._sizer = Sizer(self._choose_toxics, self._continue)
+        self._unsized = self._sizer.pending
+        self._staller = Staller(self.stream, self._end_stall)
         self._has_ended = False  # the sender closed its half during a stall
         self.finished = False
         self.seek: Callable[[memoryview], None] | None = None
@@ -206,7 +197,7 @@ class Editor:
         self.kept += data
         self._came = self.stream.now()
         self.drain()
-        if len(self.kept) > MAX_HELD and self.held and self._stall is None:
+        if len(self.kept) > MAX_HELD and self.held and self._staller.timer is None:
             self._let_go(self.held[0], f"more than {MAX_HELD} bytes would be held back")
             self.drain()
 
@@ -259,10 +250,10 @@ class Editor:
     def drain(self) -> None:
         """Pass on all bytes that no longer need to be held back."""
         if self._unsized:
-            self._measure()
+            self._sizer.measure(self.fed)
         if self.examiner.pending:
             self.examiner.collect(self.kept, self.base)
-        while not self.finished and self._stall is None:
+        while not self.finished and self._staller.timer is None:
             known = self._ready(self.fed)
             edit = self.held[0] if self.held else None
             stop = known if edit is None else min(known, edit.start)
@@ -280,7 +271,7 @@ class Editor:
         if (
             self.kept
             and self._timer is None
-            and self._stall is None
+            and self._staller.timer is None
             and not (self.held and self.held[0].copies is not None)
         ):
             come = self.fed
@@ -296,22 +287,13 @@ class Editor:
         if self._timer is not None:
             self._timer.cancel()
             self._timer = None
-        self.stream.held += ENDLESS  # more than any room, so the stream stops reading
-        self._stall = self.stream.at(self.stream.now() + seconds, self._end_stall)
+        self._staller.start(seconds)
 
     def _end_stall(self) -> None:
-        self._cancel_stall()
         self._came = self.stream.now()
         self.drain()
         if self._has_ended:
             self.end()
-        self.stream.resume()
-
-    def _cancel_stall(self) -> None:
-        if self._stall is not None:
-            self._stall.cancel()
-            self._stall = None
-            self.stream.held -= ENDLESS
 
     def silence(self) -> None:
         """Discard what is held back and all later bytes, because the connection will be closed."""
@@ -322,7 +304,7 @@ class Editor:
 
     def conclude(self) -> None:
         """Stop waiting for more bytes; an incomplete message is passed on unchanged."""
-        self._measure(is_final=True)
+        self._sizer.measure(self.fed, is_final=True)
         self.interrupter.end_message(self.fed)
         self.readers.clear()
         self.examiner.examine_all()
@@ -336,10 +318,10 @@ class Editor:
         """Handle the end of the stream."""
         self._report_parts()
         self.conclude()
-        while self.held and not self.finished and self._stall is None:
+        while self.held and not self.finished and self._staller.timer is None:
             self.held[0].give_up("the stream ended first")
             self.drain()
-        if self._stall is not None:
+        if self._staller.timer is not None:
             self._has_ended = True
             return
         self._forget("the stream ended before its byte came")
@@ -349,7 +331,7 @@ class Editor:
     def drop(self) -> None:
         """Handle the end of the connection."""
         self._report_parts()
-        self._cancel_stall()
+        self._staller.cancel()
         for edit in self.held:
             edit.cancel()
         self._forget("the connection ended first")
@@ -390,8 +372,8 @@ class Editor:
     def _ready(self, end: int) -> int:
         """Return the stream offset, at most `end`, up to which bytes are known and examined."""
         known = self._known(end)
-        for unsized in self._unsized.values():
-            known = min(known, unsized.start)
+        if self._unsized:
+            known = min(known, self._sizer.barrier)
         return min(known, self.examiner.barrier) if self.examiner.pending else known
 
     def _take(self, count: int) -> memoryview:
@@ -408,7 +390,7 @@ class Editor:
         )
         is_stalled = self.fed == come
         if is_stalled and self._unsized:
-            self._measure(is_final=True)
+            self._sizer.measure(self.fed, is_final=True)
         elif is_stalled and known < self.fed:
             reader = next(
                 reader for reader in self.readers if reader.at == known and not reader.is_late
@@ -476,7 +458,7 @@ class Editor:
 
     def _lose(self, reader: Reader, reason: str) -> None:
         if reader in self._unsized:
-            self._end_measuring(reader)
+            self._sizer.finish(reader, self.fed)
         self.readers.remove(reader)
         reader.stop(reason)
         self.record.lost(reader.wire.name, reason)
@@ -507,40 +489,10 @@ class Editor:
         if message.awaits:  # its sender waits, so only the declared size can count
             size = max([size, *(field.at + (field.length or 0) for field in message.fields)])
         elif message.open or message.size is None:
-            needed = self._size_needed(reader, message)
-            if size < needed and start >= self.base:
-                self._unsized[reader] = _Unsized(start, message, needed, [])
+            can_be_held = start >= self.base
+            if can_be_held and self._sizer.begin(reader, start, message, self.matchers):
                 return
         self._choose_toxics(reader, start, message, size)
-
-    def _size_needed(self, reader: Reader, message: Message) -> int:
-        """Return the largest `min_size` of the toxics that may count this message."""
-        needed = 0
-        for matcher in self.matchers:
-            toxic: Content = matcher.attributes
-            if (toxic.wire, toxic.message) != (reader.wire.name, message.kind):
-                continue
-            if toxic.identity is None or matches(toxic.identity, message.identity or ""):
-                needed = max(needed, toxic.min_size or 0)
-        return min(needed, MAX_HELD)
-
-    def _size_so_far(self, reader: Reader) -> int:
-        end = self.fed if reader.at == ENDLESS else reader.at
-        return end - self._unsized[reader].start
-
-    def _measure(self, *, is_final: bool = False) -> None:
-        """Decide about the messages of unknown size that are large enough by now, or about all."""
-        for reader, unsized in tuple(self._unsized.items()):
-            has_no_end = getattr(reader.wire, "anywhere", False)
-            if is_final or has_no_end or self._size_so_far(reader) >= unsized.needed:
-                self._end_measuring(reader)
-
-    def _end_measuring(self, reader: Reader) -> None:
-        size = self._size_so_far(reader)
-        unsized = self._unsized.pop(reader)
-        self._choose_toxics(reader, unsized.start, unsized.message, size)
-        for start, part in unsized.parts:
-            self._continue(reader, start, part)
 
     def _choose_toxics(self, reader: Reader, start: int, message: Message, size: int) -> None:
         """Let the toxics decide about a message that has at least `size` bytes."""
@@ -609,9 +561,7 @@ class Editor:
 
     def _continue(self, reader: Reader, start: int, part: Part) -> None:
         if reader in self._unsized:
-            self._unsized[reader].parts.append((start, part))
-            if part.last:
-                self._end_measuring(reader)
+            self._sizer.extend(reader, start, part, self.fed)
             return
         if self._marks:
             self.interrupter.extend(reader, start, part)
