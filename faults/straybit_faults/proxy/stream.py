@@ -227,7 +227,7 @@ class TcpStream:
         self.received += len(data)
         self.first.push(data)
         self.connection.speaker = self
-        if len(data) == BUFFER:
+        if len(data) == BUFFER and not self._enter_splice():
             self._read()
 
     @property
@@ -291,8 +291,7 @@ class TcpStream:
             self.first.push(data)
             self.connection.speaker = self
             if count >= BUFFER or count == len(buffer):
-                is_worth = self._watcher() is not None or self._count_bypassable() >= _LARGE - _HEAD
-                if CAN_SPLICE and self.left is None and is_worth and self._enter_splice():
+                if self._enter_splice():
                     return
             elif not self.hung:
                 if count <= MAX_SKIMMED and self.received > count and self.back.received:
@@ -351,6 +350,10 @@ class TcpStream:
         self.connection.loop.soon.append(self.resume)
 
     def _enter_splice(self) -> bool:
+        """Splice the next bytes if that is possible and worth it; otherwise return False."""
+        is_worth = self._watcher() is not None or self._count_bypassable() >= _LARGE - _HEAD
+        if not (CAN_SPLICE and self.left is None and is_worth):
+            return False
         self.pipe = self.connection.proxy.server.pipes.take()
         if self.pipe is None:
             return False

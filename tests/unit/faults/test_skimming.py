@@ -215,3 +215,36 @@ def test_the_end_of_a_stream_follows_a_relayed_request():
         link.client.sendall(request)
         link.client.shutdown(socket.SHUT_WR)
         assert link.read(link.server, 1000) == request * 3
+
+
+def test_the_rest_of_a_chunked_reply_is_not_taken_for_a_reply():
+    """No exchange is skimmed until the last chunk of the reply before it has passed."""
+    both = find_wire("http1").open()
+    request, _ = EXCHANGES["http1"]
+    both.up.read(request)
+    both.down.read(b"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n")
+    assert both.up.exchange_skimmer() is None
+    both.down.read(b"0\r\n\r\n")
+    assert both.up.exchange_skimmer() is not None
+
+
+@pytest.mark.parametrize(("wire", "kind"), [("resp", "command"), ("http1", "request")])
+def test_the_reply_to_a_duplicate_is_removed_after_relayed_requests(wire, kind):
+    """A relayed request still waits for its reply when the toxic is added."""
+    request, reply = EXCHANGES[wire]
+    replies = [reply[:-3] + b"%d" % number + reply[-2:] for number in range(3)]
+    if wire == "http1":
+        replies = [reply[:-1] + b"%d" % number for number in range(3)]
+    with ExitStack() as stack:
+        link = TurnedLink(stack, wire)
+        for _ in range(3):
+            link.fill(link.client, request)
+            link.fill(link.server, reply)
+        link.fill(link.client, request)
+        assert link.connection.up.is_relaying
+        link.add("duplicate", {"wire": wire, "message": kind})
+        link.fill(link.client, request)
+        assert link.read(link.server, 6 * len(request)) == 6 * request
+        link.fill(link.server, b"".join(replies))
+        link.server.close()
+        assert link.read(link.client, 10_000) == 3 * reply + replies[0] + replies[1]
