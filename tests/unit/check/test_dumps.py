@@ -46,7 +46,8 @@ def check(server, tmp_path):
         log = tmp_path / "runs"
         log.write_text("")
         for name in ("pg_dump", "psql"):
-            script = script.replace(name, f"{servers.program(name, 'postgresql')} {LOGIN}")
+            program = f"{servers.program(name, 'postgresql')} {LOGIN}"
+            script = re.sub(rf"(?<!/){name}", program, script)
         words = ["--to={}:{}".format(*server), f"--out={tmp_path}/out", *options]
         words += ["--", "sh", "-c", f"printf x >> {log}; {script}"]
         done = subprocess.run([*CHECK, *words], capture_output=True, text=True, check=False)
@@ -56,6 +57,11 @@ def check(server, tmp_path):
         return done
 
     return run
+
+
+def direct(server):
+    """A command line of psql that does not use the proxy."""
+    return " ".join(servers.named([servers.program("psql", "postgresql"), LOGIN], server))
 
 
 def ordinal_of(trial):
@@ -164,15 +170,34 @@ def test_a_restore_leaves_the_right_data_behind(check, server):
     write = (
         f"DROP TABLE IF EXISTS one; CREATE TABLE one (note text); INSERT INTO one VALUES ('{row}')"
     )
-    read = " ".join(servers.named([servers.program("psql", "postgresql"), LOGIN], server))
     done = check(
-        f'psql -q -c "{write}" 2>/dev/null', "--flips=1", f"--state={read} -Atc 'TABLE one'"
+        f'psql -q -c "{write}" 2>/dev/null',
+        "--flips=1",
+        f"--state={direct(server)} -Atc 'TABLE one'",
     )
     stored = psql(server, "TABLE one")
     psql(server, "DROP TABLE one")
     assert [trial["outcome"] for trial in done.trials] == ["SILENT"]
     assert done.runs == 4 + 1 + 1
     assert stored == f"{row}\n".encode()
+
+
+def test_lasting_damage_of_a_flip_is_not_blamed_on_the_next_one(check, server, tmp_path):
+    """The command never replaces a row, so the first wrong one stays."""
+    write = (
+        "CREATE TABLE IF NOT EXISTS kept (a text, b text); "
+        "INSERT INTO kept SELECT 'the first of two long values', 'and this is the second one' "
+        "WHERE NOT EXISTS (TABLE kept)"
+    )
+    # The row is removed before each baseline run and the first flip, but no later.
+    remove = (
+        f"[ $(wc -c < {tmp_path}/runs) -gt 5 ] || {direct(server)} -qc 'DROP TABLE IF EXISTS kept'"
+    )
+    state = f"--state={direct(server)} -Atc 'TABLE kept'"
+    done = check(f'({remove}; psql -q -c "{write}") 2>/dev/null', "--flips=2", state)
+    psql(server, "DROP TABLE kept")
+    assert [trial["outcome"] for trial in done.trials] == ["SILENT"]
+    assert "A flip left data behind" in done.stderr
 
 
 def test_the_time_limit_stops_a_baseline_run_and_the_log_shows_progress(check):
