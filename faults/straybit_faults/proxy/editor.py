@@ -37,7 +37,7 @@ from straybit_faults.proxy.examiner import Examiner
 from straybit_faults.proxy.interrupter import EditedConnection, Interrupter
 from straybit_faults.proxy.reader import ENDLESS, MAX_HELD, MAX_SKIMMED, Reader, UnreadableError
 from straybit_faults.proxy.recorder import Recorder
-from straybit_faults.proxy.series import Series
+from straybit_faults.proxy.series import RowSeries
 from straybit_faults.proxy.sizer import Sizer
 from straybit_faults.proxy.staller import Staller
 from straybit_faults.toxics import Content, Matcher, Next, Timer, Whole
@@ -70,7 +70,7 @@ class Editor:
         self.bulk = Bulk()
         self.is_observed = False  # whether the toxic `observe` needs to know the bulk
         self.is_sampled = False  # whether it records only a sample of the rows
-        self._series: Series | None = None  # the latest
+        self._series: RowSeries | None = None  # the latest
         self.out = self.stream.accepted  # number of bytes passed on, as the receiver counts them
         self.kept = bytearray()  # bytes that were received, but not passed on yet
         self.readers: list[Reader] = []
@@ -437,7 +437,7 @@ class Editor:
 
     def _add_row(self, reader: Reader, start: int, row: Message) -> None:
         if self._series is None or not self._series.is_continued_by(reader, row, start):
-            self._series = Series(reader, row, start)
+            self._series = RowSeries(reader, row, start)
         self._series.add_row()
 
     def _pass_rows(self, reader: Reader, data: memoryview, *, is_fed: bool) -> None:

@@ -12,7 +12,7 @@ from collections.abc import Callable
 from straybit_faults.proxy.editor import Editor
 
 
-class Relay:
+class RelayReader:
     """Takes copies of the bytes of both directions, while each editor `only_reads`."""
 
     __slots__ = ("_down", "_request", "_skim", "_skimmed_down", "_skimmed_up", "_up")

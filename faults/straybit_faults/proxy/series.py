@@ -16,7 +16,7 @@ from straybit_faults.toxics import Content, Matcher
 from straybit_faults.wire import Message
 
 
-class Series:
+class RowSeries:
     """The consecutive rows that are like `first`, which begins at stream offset `start`."""
 
     def __init__(self, reader: Reader, first: Message, start: int) -> None:
@@ -63,7 +63,7 @@ class Series:
             omitted = None
         passed = 0
         while passed < spared and len(data):
-            to_omit = 0 if omitted is None else rows_to_omit(self._count)
+            to_omit = 0 if omitted is None else rows_to_omit(self._count, self._first.size or 0)
             wanted = spared - passed
             if omitted is not None:
                 wanted = min(wanted, to_omit or 1)

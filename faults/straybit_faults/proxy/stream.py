@@ -5,7 +5,7 @@ A direction is always in one of three modes:
 *read* reads into a buffer shared by all connections and passes the bytes to the first toxic,
 or sends them at once;
 *splice* moves bytes through a pooled pipe inside the kernel;
-*relay* sends each small read at once, and a wire reads it afterwards; see `Relay`.
+*relay* sends each small read at once, and a wire reads it afterwards; see `RelayReader`.
 Both directions relay together: after a small read without toxics, and until a larger one.
 Splicing starts when a read has filled the buffer and no toxic needs the bytes that follow.
 It ends before the next byte that a toxic needs (a flip by offset needs only one),
@@ -37,7 +37,7 @@ from straybit_faults.proxy.proxy import Proxy
 from straybit_faults.proxy.reader import ENDLESS, MAX_SKIMMED
 from straybit_faults.proxy.receipts import DeliveryWatch
 from straybit_faults.proxy.recorder import Recorder
-from straybit_faults.proxy.relay import Relay
+from straybit_faults.proxy.relay import RelayReader
 from straybit_faults.proxy.reply_filter import ReplyFilter
 from straybit_faults.receipt import Receipt
 from straybit_faults.toxics import Armed, Stage
@@ -132,7 +132,9 @@ class TcpStream:
     left: bytearray | None = None
     pipe: Pipe | None = None
     is_relaying: bool = False
-    relay: Relay | None = None  # shared by both directions while relaying, if they have editors
+    relay: RelayReader | None = (
+        None  # shared by both directions while relaying, if they have editors
+    )
     read_later: Callable[[bytes], None] | None = None  # its method for this direction
     opening: bytes = b""  # the first bytes, by which a protocol can be recognised
     received: int = 0
@@ -245,7 +247,7 @@ class TcpStream:
             return
         up, down = (self, self.back) if self.direction is Direction.UP else (self.back, self)
         if up.editor is not None and down.editor is not None:
-            up.relay = down.relay = relay = Relay(up.editor, down.editor)
+            up.relay = down.relay = relay = RelayReader(up.editor, down.editor)
             up.read_later, down.read_later = relay.take_up, relay.take_down
         elif up.editor is not down.editor:
             return

@@ -149,3 +149,16 @@ def test_sampling_needs_a_brief_record():
     """An observer that records everything cannot sample."""
     with ExitStack() as stack, pytest.raises(ApiError, match="sample needs brief"):
         TurnedLink(stack, "postgres").add("observe", {"sample": True})
+
+
+def test_wide_rows_get_the_smaller_sample():
+    """The pieces in which psql sends a table are recorded as `sampling` says."""
+    piece = packet(b"d", bytes(8192))
+    with ExitStack() as stack:
+        link = TurnedLink(stack, "postgres")
+        link.add("observe", {"brief": True, "sample": True})
+        for _ in range(200):
+            link.client.sendall(piece)
+            assert link.read(link.server, len(piece)) == piece
+        omitted = sum(event.omitted_rows for event in link.shared.traffic.since(0))
+    assert omitted == sum(rows_to_omit(number, len(piece)) > 0 for number in range(200)) > 100
