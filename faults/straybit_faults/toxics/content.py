@@ -230,16 +230,18 @@ class Matcher(Armed[Any]):
         toxic: Content = self.attributes
         if not self.counts(message, connection):
             return None
-        ordinal = self.seen
-        self.add_seen(1)
+        ordinal, fellows = self.matched or 0, self.fellows or (self,)
+        for one in fellows:
+            one.matched = ordinal + 1
         if toxic.field is None and message.sender is not None:
             self.carried.update(
                 {field.name.partition(".")[0] for field in message.fields if "." in field.name}
             )
-        if self._is_spent(ordinal):
+        is_early = ordinal < (toxic.ordinal or 0)  # a toxic with a rate has no ordinal
+        if is_early or self._is_spent(ordinal):
             return None
         decision = self._decide(toxic, message, ordinal, connection)
-        for one in self.fellows or (self,):
+        for one in fellows:
             one.taken += decision is not None
         return decision
 
@@ -250,7 +252,9 @@ class Matcher(Armed[Any]):
         the identity, the owner's entry and the process.
         """
         toxic: Content = self.attributes
-        if message.kind != toxic.message or not _carries(toxic, message):
+        if message.kind != toxic.message:
+            return False
+        if message.sender is not None and not _carries(toxic, message):
             return False
         if toxic.identity is not None and not matches(toxic.identity, message.identity or ""):
             return False
@@ -295,7 +299,7 @@ class Matcher(Armed[Any]):
         identity = message.identity or f"{self.proxy}/{connection}/{ordinal}"
         if toxic.rate is None:
             start = toxic.ordinal or 0
-            if ordinal < start or (ordinal - start) % (toxic.every or 1):
+            if (ordinal - start) % (toxic.every or 1):
                 return None
             return Decision(ordinal, toxic.control, self._draws(toxic, identity))
         if not toxic.fits(message):
@@ -314,7 +318,7 @@ class Matcher(Armed[Any]):
 
 
 def _carries(toxic: Content, message: Message) -> bool:
-    names_owner = message.sender is not None and toxic.field is not None and "." in toxic.field
+    names_owner = toxic.field is not None and "." in toxic.field
     return not names_owner or toxic.target(message) is not None
 
 
