@@ -53,7 +53,7 @@ def is_generated(versions: Sequence[Leaf]) -> bool:
     texts = [version.text for version in versions]
     if any(map(_looks_generated, texts)):
         return True
-    return _is_counter(texts) and not _AMOUNT_NAME.search(leaf.name)
+    return is_counter(texts) and not _AMOUNT_NAME.search(leaf.name)
 
 
 def _looks_generated(text: str) -> bool:
@@ -66,7 +66,7 @@ def _looks_generated(text: str) -> bool:
     return _TOKEN.fullmatch(text) is not None and looks_random(text)
 
 
-def _is_counter(texts: Sequence[str]) -> bool:
+def is_counter(texts: Sequence[str]) -> bool:
     if not all(map(_INTEGER.fullmatch, texts)):
         return False
     steps = [later - earlier for earlier, later in pairwise(map(int, texts))]

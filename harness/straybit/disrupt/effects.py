@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from decimal import Decimal
 from enum import Enum, auto
 
-from straybit.capture.generated import MAX_COUNTER_STEP
+from straybit.capture.generated import MAX_COUNTER_STEP, is_counter
 from straybit.disrupt.changes import Measure, Shape, StateChange, Vocabulary
 from straybit_faults.values.flips import to_decimal
 
@@ -107,7 +107,9 @@ class EffectModel:
             may_be_id = measure.position and adds_lines and _is_small(last_step)
             if not all(steps) or (may_restart_ids and may_be_id):
                 continue
-            if rule := self._rule_for(measure, steps, samples):
+            rule = self._rule_for(measure, steps, samples)
+            # Two tables can have the same ids, until a failed order uses up one of them.
+            if rule and not (adds_lines and _follows_an_id(rule, samples)):
                 self._rules[measure] = rule
         changing = {measure.shape for measures in measured for measure in _nonzero(measures)}
         lines = self._vocabulary.by_shape(samples[-1].change)
@@ -222,6 +224,10 @@ class EffectModel:
 
     def _describe_shape(self, shape: Shape) -> str:
         return f'"{_shorten(self._examples[shape])}" in {shape.service}'
+
+
+def _follows_an_id(rule: _Rule, samples: Sequence[OrderSample]) -> bool:
+    return bool(rule.place) and is_counter([sample.data[rule.place] for sample in samples])
 
 
 def _nonzero(measures: Mapping[Measure, Decimal]) -> dict[Measure, Decimal]:

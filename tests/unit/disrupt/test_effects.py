@@ -138,3 +138,20 @@ def test_a_sum_that_cannot_be_predicted_is_named():
 def test_lines_that_are_taken_for_a_log_are_named():
     change = StateChange({}, {"db": "invoice|19.99\npayment_log|19.99"})
     assert EffectModel([OrderSample(change, {})]).logs == ['"payment_log|19.99" in db']
+
+
+def test_an_id_that_equals_another_one_by_chance_is_not_compared():
+    """A bill's id keeps step with that of its payer, until an order fails between the two."""
+    payers = itertools.count(1)
+
+    def add_bill(books, data):
+        books.rows.append(f"bill|{next(books.serials)}|{data['payer']}|19.99")
+
+    def after_a_failed_order(books, data):
+        next(books.serials)
+        add_bill(books, data)
+
+    def sent():
+        return {"payer": str(next(payers)), "price": "19.99"}
+
+    assert effect_of(add_bill, after_a_failed_order, sent).extent is Extent.ONCE
