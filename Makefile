@@ -192,7 +192,7 @@ $(CACHE)/atheris/.ready: | $(VENV)/.ready
 	@touch $@
 
 ### Measurements
-.PHONY: verdicts agree census july-24 bench bench-sim sim size bench-proxy bench-check bench-s3
+.PHONY: verdicts agree census july-24 bench bench-sim sim size bench-proxy bench-scale bench-check bench-s3
 verdicts: $(VENV)/.ready $(IMAGE_FOR_BACKEND) ## run each scenario with SEEDS seeds, without and with defences, and check all verdicts
 	$(BIN)/python benchmarks/verdicts.py --seeds $(SEEDS) --backend $(BACKEND) --out $(OUT)/verdicts $(if $(TWICE_FOR),--twice-for $(TWICE_FOR))
 
@@ -220,6 +220,9 @@ size: $(VENV)/.ready ## count lines of code, without blank lines, comments and d
 
 bench-proxy: $(VENV)/.ready $(TOXIPROXY) ## compare the proxy's speed with Toxiproxy's; needs the whole machine for minutes
 	STRAYBIT_TOXIPROXY=$(TOXIPROXY) $(BIN)/python benchmarks/proxy.py --json $(OUT)/bench-proxy.json
+
+bench-scale: $(VENV)/.ready ## measure check and follow at the usual size and at ten times that; needs PostgreSQL and the whole machine
+	$(BIN)/python benchmarks/scale.py
 
 bench-check: $(VENV)/.ready $(TOXIPROXY) ## measure the flips per second of pytest --straybit-check, and compare its links with Toxiproxy
 	STRAYBIT_TOXIPROXY=$(TOXIPROXY) $(BIN)/python benchmarks/check.py

@@ -67,6 +67,7 @@ def _looks_generated(text: str) -> bool:
 
 
 def is_counter(texts: Sequence[str]) -> bool:
+    """Return whether a value, as it was in consecutive runs, counts upwards like an id."""
     if not all(map(_INTEGER.fullmatch, texts)):
         return False
     steps = [later - earlier for earlier, later in pairwise(map(int, texts))]
