@@ -221,7 +221,7 @@ size: $(VENV)/.ready ## count lines of code, without blank lines, comments and d
 bench-proxy: $(VENV)/.ready $(TOXIPROXY) ## compare the proxy's speed with Toxiproxy's; needs the whole machine for minutes
 	STRAYBIT_TOXIPROXY=$(TOXIPROXY) $(BIN)/python benchmarks/proxy.py --json $(OUT)/bench-proxy.json
 
-bench-scale: $(VENV)/.ready ## measure check and follow at the usual size and at ten times that; needs PostgreSQL and the whole machine
+bench-scale: $(VENV)/.dev ## measure check and follow at the usual size and at ten times that; needs PostgreSQL and the whole machine
 	$(BIN)/python benchmarks/scale.py
 
 bench-check: $(VENV)/.ready $(TOXIPROXY) ## measure the flips per second of pytest --straybit-check, and compare its links with Toxiproxy

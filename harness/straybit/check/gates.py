@@ -111,7 +111,7 @@ def _compare_with_limit(total: MessageCoverage, limit: float) -> Expectation:
     detail = (
         f"{total.count(Protection.PROTECTED)} of {len(total.values)} are, "
         f"which is {total.percent}%; "
-        f"the limit counts values, not flips, of which {noticed_share:.0%} were noticed"
+        f"the limit counts values, not flips, of which {noticed_share:.0%} were detected"
     )
     if any(value.name == ENCRYPTED for value in total.values):
         detail += "; for the limit, the encrypted data in each direction counts as one value"

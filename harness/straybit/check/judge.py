@@ -81,21 +81,6 @@ class FlipEvidence(msgspec.Struct, frozen=True, kw_only=True):
         return bool(self.check) or (self.failure is not None and self.failure.by_check)
 
 
-RESULT_LEGEND = {
-    "invalid": "no receipt proves that the flip was delivered; never counted",
-    "noticed by a check": "TLS, a checksum or an exception that you listed told damage from data",
-    "hung": "the test took over 10 times as long as usual, and at least 2 s",
-    "noticed by luck": (
-        "there was an error reply, a lost connection, a repeated request or an exception "
-        "that did not occur without a flip"
-    ),
-    "returned wrong data": "the test failed because it received wrong data",
-    "stored wrong data": "the test passed, but left different data behind",
-    "pass": "the test passed, even if it received wrong data",
-}
-"""The legend of reports. The first line that applies decides."""
-
-
 def outcome_of(evidence: FlipEvidence) -> Outcome:
     """Return the outcome of a run with a flip, by the same table as for trials."""
     if evidence.hung and not evidence.by_check:

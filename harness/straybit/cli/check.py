@@ -15,7 +15,6 @@ import click
 from straybit.capture.allowlist import HostAllowlist
 from straybit.capture.proxy_links import ProxyLinks, ProxyProcess
 from straybit.check.baseline import read_baseline
-from straybit.check.command.progress import CheckProgress
 from straybit.check.command.run import CommandCheck
 from straybit.check.command.settings import CommandSettings, find_servers
 from straybit.check.gates import Gates, judge_gates
@@ -35,6 +34,7 @@ from straybit.cli._options import (
     time_option,
 )
 from straybit.cli._systems import or_system
+from straybit.experiment.progress import RunProgress
 from straybit.journal.head import describe_run
 from straybit.quoting.gate import mask_command, quote, quote_command
 from straybit.state.facts import StateError
@@ -79,7 +79,7 @@ def _parse_pattern(text: str) -> re.Pattern[str]:
     "--tests",
     "is_test",
     is_flag=True,
-    help="COMMAND runs tests, so its failure does not count as noticing.",
+    help="COMMAND runs tests, so its failure does not count as detection.",
 )
 @click.option(
     "--flips",
@@ -149,7 +149,7 @@ def command(
     straybit check --to 127.0.0.1:873 -- rsync -a rsync://{host}:{port}/files/ {dir}/
     straybit check --through DATABASE_URL --tests -- npm test
 
-    A flip is noticed if COMMAND fails, or if it or the server reports an error.
+    A flip is detected if COMMAND fails, or if it or the server reports an error.
     If not, its output and the data that it leaves behind should be the same as without the flip.
     {dir} is a folder that is emptied before each run and compared afterwards.
 
@@ -227,7 +227,7 @@ def _run(
 ) -> None:
     """Check the command, and close the journal however the check ends."""
     began = time.monotonic()
-    progress = CheckProgress()
+    progress = RunProgress()
     check: CommandCheck | None = None
 
     def result_so_far() -> CheckResult:

@@ -18,7 +18,6 @@ from straybit.capture.unread import SAMPLED_ROWS
 from straybit.check.command.driver import CommandDriver
 from straybit.check.command.ignore import advise_on_varying_lines
 from straybit.check.command.passed_on import as_a_whole, passed_on
-from straybit.check.command.progress import CheckProgress
 from straybit.check.command.settings import CommandSettings
 from straybit.check.gates import flip_baseline
 from straybit.check.repeat import flips_to_repeat
@@ -26,6 +25,7 @@ from straybit.check.result import CheckResult, Repetition
 from straybit.check.session import CheckSession
 from straybit.check.worst_findings import confirm
 from straybit.experiment.command import PATIENCE_S, CommandRunner
+from straybit.experiment.progress import RunProgress
 from straybit.state.facts import BaselineFacts
 from straybit.targets.command import filled
 from straybit_faults.flip import Flip
@@ -50,7 +50,7 @@ class CommandCheck:
         settings: CommandSettings,
         links: ProxyLinks,
         scratch: Path,
-        progress: CheckProgress,
+        progress: RunProgress,
         *,
         began: float,
     ) -> None:
