@@ -111,6 +111,9 @@ def _after_repeat(first: Effect, repeated: Effect, facts: OrderFacts) -> Ruling:
         )
     if repeated.extent is Extent.TWICE:
         # No protocol can rule out an error after the work was done.
-        return OrderVerdict.UNCLEAR, "the test got an error, and the order is unsafe to repeat"
+        return (
+            OrderVerdict.UNCLEAR,
+            "the test got an error, but the work was done, and a repeat did it again",
+        )
     verdict, reason = _after_success(repeated, facts)
     return verdict, f"when it was repeated, {reason}"

@@ -12,7 +12,7 @@ from straybit.follow.choice import values_of
 from straybit.follow.route import Kind, kind_of
 from straybit.follow.shapes import traits_of
 from straybit.follow.value import carries, value_in_run
-from straybit.targets.compose.conversation import is_fetch, is_hand_over, is_lasting_write, verb_of
+from straybit.targets.compose.conversation import is_hand_over, is_lasting_write, verb_of
 from straybit.targets.compose.traffic import TEST, ends_of
 from straybit_faults.wire import Direction
 
@@ -41,8 +41,6 @@ def messages_with(values: Sequence[str], run: Sequence[CapturedMessage]) -> list
 def _writes_an_amount(message: CapturedMessage) -> bool:
     is_posted = message.direction is Direction.UP and verb_of(message) in ("POST", "PUT", "PATCH")
     if not is_posted and not is_lasting_write(message):
-        return False
-    if is_fetch(message):  # its number is a timeout
         return False
     return any(trait.amount is not None for trait in traits_of([message]))
 

@@ -15,8 +15,9 @@ from typing import NamedTuple
 
 from straybit.capture.messages import CapturedMessage, is_setup
 from straybit.follow.route import Kind, kind_of
-from straybit.targets.compose.conversation import refusal_in, status_of
+from straybit.targets.compose.conversation import is_fetch, is_lookup, refusal_in, status_of
 from straybit_faults.values.flips import to_decimal
+from straybit_faults.wire import Direction
 
 _FLAG = re.compile(rb'"[\w-]{1,40}"\s*:\s*(?:true|false|null)\b')
 _AMOUNT_IN_TEXT = re.compile(r"(?<![\d.])(?<!\d:)\d{1,9}(?:\.\d{1,4}|,\d\d)(?![.,]?\d)")
@@ -50,10 +51,13 @@ def _traits(message: CapturedMessage) -> Iterator[Trait]:
         return
     for flag in _FLAG.findall(message.data):
         yield Trait(kind, flag.decode())
+    has_indices = message.wire == "resp" and (is_lookup(message) or is_fetch(message))
     for leaf in message.leaves:
         if leaf.field.startswith("header."):
             continue
         yield Trait(kind, leaf.path)
+        if has_indices and message.direction is Direction.UP:  # or timeouts, but no amounts
+            continue
         if _AMOUNT_NAME.search(leaf.name) and (amount := to_decimal(leaf.text)) is not None:
             yield Trait(kind, leaf.path, abs(amount))
         elif leaf.type != "time" and not _DURATION_NAME.search(leaf.name):

@@ -26,6 +26,7 @@ from dataclasses import dataclass
 
 import msgspec
 
+from straybit.capture.messages import CapturedMessage
 from straybit.follow.doubts import doubt_about_check, doubt_about_harmless
 from straybit.follow.findings import FlipFindings
 from straybit.follow.hops import LOGGED_BUT_USED, NO_COMPLAINT, FlipVerdict, HopVerdict
@@ -274,10 +275,19 @@ def _way_to(service: str, carriers: Sequence[Carrier]) -> set[Carrier]:
             # Of several writes to one database, those that the service does not read stay wrong.
             is_on_the_way = any(has_same_target(read, carrier.message) for read in onward)
         else:
-            is_on_the_way = carrier is arrivals[0]
+            # The test reads back what it has sent, so the value passes a service twice.
+            is_read_back = service == TEST and _is_read_for(carrier, onward)
+            is_on_the_way = carrier is arrivals[0] or is_read_back
         if is_on_the_way:
             way.add(carrier)
     return way
+
+
+def _is_read_for(carrier: Carrier, onward: Sequence[CapturedMessage]) -> bool:
+    """Return whether a message is a reply that came before a service's own answer."""
+    answers = (message for message in onward if message.direction is Direction.DOWN)
+    is_reply = carrier.message.direction is Direction.DOWN
+    return is_reply and any(answer.at > carrier.message.at for answer in answers)
 
 
 def _ends_in_errors(flip: FlipFindings, service: str) -> bool:

@@ -40,9 +40,10 @@ def test_four_times_the_requests_cost_at_most_five_times_as_much(price_of):
 
 
 def test_a_worker_that_waits_for_jobs_is_not_waited_for():
-    """The timeout in a request for the next job is no amount, so it is no late work."""
+    """A timeout or an index in a request for the next job is no amount, so it is no late work."""
     network = Network(play=None)
     network.write("worker:queue", b"BRPOP", b"orders", b"1")
+    network.write("worker:queue", b"LINDEX", b"orders", b"0")
     network.write("worker:queue", b"INCRBY", b"revenue", b"1999")
 
     work = messages_with(["19.98"], network.exchange().messages)

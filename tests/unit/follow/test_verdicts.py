@@ -379,6 +379,25 @@ def test_an_application_inside_the_command_may_notice(failure, verdict):
     assert verdicts(play) == [f"store test {verdict}"]
 
 
+@pytest.mark.parametrize(("verifies", "verdict"), [(True, "noticed"), (False, "test")])
+def test_a_client_that_verifies_what_it_reads_back_protects_every_hop(verifies, verdict):
+    """This is what the advice asks for. The value passes `web` twice."""
+
+    def play(network):
+        order = network.request("test:web", sealed(PRICE))
+        stored = network.write("web:db", b"RPUSH", b"order", order)
+        network.reply("test:web")
+        network.send("test:web", b"GET /next HTTP/1.1\r\n\r\n")
+        order = network.read("web:db", b"LINDEX", b"order", stored)
+        price, is_intact = opened(network.reply("test:web", order))
+        if verifies and not is_intact:
+            return Failure(what="WrongChecksum: checksum mismatch", notices=True)
+        return None if price == PRICE else Failure(what="AssertionError")
+
+    hops = ["test web", "web db", "db web", "web test"]
+    assert verdicts(play, Services()) == [f"{hop} {verdict}" for hop in hops]
+
+
 def test_a_checksum_that_the_command_ignores_does_not_excuse_the_test():
     def play(network):
         price, _ = opened(network.get("test:store", sealed(PRICE)))

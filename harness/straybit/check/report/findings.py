@@ -99,8 +99,14 @@ def sentence(finding: Repetition) -> str:
 
 def remedies(findings: Sequence[Repetition]) -> tuple[str, ...]:
     """Return advice on the checks that would have caught these findings."""
-    flips = (finding.planned for finding in findings)
-    return tuple(dict.fromkeys(about_wire(flip.wire).remedy_for(flip.message) for flip in flips))
+    return tuple(dict.fromkeys(map(_remedy, findings)))
+
+
+def _remedy(finding: Repetition) -> str:
+    if finding.evidence.is_unread:
+        return "read the value back in a test, so that its checksum is verified"
+    flip = finding.planned
+    return about_wire(flip.wire).remedy_for(flip.message)
 
 
 def _describe_change(finding: Repetition) -> str:

@@ -26,7 +26,7 @@ DATABASE_WIRES = frozenset({"postgres", "mysql", "mongodb", "resp", "memcached"}
 
 _READS = re.compile(
     r"select|show|explain|head|options|find|aggregate|count|distinct|exists|keys|sismember"
-    r"|[hm]?gets?|h?scan|hmget|hgetall|hexists|z(?:rev)?range\w*|zscore",
+    r"|[hm]?gets?|h?scan|hmget|hgetall|hexists|z(?:rev)?range\w*|zscore|lindex|lrange",
     re.IGNORECASE,
 )
 _REMOVALS = re.compile(r"[lsz]rem|[hx]?del|unlink|xack", re.IGNORECASE)
