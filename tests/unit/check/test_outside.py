@@ -10,7 +10,7 @@ from check_samples import repetition
 
 from straybit.check.judge import FlipEvidence, FlipResult, result_of
 from straybit.check.refusals import is_ciphertext
-from straybit.check.report.findings import worst
+from straybit.check.report.findings import remedies, worst
 from straybit.check.tracing.explain import explain_from_outside
 from straybit.check.values import is_settled, judge_values
 from straybit.experiment.command_output import BaselineOutput, Output, compare
@@ -132,3 +132,12 @@ def test_binary_data_with_a_random_id_is_no_ciphertext():
     assert is_ciphertext(random_bytes(40), random_bytes(40))
     assert not is_ciphertext(random_bytes(16) + bytes(24), random_bytes(16) + bytes(24))
     assert not is_ciphertext(random_bytes(8), random_bytes(8))
+
+
+def test_a_value_that_has_a_checksum_is_not_advised_to_get_one():
+    """It was stored incorrectly, but nothing read it, so nothing could verify it."""
+    finding = repetition(FlipResult.STORED, state_differs=True, is_unread=True)
+
+    assert remedies([finding]) == (
+        "read the value back in a test, so that its checksum is verified",
+    )
