@@ -186,11 +186,13 @@ def _start_in_parallel(
 
     other_children = set(active_children())
     worker_count = min(len(RUNS), os.cpu_count() or 1)
+    # The undefended July takes longest. If it began last, the other workers would wait for it.
+    longest_first = sorted(RUNS, key=lambda run: run.folder != "july-2008-none")
     with ProcessPoolExecutor(worker_count, get_context("spawn"), _ignore_ctrl_c) as pool:
         try:
             yield {
                 run: pool.submit(_perform_in_worker, run, settings, folder, command_line())
-                for run in RUNS
+                for run in longest_first
             }
         except BaseException:
             # The pool cannot cancel a run that has begun.
