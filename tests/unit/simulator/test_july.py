@@ -23,6 +23,8 @@ SETTLED_S = 3.0
 
 One that takes 3.5 s still fails most of the window.
 """
+LONG_S = 10.0
+"""Without rumours, a collapse takes 6 s."""
 WINDOW_S = 2.0
 """18 requests in eu, 30 in us."""
 ALIVE = 0.4
@@ -39,7 +41,7 @@ REMOVED = {
 
 
 @contextmanager
-def flipped(folder, topology=Topology(), **how):  # noqa: B008 - frozen
+def flipped(folder, topology=Topology(), *, settled_s=SETTLED_S, **how):  # noqa: B008 - frozen
     """Play July's flips under load, and yield the July, its load,
     and the values that are wrong afterwards.
     """
@@ -56,7 +58,7 @@ def flipped(folder, topology=Topology(), **how):  # noqa: B008 - frozen
             trial.begin()
             assert one.deliver_flips(trial)
             trial.revert()
-            run.wait_until(lambda: False, SETTLED_S + WINDOW_S, every_s=1.0)
+            run.wait_until(lambda: False, settled_s + WINDOW_S, every_s=1.0)
         yield one, load, trial.look()
 
 
@@ -89,8 +91,15 @@ def test_without_any_one_mechanism_nothing_collapses(july, removed):
     "rules", [Rules(tell_count=0), Rules(verify_retries=0)], ids=["rumours", "retries"]
 )
 def test_rumours_or_retries_alone_do_not_save_it(july, rules):
-    """Removing only one of the two still ends in collapse."""
-    assert max(shares(july(rules=rules)[1])) < 0.5
+    """Removing only one of the two still ends in collapse, although that takes longer."""
+    assert max(shares(july(rules=rules, settled_s=LONG_S)[1])) < DOWN
+
+
+@pytest.mark.proof
+@pytest.mark.parametrize("removed", REMOVED)
+def test_without_any_one_mechanism_nothing_collapses_later(july, removed):
+    """The collapse is not merely delayed."""
+    assert min(shares(july(rules=REMOVED[removed], settled_s=LONG_S)[1])) >= ALIVE
 
 
 @pytest.fixture(scope="module")
