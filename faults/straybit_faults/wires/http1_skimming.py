@@ -11,7 +11,8 @@ import re
 _REST_OF_HEADER = rb"[-0-9A-Za-z_]*+:[ -~]*+\r\n"
 _OTHER_HEADERS = (
     # The first letter rules out most names, which is faster than comparing them.
-    rb"(?:[ABDF-SU-Zabdf-su-z]%b|[CETcet](?!(?i:ontent-length|ransfer-encoding|xpect))%b)*+"
+    # The group is not possessive, because Python before 3.11.5 gets that wrong (gh-106052).
+    rb"(?:[ABDF-SU-Zabdf-su-z]%b|[CETcet](?!(?i:ontent-length|ransfer-encoding|xpect))%b)*"
     % (_REST_OF_HEADER, _REST_OF_HEADER)
 )
 _FRAMING = rb"(?i:content-length: ([0-9]{1,9})|transfer-encoding: (chunked))\r\n"
