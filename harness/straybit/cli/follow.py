@@ -32,7 +32,7 @@ from straybit.follow.hops import Route
 from straybit.follow.options import FollowOptions
 from straybit.follow.recorder import BaselineRecorder
 from straybit.follow.subjects import through_containers, through_servers
-from straybit.follow.text import describe_unread, format_route
+from straybit.follow.text import format_route
 from straybit.follow.tracer import ValueTracer
 from straybit.journal.file import JOURNAL, Journal
 from straybit.journal.records import Verdict
@@ -41,6 +41,7 @@ from straybit.quoting import gate
 from straybit.report.write import as_json
 from straybit.targets.compose.choice import ApplicationChoice
 from straybit.targets.compose.hints import Hints
+from straybit.targets.compose.unread import describe_unread
 from straybit_faults.client import ProxyError
 
 DEFAULT_FOLDER = Path("straybit-out/follow")

@@ -17,9 +17,10 @@ from straybit.disrupt.effects import EffectModel, OrderSample
 from straybit.disrupt.errors import DisruptError
 from straybit.disrupt.model import MoveResult
 from straybit.disrupt.orders import Answers, answers_in, data_of, until_done, writes_of_test
-from straybit.disrupt.unread import describe_unread, unread_traffic
+from straybit.disrupt.unread import unread_traffic
 from straybit.quoting import gate
 from straybit.targets.compose.errors import FailingTestError
+from straybit.targets.compose.unread import describe_unread
 
 IDLE_S = 1.5
 """How long the application is watched for background traffic before the test runs."""

@@ -11,8 +11,8 @@ from typing import NamedTuple
 
 from straybit.disrupt.faults import CallFault
 from straybit.disrupt.results import DisruptedCall, Disruption, DisruptReport, OrderVerdict
-from straybit.disrupt.unread import describe_unread
 from straybit.targets.compose.traffic import TEST
+from straybit.targets.compose.unread import describe_unread
 
 MAX_MESSAGE_LENGTH = 40
 MAX_UNCLEAR_SHOWN = 10

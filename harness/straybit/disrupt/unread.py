@@ -10,7 +10,6 @@ from collections.abc import Iterable
 from straybit.capture.messages import Capture, CapturedMessage
 from straybit.capture.unread import UNKNOWN_WIRE, Unread, unread_in
 from straybit.disrupt.model import MoveResult
-from straybit.targets.compose.traffic import link_ends
 from straybit_faults.values import about_wire
 
 
@@ -28,13 +27,3 @@ def unread_traffic(moves: Iterable[MoveResult]) -> tuple[Unread, ...]:
 
 def _is_opaque(message: CapturedMessage) -> bool:
     return message.wire == UNKNOWN_WIRE or message.kind in about_wire(message.wire).opaque
-
-
-def describe_unread(unread: Iterable[Unread]) -> list[str]:
-    """Return a sentence for each kind of traffic that was not read."""
-    sentences = []
-    for traffic in unread:
-        caller, callee = link_ends(traffic.link)
-        advice = f"; {traffic.advice}" if traffic.advice else ""
-        sentences.append(f"Not read between {caller} and {callee}: {traffic.reason}{advice}.")
-    return list(dict.fromkeys(sentences))

@@ -10,7 +10,7 @@ import msgspec
 
 from straybit.follow.hops import HopVerdict, Route
 from straybit.follow.page import route_html, route_markdown, route_svg
-from straybit.follow.text import describe_hop, describe_unread
+from straybit.follow.text import describe_hop
 from straybit.inputs.files import read_json_bytes
 from straybit.journal.file import JOURNAL, JournalRefused, intact_records
 from straybit.journal.records import Detail
@@ -18,6 +18,7 @@ from straybit.journal.result import RunResult
 from straybit.quoting import gate
 from straybit.report.ci import junit_xml
 from straybit.report.write import as_json, load_result, replace_files
+from straybit.targets.compose.unread import describe_unread
 
 DETAIL_OF = "follow"
 """Marks the `Detail` records of this command. The last one with a `route` is the current one."""

@@ -26,10 +26,10 @@ from straybit.follow.places import (
     place_of_change,
 )
 from straybit.follow.route import kind_of
-from straybit.follow.text import describe_unread
 from straybit.quoting import gate
 from straybit.targets.compose.links import ComposeLink
 from straybit.targets.compose.traffic import TEST, link_name
+from straybit.targets.compose.unread import describe_unread
 from straybit_faults.wire import Direction
 
 MAX_HOPS = 40

@@ -6,11 +6,11 @@ This module does no I/O.
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterator
 
-from straybit.capture.unread import Unread
 from straybit.follow.hops import LOGGED_BUT_USED, NO_COMPLAINT, OPEN, Hop, HopVerdict, Route
-from straybit.targets.compose.traffic import TEST, link_ends
+from straybit.targets.compose.traffic import TEST
+from straybit.targets.compose.unread import describe_unread
 
 MAX_LABEL_LENGTH = 40
 
@@ -84,16 +84,6 @@ def _every_hop(count: int) -> str:
 
 def _visible_hops(count: int) -> str:
     return "the hop that can be seen" if count == 1 else f"the {count} hops that can be seen"
-
-
-def describe_unread(unread: Iterable[Unread]) -> list[str]:
-    """Return a sentence for each kind of traffic that was not read."""
-    sentences = []
-    for traffic in unread:
-        caller, callee = link_ends(traffic.link)
-        advice = f"; {traffic.advice}" if traffic.advice else ""
-        sentences.append(f"Not read between {caller} and {callee}: {traffic.reason}{advice}.")
-    return list(dict.fromkeys(sentences))
 
 
 def describe_limits(route: Route) -> list[str]:
