@@ -97,7 +97,7 @@ def test_unmodified_clients_can_use_it(by_hand, until):
 
 @pytest.mark.fetched
 @pytest.mark.skipif(
-    CLIENTS is None, reason="say make s3-clients, and with STRAYBIT_S3_CLIENTS where they are"
+    CLIENTS is None, reason="run `make s3-programs`, and set STRAYBIT_S3_CLIENTS to their folder"
 )
 def test_aws_s3_can_use_it(by_hand, tmp_path):
     """The `aws s3` command from the file's header can upload a folder and download it again."""
