@@ -23,7 +23,8 @@ from straybit.capture.candidates import PlannedFlip, data_in
 from straybit.capture.checksums import Checksums
 from straybit.capture.messages import Capture
 from straybit.check.observation import SubjectRun
-from straybit.state.facts import BaselineFacts, Difference, StoredFacts
+from straybit.state.difference import Difference
+from straybit.state.facts import BaselineFacts, StoredFacts
 from straybit.state.large import LargeContent
 from straybit_faults.receipt import Receipt
 from straybit_faults.wire import Direction

@@ -11,7 +11,8 @@ from straybit.capture.messages import Capture, CapturedMessage
 from straybit.check.judge import FlipEvidence
 from straybit.check.tracing.digests import Digests, WatchedDamage
 from straybit.experiment.wire_evidence import ERROR_REPLY_WORDS
-from straybit.state.facts import Difference, StoredFacts
+from straybit.state.difference import Difference
+from straybit.state.facts import StoredFacts
 from straybit_faults.receipt import Receipt
 
 

@@ -19,7 +19,8 @@ from straybit.experiment.command_output import BaselineOutput, Output, compare
 from straybit.experiment.process_guard import guarded_process
 from straybit.experiment.runner import BASELINE_RUNS, Failure
 from straybit.quoting import gate
-from straybit.state.facts import BaselineFacts, Difference, FactValue, StoredFacts
+from straybit.state.difference import Difference
+from straybit.state.facts import BaselineFacts, FactValue, StoredFacts
 from straybit.state.large import LARGE_BYTES, LargeContent
 from straybit.state.sources import source_of
 

@@ -24,7 +24,8 @@ from straybit.quoting.complaints import (
 )
 from straybit.quoting.tracebacks import exception_in
 from straybit.state import facts
-from straybit.state.facts import BaselineFacts, Difference
+from straybit.state.difference import Difference, near
+from straybit.state.facts import BaselineFacts
 from straybit.state.large import LargeContent
 
 OUTPUT_FACT = "output"
@@ -145,7 +146,7 @@ def compare(
         )
     if difference is None:
         return None
-    actual, expected = facts.near(*_first_changed_line(difference))
+    actual, expected = near(*_first_changed_line(difference))
     return Failure(what=f"printed {actual} instead of {expected}", silent=True)
 
 

@@ -7,7 +7,7 @@ from straybit.check.command.proof import shows_flip
 from straybit.check.judge import FlipEvidence
 from straybit.check.observation import SubjectRun
 from straybit.experiment.runner import Failure
-from straybit.state.facts import Difference
+from straybit.state.difference import Difference
 from straybit_faults.receipt import Receipt
 from straybit_faults.wire import Direction
 

@@ -14,7 +14,7 @@ from straybit.outcome import Outcome
 from straybit.quoting import gate
 from straybit.report.values import readable
 from straybit.report.write import write_reports
-from straybit.state.facts import Difference, near
+from straybit.state.difference import Difference, near
 from straybit_faults.receipt import Receipt
 from straybit_faults.wire import Direction
 

@@ -11,7 +11,8 @@ from collections.abc import Iterator
 from difflib import SequenceMatcher
 from itertools import zip_longest
 
-from straybit.state.facts import BaselineFacts, Template
+from straybit.state.facts import BaselineFacts
+from straybit.state.templates import Template
 
 MAX_PATTERNS = 4
 

@@ -12,7 +12,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from straybit.check.observation import SubjectRun
-from straybit.state.facts import Difference
+from straybit.state.difference import Difference
 from straybit.state.large import prefix_length
 
 MIN_NEIGHBOURS = 12
