@@ -15,7 +15,8 @@ _TOKEN = re.compile(
 )
 _OBJECT = re.compile(rb'\{\s*+"')
 _LIST = re.compile(rb'\s*+\[\s*+["\[{\d-]')
-_FORM = re.compile(rb"[\w.%+\[\]-]++=[^&=\s]*+(?:&[\w.%+\[\]-]++=[^&=\s]*+)*+")
+# The group is not possessive, because Python before 3.11.5 gets that wrong (gh-106052).
+_FORM = re.compile(rb"[\w.%+\[\]-]++=[^&=\s]*+(?:&[\w.%+\[\]-]++=[^&=\s]*+)*")
 _PAIR = re.compile(rb"([^&=]+)=([^&]*)")
 _ELEMENT = re.compile(rb"<([\w:.-]++)(?:\s[^<>]*+)?>([^<>]++)</\1>")
 _ANYTHING = re.compile(rb"[^\s\x21-\x2f:;=]")

@@ -114,6 +114,12 @@ def test_bodies_and_queries_of_http_are_data():
     assert values("http1", post) == [("shop", "berlin"), ("price", "19.99")]
 
 
+def test_a_text_with_an_ampersand_is_no_form():
+    """The result is the same on every version of Python."""
+    post = b">POST /notes HTTP/1.1\r\nContent-Length: 11\r\n\r\nx=salt&oil."
+    assert values("http1", post) == [("body", "x=salt&oil.")]
+
+
 @pytest.mark.parametrize(
     ("sql", "found"),
     [
