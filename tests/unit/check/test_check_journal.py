@@ -1,5 +1,7 @@
 """The journal of a check, and the files that are made from it."""
 
+import html
+
 import msgspec
 import pytest
 from check_samples import LINK, repetition, reply, shot
@@ -108,6 +110,23 @@ def test_a_wrong_value_that_passed_is_counted_as_wrong(tmp_path):
     counts = dict(zip(header, total, strict=True))
     assert (counts["wrong"], counts["missed"]) == ("1", "0")
     assert check.run.tables[0].rows[-1] == ("total", 1, 0, 0, 0, 0, 0, 1)
+
+
+def test_the_terminal_says_how_to_repeat_the_worst_finding(tmp_path):
+    """The command is on one line, however long it is."""
+    check = write_files(result_with(repetition()), tmp_path, STARTED)
+    assert f"Repeat the first: {check.run.trials[0].replay}" in result_lines(check)
+
+
+def test_the_page_has_a_finding_for_each_value_that_lets_damage_through(tmp_path):
+    """Also for those that are not among the three worst, each with its command."""
+    flips = [repetition(of=shot(value=f"price{number}", bit=number)) for number in range(5)]
+    check = write_files(result_with(*flips), tmp_path, STARTED)
+    confirmed, others = (tmp_path / "report.html").read_text().split("Other values that let")
+    commands = [trial.replay for trial in check.run.trials]
+    assert len(set(commands)) == 5
+    assert [command in html.unescape(confirmed) for command in commands] == [True] * 3 + [False] * 2
+    assert [command in html.unescape(others) for command in commands] == [False] * 3 + [True] * 2
 
 
 def test_a_wrong_value_that_passed_is_never_called_harmless(tmp_path):

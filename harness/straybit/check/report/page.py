@@ -14,7 +14,7 @@ from straybit.check.judge import FlipResult
 from straybit.check.report.coverage import COLUMN_NAMES, headline, row_name
 from straybit.check.report.entries import FlipEntry, MessageEntry
 from straybit.check.report.excerpts import split_at_line_ends
-from straybit.check.report.findings import is_finding, remedies, sentence
+from straybit.check.report.findings import is_finding, remedies, sentence, worst
 from straybit.check.report.legend import RESULT_LEGEND, result_words
 from straybit.check.report.notes import describe_unread
 from straybit.check.report.reader import RecordedCheck
@@ -44,7 +44,7 @@ class _ShownMessage(msgspec.Struct, frozen=True):
 def check_html(check: RecordedCheck) -> str:
     """Return the page. The same journal gives the same bytes."""
     coverage = check.coverage
-    worst = check.worst
+    confirmed = _confirmed_findings(check)
     return template("check.html.j2", "straybit.check.report").render(
         run=check.run,
         coverage=coverage,
@@ -52,9 +52,10 @@ def check_html(check: RecordedCheck) -> str:
         row_name=row_name,
         columns=COLUMN_NAMES,
         rows=(*coverage.rows, coverage.total),
-        worst=worst,
-        remedies=remedies(worst),
-        findings=_confirmed_findings(check.repetitions, worst)[:MAX_FINDINGS],
+        worst=check.worst,
+        remedies=remedies(check.worst),
+        findings=confirmed[:MAX_FINDINGS],
+        seen_once=_of_other_values(check, confirmed),
         messages=list(_example_messages(check)),
         notes=check.notes,
         unread=[describe_unread(unread) for unread in check.unread],
@@ -64,16 +65,21 @@ def check_html(check: RecordedCheck) -> str:
     )
 
 
-def _confirmed_findings(
-    repetitions: Sequence[Repetition], worst: Sequence[Repetition]
-) -> list[Repetition]:
-    """Return the confirmed findings. If its test passed, a finding must also be in `worst`."""
-    findings = filter(is_finding, repetitions)
+def _confirmed_findings(check: RecordedCheck) -> list[Repetition]:
+    """Return the confirmed findings. Of those whose test passed, only the worst were repeated."""
+    repeated = check.worst
     return [
         finding
-        for finding in findings
-        if finding.ending is not FlipResult.PASSED or finding in worst
+        for finding in filter(is_finding, check.repetitions)
+        if finding.ending is not FlipResult.PASSED or finding in repeated
     ]
+
+
+def _of_other_values(check: RecordedCheck, shown: Sequence[Repetition]) -> Sequence[Repetition]:
+    """Return one finding for each value that has none in `shown`."""
+    shown_values = {finding.planned.value_key for finding in shown}
+    others = (flip for flip in check.repetitions if flip.planned.value_key not in shown_values)
+    return worst(others, MAX_FINDINGS)
 
 
 def _example_messages(check: RecordedCheck) -> Iterator[_ShownMessage]:

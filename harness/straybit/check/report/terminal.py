@@ -43,6 +43,8 @@ def result_lines(check: RecordedCheck) -> Iterator[str]:
     findings = check.worst
     for number, finding in enumerate(findings, 1):
         yield from _wrap(f"{number}. {sentence(finding)}", indent="   ")
+    if findings:  # in one line, so that it can be copied
+        yield quote(f"Repeat the first: {check.repeat_command(findings[0])}")
     for remedy in remedies(findings):
         yield from _wrap(f"What helps: {remedy}.")
     for note in check.notes:
