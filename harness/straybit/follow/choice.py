@@ -46,6 +46,8 @@ _NOT_DATA = re.compile(
     r"|set_config)$",
     re.I,
 )
+_CHECKSUM_NAME = re.compile(r"crc|checksum|chksum|digest|signature|hmac|md5|sha-?\d|etag", re.I)
+_CHECKSUM_TEXT = re.compile(r"(?=.*\d)[\w+/=:-]+")
 _STATUS = re.compile(r"ok|success|true|false|done|error|null|none", re.I)
 _AMOUNT = re.compile(r"price|amount|total|cents|balance|cost|fee|salary", re.I)
 _ID_OR_TIME = re.compile(r"(?:^|[._])(?i:id|uuid|ref|nonce|time|timestamp|ts|at)$|[a-z](?:Id|At)$")
@@ -241,4 +243,6 @@ def _is_data(candidate: _Candidate, logins: Conversations) -> bool:
         return False
     if _LOGIN_NAME.search(leaf.name) and any("pass" in one.name.lower() for one in message.leaves):
         return False
-    return not _NOT_DATA.search(leaf.name) and not _STATUS.fullmatch(leaf.text)
+    is_checksum = _CHECKSUM_NAME.search(leaf.name) and _CHECKSUM_TEXT.fullmatch(leaf.text)
+    is_status = _NOT_DATA.search(leaf.name) or _STATUS.fullmatch(leaf.text)
+    return not is_checksum and not is_status

@@ -61,6 +61,13 @@ def test_an_upload_can_be_chosen_by_the_name_that_is_offered():
     assert [hop.verdict for hop in tracer.follow(upload)] == ["unnoticed", "unnoticed"]
 
 
+def test_a_checksum_is_not_offered_as_a_value():
+    """A text with a similar name is."""
+    order = b'{"price": 19.99, "crc": 3632233996, "signature": "Kind regards"}'
+    tracer = recorded(lambda network: network.post("web:store", network.post("test:web", order)))
+    assert tracer.values() == ["19.99", "Kind regards"]
+
+
 def test_a_gap_only_voids_what_rests_on_unseen_traffic():
     """The wrong value may have left through the gap, so no hop is harmless. Holes still count."""
 
