@@ -8,6 +8,7 @@
 from __future__ import annotations
 
 import math
+import time
 from collections.abc import Callable, Iterator, Sequence
 
 from straybit.disrupt.baseline import IDLE_S, QUIET_S, OrderRecorder, UsualOrder, no_messages
@@ -28,6 +29,9 @@ from straybit.experiment.loop import ExperimentLimits, run_experiment
 from straybit.experiment.model import Probe
 from straybit.experiment.progress import RunProgress
 from straybit.targets.compose.traffic import TEST
+
+MIN_DONE_FOR_ESTIMATE = 5
+"""Number of disruptions after which the remaining time is shown. One finding can take a minute."""
 
 
 def record_order(
@@ -74,8 +78,9 @@ def explore(
     driver.runner.limit_s = SLOWDOWN_FACTOR * usual.max_took_s + LATE_S + options.patience_s
 
     def probes(_: Sequence[FaultResult]) -> Iterator[Probe[Turn]]:
-        for number, planned in enumerate(chosen, start=1):
-            progress.show(f"Trying {number} of {len(chosen)}")
+        began = time.monotonic()
+        for done, planned in enumerate(chosen):
+            progress.show(describe_progress(done, len(chosen), time.monotonic() - began, time_s))
             yield Probe(TEST, Turn(planned))
 
     def accept(result: FaultResult) -> None:
@@ -103,6 +108,17 @@ def _announce(count: int, usual: UsualOrder, budget_s: float, time_s: float | No
         return f"About {fitting} of the {count} disruptions fit into the time limit."
     noun = "disruption" if count == 1 else "disruptions"
     return f"Trying {count} {noun}. That takes {math.ceil(count * each_s / 60)} min or more."
+
+
+def describe_progress(done: int, count: int, elapsed_s: float, time_s: float | None) -> str:
+    """Return which disruption is next, and how long the rest takes at the pace so far."""
+    text = f"Trying {done + 1} of {count}"
+    if done < MIN_DONE_FOR_ESTIMATE:
+        return text
+    left_s = (count - done) * elapsed_s / done
+    if time_s is not None:
+        left_s = min(left_s, time_s - elapsed_s)
+    return f"{text}, about {max(1, round(left_s / 60))} min left"
 
 
 def _choose(plan: Sequence[PlannedFault], options: DisruptOptions) -> list[PlannedFault]:

@@ -11,6 +11,7 @@ import pytest
 from click.testing import CliRunner
 
 from straybit.cli.disrupt import command
+from straybit.disrupt.explorer import describe_progress
 from straybit.disrupt.files import ALL_FILES, rewrite
 
 from ..faults.conftest import LocalProxy
@@ -275,3 +276,17 @@ def test_a_slow_state_shows_progress_and_is_stopped_by_the_time_limit(disrupt, m
     assert done.exit_code == 2
     assert "Running the test without a fault (" in done.stderr
     assert "The time was over before the first fault" in done.stderr.splitlines()[-1]
+
+
+@pytest.mark.parametrize(
+    ("done", "time_s", "text"),
+    [
+        (1, None, "Trying 2 of 40"),
+        (10, None, "Trying 11 of 40, about 6 min left"),
+        (10, 240, "Trying 11 of 40, about 2 min left"),
+        (39, None, "Trying 40 of 40, about 1 min left"),
+    ],
+)
+def test_the_remaining_time_follows_the_pace_so_far(done, time_s, text):
+    """It is never more than the time limit leaves."""
+    assert describe_progress(done, 40, 120, time_s) == text
