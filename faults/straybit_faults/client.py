@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import time
 import weakref
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from json import dumps
 from typing import Any, Literal, NamedTuple, TypeVar
@@ -19,6 +19,7 @@ import msgspec
 import urllib3
 
 from straybit_faults.proxy.address import format_address
+from straybit_faults.proxy.events import Event
 from straybit_faults.receipt import Receipt
 from straybit_faults.traffic import ObservedTraffic
 from straybit_faults.wire import Direction
@@ -99,14 +100,6 @@ class _Version(msgspec.Struct, frozen=True):
     version: str
 
 
-class _Event(msgspec.Struct, frozen=True):
-    """An event of a toxic: `added`, `missed` for a reason, and others."""
-
-    event: str
-    toxic: str | None = None
-    reason: str | None = None
-
-
 _VERSION = msgspec.json.Decoder(_Version).decode
 _PROXIES = msgspec.json.Decoder(dict[str, ProxyInfo]).decode
 _POPULATED = msgspec.json.Decoder(_Populated).decode
@@ -114,7 +107,7 @@ _PROXY = msgspec.json.Decoder(ProxyInfo).decode
 _TOXIC = msgspec.json.Decoder(ToxicInfo).decode
 _RECEIPTS = msgspec.json.Decoder(list[Receipt]).decode
 _TRAFFIC = msgspec.json.Decoder(ObservedTraffic).decode
-_EVENTS = msgspec.json.Decoder(_Event).decode_lines
+_EVENTS = msgspec.json.Decoder(Event).decode_lines
 _JSON = msgspec.json.Decoder().decode
 
 
@@ -269,15 +262,13 @@ class ProxyServer:
         Empty if it has missed none since it was added.
         Real Toxiproxy has no events, so the call raises ProxyError.
         """
-        events = reversed(self._call("get", "/events", _EVENTS))
-        return next(
-            (
-                one.reason or ""
-                for one in events
-                if one.toxic == toxic and one.event in ("added", "missed")
-            ),
-            "",
-        )
+        for event in reversed(self._list_events()):
+            if event.toxic == toxic and event.event in ("added", "missed"):
+                return event.reason or ""
+        return ""
+
+    def _list_events(self) -> Sequence[Event]:
+        return self._call("get", "/events", _EVENTS)
 
     def traffic(
         self, since: int = 0, receipts: int = 0, *, remove: tuple[str, str] | None = None

@@ -9,7 +9,7 @@ from contextlib import ExitStack
 
 import pytest
 
-from straybit import BitFlip
+from straybit import BitFlip, Toxic
 from straybit.backends import BackendError
 from straybit.journal.records import Verdict
 from straybit.outcome import Outcome
@@ -386,3 +386,13 @@ def test_a_paused_node_is_reported_with_a_reason(cluster):
     here.pause("gossip-2")
     with pytest.raises(NodeSilentError, match="no answer to GET /view: timeout$"):
         here.control("gossip-2").view()
+
+
+@pytest.mark.parametrize("kind", ["outage", "error_reply"])
+def test_a_toxic_that_is_not_simulated_is_reported_as_such(cluster, kind):
+    """The trial has no verdict, and does not claim that the message never came."""
+    with (
+        pytest.raises(InvalidTrial, match="a simulated link cannot do this; use --backend process"),
+        cluster().trial(Toxic(kind, "client:lb-1", message="request")),
+    ):
+        pass

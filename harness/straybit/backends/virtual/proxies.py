@@ -2,14 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from typing import Any, TypeVar
 
 from straybit.backends.virtual.line import VirtualLine
 from straybit_faults.client import ProxyError, ProxyInfo, ProxyServer, Stream, ToxicInfo
 from straybit_faults.proxy.bodies import DIRECTIONS
 from straybit_faults.proxy.editor import Editor
-from straybit_faults.proxy.events import EventLog, Log
+from straybit_faults.proxy.events import Event, EventLog, Log
 from straybit_faults.proxy.recorder import Recorder, await_data
 from straybit_faults.receipt import Receipt
 from straybit_faults.toxics import TOXICS, Armed, Content, Matcher
@@ -98,6 +98,7 @@ class VirtualProxies(ProxyServer):
             await_data(armed, self._receipts)
         link.toxics[info.name] = info
         link.armed[info.name] = armed
+        self._events.add(Event(event="added", proxy=proxy, toxic=info.name))
         self._rearm(proxy)
         return info
 
@@ -124,6 +125,9 @@ class VirtualProxies(ProxyServer):
             for receipt in self._receipts.since(since)
             if proxy in (None, receipt.proxy) and toxic in (None, receipt.toxic)
         ]
+
+    def _list_events(self) -> Sequence[Event]:
+        return self._events.records
 
     def _call(
         self, method: str, path: str, answer: Callable[[bytes], T] | None, **rest: object
