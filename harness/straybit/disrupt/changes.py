@@ -97,6 +97,10 @@ class Vocabulary:
             columns.append(_VARIABLE_PART.sub(" * ", masked).strip())
         return Shape(service, "|".join(columns))
 
+    def unknown_words(self, line: str) -> set[str]:
+        """Return the words of a line that not every baseline run writes."""
+        return set(_WORD.findall(line)) - self._words
+
     def _mask(self, word: re.Match[str]) -> str:
         return word[0] if word[0] in self._words else _VARIABLE
 

@@ -13,9 +13,11 @@ from enum import Enum, auto
 
 from straybit.capture.generated import MAX_COUNTER_STEP, is_counter
 from straybit.disrupt.changes import Measure, Shape, StateChange, Vocabulary
+from straybit.quoting import gate
 from straybit_faults.values.flips import to_decimal
 
 MAX_EXAMPLE_LENGTH = 60
+EXAMPLE_END_LENGTH = 16
 MAX_DIFFERENCES = 2
 MIN_DISTINCTIVE_LENGTH = 3
 """Shorter values of the test, such as a quantity of 1, are in many lines by chance."""
@@ -27,6 +29,14 @@ _LOG_NAME = re.compile(
     r"\W*(?:\w+\W+){0,2}?(?:\w+_)?(?:attempt|audit|log|retry|retrie|metric|trace)s?(?:\b|_)", re.I
 )
 """A line whose first words say that it only records what was tried."""
+
+_UNFINISHED = re.compile(
+    r"pending|queued|enqueued|waiting|scheduled|new|created|received|accepted|submitted"
+    r"|started|running|processing|in_?progress|open|unpaid|unprocessed|todo",
+    re.IGNORECASE,
+)
+"""The status of work that an application still means to do."""
+_FAILED = re.compile(r"fail|error|cancel|reject|declin|abort|refund|expired", re.IGNORECASE)
 
 
 class Extent(Enum):
@@ -48,15 +58,19 @@ class Effect:
     """`differences` compares the state with that after one order. `strays` are unknown lines.
 
     `done` has an example of the lines that are there as usual.
+    `is_unfinished` means that each stray only says that the order has yet to be done.
     """
 
     extent: Extent
     differences: tuple[str, ...] = ()
     strays: tuple[str, ...] = ()
     done: tuple[str, ...] = ()
+    is_unfinished: bool = False
 
     def __str__(self) -> str:
-        return "; ".join((*self.differences, *self.strays)[:MAX_DIFFERENCES]) or "no difference"
+        # A stray line often explains the differences, so there is always room for one.
+        parts = (*self.differences[:1], *self.strays[:1], *self.differences[1:], *self.strays[1:])
+        return "; ".join([*dict.fromkeys(parts)][:MAX_DIFFERENCES]) or "no difference"
 
 
 @dataclass(frozen=True)
@@ -65,6 +79,19 @@ class OrderSample:
 
     change: StateChange
     data: OrderData
+
+
+@dataclass(frozen=True)
+class _Stray:
+    """A line of a shape that runs without a fault neither add nor remove."""
+
+    service: str
+    line: str
+    is_new: bool
+
+    def __str__(self) -> str:
+        verb = "gained" if self.is_new else "lost"
+        return f'{self.service} {verb} "{_shorten(self.line)}"'
 
 
 @dataclass(frozen=True)
@@ -180,10 +207,16 @@ class EffectModel:
 
         ratios = {measure: found / expected for measure, (found, expected) in counts.items()}
         differences = (self._describe(m, *counts[m]) for m in counts if ratios[m] != 1)
-        strays = tuple(self._strays(change, measured))
+        strays = list(self._strays(change, measured))
         done = dict.fromkeys(self._describe_shape(m.shape) for m in counts if ratios[m] > 0)
         extent = self._extent(ratios, has_strays=bool(strays))
-        return Effect(extent, tuple(differences), strays, tuple(done)[:1])
+        return Effect(
+            extent,
+            tuple(differences),
+            strays=tuple(map(str, strays)),
+            done=tuple(done)[:1],
+            is_unfinished=bool(strays) and all(map(self._is_unfinished, strays)),
+        )
 
     def _extent(self, ratios: Mapping[Measure, Decimal], *, has_strays: bool) -> Extent:
         off = {measure: ratio for measure, ratio in ratios.items() if ratio != 1}
@@ -202,13 +235,18 @@ class EffectModel:
             return Extent.WRONG
         return Extent.PART
 
-    def _strays(self, change: StateChange, measured: Mapping[Measure, Decimal]) -> Iterator[str]:
+    def _strays(self, change: StateChange, measured: Mapping[Measure, Decimal]) -> Iterator[_Stray]:
         for (service, line), count in change.counts.items():
             shape = self._vocabulary.shape_of(service, line)
             is_unknown = shape not in self._examples and not _LOG_NAME.match(line)
             if is_unknown and count * measured[Measure(shape)] > 0:
-                verb = "gained" if count > 0 else "lost"
-                yield f'{service} {verb} "{_shorten(line)}"'
+                yield _Stray(service, line, is_new=count > 0)
+
+    def _is_unfinished(self, stray: _Stray) -> bool:
+        """Return whether a new line has a status such as `pending`, and reports no error."""
+        words = self._vocabulary.unknown_words(stray.line)
+        has_status = any(map(_UNFINISHED.fullmatch, words))
+        return stray.is_new and has_status and not any(map(_FAILED.search, words))
 
     def _is_log(self, shape: Shape) -> bool:
         return _LOG_NAME.match(self._examples[shape]) is not None
@@ -244,5 +282,9 @@ def _has_same_digits(one: Decimal, other: Decimal) -> bool:
 
 
 def _shorten(line: str) -> str:
-    line = " ".join(line.split())
-    return line if len(line) <= MAX_EXAMPLE_LENGTH else f"{line[: MAX_EXAMPLE_LENGTH - 3]}..."
+    """Leave out the middle of a long line. Its end often has the status."""
+    line = " ".join(gate.mask(line).split())  # a part of a secret would not be recognised later
+    if len(line) <= MAX_EXAMPLE_LENGTH:
+        return line
+    head = MAX_EXAMPLE_LENGTH - len("...") - EXAMPLE_END_LENGTH
+    return f"{line[:head]}...{line[-EXAMPLE_END_LENGTH:]}"

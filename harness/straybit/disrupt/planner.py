@@ -79,7 +79,8 @@ def describe_gaps(usual: UsualOrder) -> Iterator[str]:
         yield f"Not tried, because not every run sends them: {_list(irregular)}."
     if repeated := [key for key, count in _repeated_writes(usual).items() if count > 2]:
         yield f"Only the first and the last of several were tried: {_list(repeated)}."
-    if background := sorted(usual.background.keys):
+    deliveries = {key._replace(is_delivery=False) for key in regular if key.is_delivery}
+    if background := sorted(usual.background.keys - deliveries):
         yield f"Left out, because they are also sent while no test runs: {_list(background)}."
     if logs := usual.effects.logs:
         yield f"Not compared, because their names suggest a log of attempts: {_join(logs)}."

@@ -54,6 +54,8 @@ def headline(report: DisruptReport) -> str:
     harmless = sum(one.verdict.is_harmless for one in tried)
     noun = "disruption" if len(tried) == 1 else "disruptions"
     counts = [f"{harmless} of {len(tried)} {noun} did no harm"]
+    if not harmless:
+        counts = [f"{len(tried)} {noun} {'was' if len(tried) == 1 else 'were'} tried"]
     if unclear := sum(one.verdict is OrderVerdict.UNCLEAR for one in tried):
         counts.append(f"{unclear} {'is' if unclear == 1 else 'are'} unclear")
     if untried := len(report.untried):

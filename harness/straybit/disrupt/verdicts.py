@@ -85,17 +85,19 @@ def _after_success(effect: Effect, facts: OrderFacts) -> Ruling:
         return OrderVerdict.SURVIVED, "the order happened once"
     if effect.extent is Extent.DOUBTFUL:
         return OrderVerdict.UNCLEAR, f"the order's data is there once, but: {effect}"
-    if effect.strays and not facts.has_passed:
+    has_other_data = bool(effect.strays) and not effect.is_unfinished
+    if has_other_data and not facts.has_passed:
         return OrderVerdict.UNCLEAR, f"the application may have recorded a failure: {effect}"
     if effect.extent is Extent.WRONG and facts.has_restarted:
         return OrderVerdict.UNCLEAR, f"a number differs, perhaps because of a restart: {effect}"
-    if effect.extent is Extent.WRONG or effect.strays:
+    if effect.extent is Extent.WRONG or has_other_data:
         return OrderVerdict.WRONG, f"{reported}, but the data is wrong: {effect}"
     is_part = effect.extent is Extent.PART
     verdict, done = (
         (OrderVerdict.PARTIAL, "only a part") if is_part else (OrderVerdict.LOST, "nothing")
     )
-    return verdict, f"{after_wait} {done} was done: {effect}"
+    what = "it was still unfinished" if effect.is_unfinished else f"{done} was done"
+    return verdict, f"{after_wait} {what}: {effect}"
 
 
 def _after_repeat(first: Effect, repeated: Effect, facts: OrderFacts) -> Ruling:

@@ -1,9 +1,12 @@
 """Which calls a run has, and the message at which each fault is aimed."""
 
+from types import SimpleNamespace
+
 from straybit.capture.messages import CapturedMessage
 from straybit.disrupt.calls import BackgroundTraffic, calls_in, find_hit
 from straybit.disrupt.faults import CallFault, faults_for, toxic_for
 from straybit.disrupt.orders import answers_in, until_done
+from straybit.disrupt.planner import describe_gaps
 from straybit_faults.receipt import Receipt
 from straybit_faults.wire import Direction
 
@@ -74,6 +77,18 @@ def test_only_the_poll_that_brings_a_job_is_disrupted():
     aim = toxic_for(CallFault.REPLY_LOST, call, run, ()).attributes
     assert (aim["ordinal"], aim["min_size"]) == (0, 9)
     assert CallFault.REQUEST_LOST not in faults_for(call, may_kill=True)
+
+
+def test_a_poll_that_is_disrupted_is_not_listed_as_left_out():
+    poll = "> command: BRPOP jobs"
+    idle = BackgroundTraffic(
+        conversation("resp", poll, "< reply: BRPOP jobs = *-1", "> command: INCR beats")
+    )
+    calls = calls_in(conversation("resp", poll, "< reply: BRPOP jobs = a job for 19.99"), idle)
+    effects = SimpleNamespace(logs=[], uncompared=[])
+
+    [gap] = describe_gaps(SimpleNamespace(calls=[calls], background=idle, effects=effects))
+    assert gap.endswith("while no test runs: INCR beats from app.")
 
 
 def test_health_checks_and_heartbeats_are_left_out():

@@ -8,6 +8,9 @@ import pytest
 
 from straybit.disrupt.changes import StateChange
 from straybit.disrupt.effects import EffectModel, Extent, OrderSample
+from straybit.disrupt.orders import Promise
+from straybit.disrupt.recovery import RecoveryBounds
+from straybit.disrupt.verdicts import OrderFacts, rule_on
 
 
 class Books:
@@ -110,6 +113,19 @@ def test_a_row_with_another_status_is_quoted():
     effect = effect_of(bill, lambda books, _: books.invoice(status="failed"))
     assert effect.extent is Extent.NOTHING
     assert effect.strays[0].startswith('db gained "invoice|5|')
+    assert effect.strays[0] in str(effect)
+
+
+@pytest.mark.parametrize(
+    ("status", "verdict"),
+    [("pending", "lost"), ("failed", "unclear"), ("pending|error", "unclear"), ("E", "unclear")],
+)
+def test_an_accepted_order_that_stays_pending_is_lost(status, verdict):
+    """Any other status may be a failure that the application has recorded."""
+    effect = effect_of(bill, lambda books, _: books.invoice(status=status))
+    recovery = RecoveryBounds(at_least_s=0.0, at_most_s=0.0)
+    facts = OrderFacts(has_passed=False, promise=Promise.ALL, effect=effect, recovery=recovery)
+    assert rule_on(facts, budget_s=5)[0] == verdict
 
 
 @pytest.mark.parametrize(
