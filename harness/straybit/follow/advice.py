@@ -38,15 +38,25 @@ def advise(hops: Sequence[Hop]) -> list[str]:
         if sort == LOGGED_BUT_USED:
             sentences.append(f"Reject the data instead of only logging its damage. {closes}")
         elif sort:
-            receivers = [hop.receiver for hop in stretch]
-            first = _name(stretch[0].sender)
-            last = _name(TEST if TEST in receivers else receivers[-1])
-            where = "there again" if first == last else f"in {last}"
-            sentences.append(
-                f"Compute a checksum in {first}, keep it with the value, "
-                f"and verify it {where}. {closes}"
-            )
+            sentences.append(f"{_describe_checksum(stretch)} {closes}")
     return sentences
+
+
+def _describe_checksum(stretch: Sequence[Hop]) -> str:
+    """Say where to compute and to verify a checksum that covers these hops."""
+    receivers = [hop.receiver for hop in stretch]
+    first = stretch[0].sender
+    last = TEST if TEST in receivers else receivers[-1]
+    stored_in = {service for hop in stretch for service in hop.stored_in}
+    stores = [service for service in dict.fromkeys(receivers) if service in stored_in]
+
+    places = [f"in {' and '.join(stores)} before it is stored"] if stores else []
+    if last not in stores:
+        places.append("there again" if first == last and not stores else f"in {_name(last)}")
+    return (
+        f"Compute a checksum in {_name(first)}, keep it with the value, "
+        f"and verify it {', and '.join(places)}."
+    )
 
 
 def _sort_of_hole(hop: Hop) -> str:

@@ -6,10 +6,10 @@ This module does no I/O.
 from __future__ import annotations
 
 import re
-from collections.abc import Collection, Iterator
+from collections.abc import Collection, Iterable, Iterator
 from itertools import chain
 
-from straybit.capture.messages import is_setup
+from straybit.capture.messages import CapturedMessage, is_setup
 from straybit.capture.unread import UNKNOWN_WIRE
 from straybit.follow.findings import FlipFindings
 from straybit.follow.route import kind_of, sender_of
@@ -20,10 +20,13 @@ from straybit.follow.value import MIN_DISTINCTIVE_LENGTH, fold
 from straybit.quoting import gate
 from straybit.targets.compose.conversation import (
     has_same_target,
+    is_acknowledgement,
+    is_hand_over,
     is_lasting_write,
     is_lookup,
     is_removal,
     is_to_database,
+    may_store_data,
     refusal_in,
     refused_request,
     replies_to,
@@ -46,6 +49,7 @@ def doubt_about_check(
         _states_after_refusal(flip) if is_refusal else _unproven_repairs(flip, checker),
         _side_ways(flip, checker, way),
         _uses_on_the_way(flip, checker, way),
+        _jobs_left_in_queues(flip, checker, way),
         _leaks(flip),
     )
     return next(doubts, "")
@@ -229,7 +233,39 @@ def _side_ways(flip: FlipFindings, checker: str, way: Collection[Carrier]) -> It
 
 def _states_after_refusal(flip: FlipFindings) -> Iterator[str]:
     for service in flip.state_changes.grown:
-        yield f"the state of {service} gained a line all the same"
+        if not _was_only_written_earlier(flip, service):
+            yield f"the state of {service} gained a line all the same"
+
+
+def _was_only_written_earlier(flip: FlipFindings, database: str) -> bool:
+    """Return whether a database got all of the run's writes before the flip."""
+    if any(carrier.receiver == database for carrier in flip.trail.carriers):
+        return False
+    writes = [
+        message
+        for message in flip.run.messages
+        if ends_of(message)[1] == database and may_store_data(message)
+    ]
+    is_earlier = [is_to_database(write) and write.at < flip.finder.flipped.at for write in writes]
+    return bool(writes) and all(is_earlier)
+
+
+def _jobs_left_in_queues(
+    flip: FlipFindings, checker: str, way: Collection[Carrier]
+) -> Iterator[str]:
+    """Describe the damaged jobs that will be delivered again, perhaps to code without a check."""
+    for carrier in way:
+        if not is_hand_over(carrier.message):
+            continue
+        link = (checker, carrier.receiver)
+        later = [message for message in flip.run.messages if message.at > carrier.message.at]
+        is_usual = _acknowledges(link, flip.finder.history.baseline.messages)
+        if is_usual and not _acknowledges(link, later):
+            yield f"the job stays unacknowledged in {carrier.receiver}, and may be used later"
+
+
+def _acknowledges(ends: tuple[str, str], messages: Iterable[CapturedMessage]) -> bool:
+    return any(ends_of(message) == ends and is_acknowledgement(message) for message in messages)
 
 
 def _unproven_repairs(flip: FlipFindings, checker: str) -> Iterator[str]:

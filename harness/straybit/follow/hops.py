@@ -46,6 +46,7 @@ class FlipVerdict(msgspec.Struct, frozen=True, kw_only=True):
 
     `now` is the corrupted value. `by` is the service that reacted, and `words` is its complaint.
     `is_refused` means that it stopped the wrong value, for whatever reason.
+    For `stored_in`, see `Hop`.
     """
 
     now: str
@@ -55,6 +56,7 @@ class FlipVerdict(msgspec.Struct, frozen=True, kw_only=True):
     by: str = ""
     words: str = ""
     is_refused: bool = False
+    stored_in: tuple[str, ...] = ()
     receipt: Receipt | None = None
 
 
@@ -76,6 +78,7 @@ class Hop(msgspec.Struct, frozen=True, kw_only=True):
     `field` is the path of the value in the message, if it is known, and `spelling` its encoding.
     `during` names the request that caused the message, if another one causes the same.
     `finished` is False if the run ended before the hop had all its flips.
+    `stored_in` names the services that kept the wrong value, where a later check comes too late.
     `excerpt` shows the value in its message.
     `repeat` is the command that repeats the hop, by passing its `id` to `--repeat`.
     """
@@ -100,6 +103,7 @@ class Hop(msgspec.Struct, frozen=True, kw_only=True):
     evidence: tuple[str, ...] = ()
     excerpt: MarkedText | None = None
     repeat: str = ""
+    stored_in: tuple[str, ...] = ()
 
     @property
     def ends(self) -> tuple[str, str]:
@@ -175,6 +179,7 @@ def hop_of(
         noticed_by=example.reason if verdict is HopVerdict.UNSEEN else noticed_by,
         reason=example.reason,
         evidence=example.evidence[:MAX_EVIDENCE_LINES],
+        stored_in=example.stored_in,
     )
 
 

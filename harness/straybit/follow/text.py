@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterator
 
-from straybit.follow.hops import LOGGED_BUT_USED, NO_COMPLAINT, OPEN, Hop, HopVerdict, Route
+from straybit.follow.hops import NO_COMPLAINT, OPEN, Hop, HopVerdict, Route
 from straybit.targets.compose.traffic import TEST
 from straybit.targets.compose.unread import describe_unread
 
@@ -42,18 +42,26 @@ def _describe_holes(route: Route) -> str:
     else:
         where = _every_hop(judged) if len(holes) == judged else f"{len(holes)} of its {judged} hops"
         if judged < len(route.hops) or route.unread:
-            where = _visible_hops(judged) if len(holes) == judged else f"{where} that can be seen"
+            has_unjudged = judged < len(route.hops)
+            known = _judged_hops(judged) if has_unjudged else _visible_hops(judged)
+            where = known if len(holes) == judged else f"{len(holes)} of {known}"
             comma = ","
-    if all(hop.verdict is HopVerdict.TEST for hop in holes):
+    has_complaints = any(map(_has_complaint, holes))
+    if all(hop.verdict is HopVerdict.TEST for hop in holes) and not has_complaints:
         return (
             f"Only the test noticed when {_name_of(route)} changed on {where}. "
             "In production, nobody would."
         )
     is_mixed = any(hop.verdict is HopVerdict.TEST for hop in holes)
     ending = "without any service noticing" if is_mixed else "without anybody noticing"
-    if any(hop.reason != NO_COMPLAINT for hop in holes if hop.reason):
+    if has_complaints:
         ending = "and still be used"
     return f"{_name_of(route)} could change on {where}{comma} {ending}."
+
+
+def _has_complaint(hole: Hop) -> bool:
+    """Return whether a service complained about a wrong value that got through."""
+    return hole.reason not in ("", NO_COMPLAINT)
 
 
 def _name_of(route: Route) -> str:
@@ -84,6 +92,10 @@ def _every_hop(count: int) -> str:
 
 def _visible_hops(count: int) -> str:
     return "the hop that can be seen" if count == 1 else f"the {count} hops that can be seen"
+
+
+def _judged_hops(count: int) -> str:
+    return "the only hop with a verdict" if count == 1 else f"the {count} hops with a verdict"
 
 
 def describe_limits(route: Route) -> list[str]:
@@ -148,10 +160,9 @@ def describe_hop(hop: Hop) -> str:
 
 def describe_verdict(hop: Hop) -> str:
     """Describe the hop's verdict in a short phrase."""
-    is_logged = hop.reason == LOGGED_BUT_USED
     match hop.verdict:
-        case HopVerdict.UNNOTICED | HopVerdict.TEST if is_logged:
-            return f"{LOGGED_BUT_USED}: {hop.became}"
+        case HopVerdict.UNNOTICED | HopVerdict.TEST if _has_complaint(hop):
+            return f"{hop.reason}: {hop.became}"
         case HopVerdict.UNNOTICED:
             return f"nobody noticed {hop.became}"
         case HopVerdict.TEST:

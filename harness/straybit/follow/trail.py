@@ -111,6 +111,17 @@ class Trail:
         receivers = (carrier.receiver for carrier in self.carriers if carrier.place is not None)
         return list(dict.fromkeys(receivers))
 
+    @property
+    def stores(self) -> tuple[str, ...]:
+        """The services whose state has the wrong value, or from which nobody reads it back."""
+        names = [service for service, fate in self.states.items() if fate is Fate.WRONG]
+        for write in self.carriers:
+            reads = (one.message for one in self.carriers if one.sender == write.receiver)
+            is_read = any(has_same_target(read, write.message) for read in reads)
+            if write.end and is_lasting_write(write.message) and not is_read:
+                names.append(write.receiver)
+        return tuple(dict.fromkeys(names))
+
     def fate_at(self, service: str) -> Fate:
         """Return what a service did with the value."""
         fates = {self.states.get(service, Fate.UNKNOWN)}

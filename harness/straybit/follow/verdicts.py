@@ -129,7 +129,8 @@ class PlaceVerdicts:
         check = reaction if reaction and witness and reaction.stops_the_value else None
         ends = list(self._ends(flip, check))
         if ends and not _doubt_about_the_test(flip, reaction):
-            return self._hole(flip, ends)
+            hole = self._hole(flip, ends)
+            return msgspec.structs.replace(hole, stored_in=flip.trail.stores)
         if check is not None:
             way = _way_to(check.service, flip.trail.carriers)
             doubt = doubt_about_check(flip, check.service, way, is_refusal=check.is_refusal)

@@ -438,3 +438,44 @@ def test_a_bank_that_refuses_protects_the_hops_before_it():
         charge(network, network.enqueue(sealed(PRICE)), "worker:bank")
 
     assert [line.split()[2] for line in verdicts(play)] == ["noticed"] * 3
+
+
+@pytest.mark.parametrize(
+    ("acknowledges_damage", "expected"),
+    [(True, ["noticed", "noticed"]), (False, ["unseen", "noticed"])],
+)
+def test_a_refused_job_that_stays_in_its_queue_is_not_protected(acknowledges_damage, expected):
+    """Other code may claim it after the run. If only the delivery was damaged, that is a repair."""
+    services = Services()
+
+    def play(network):
+        price, is_intact = opened(network.enqueue(sealed(PRICE)))
+        if is_intact:
+            store(network, price)
+        else:
+            services.lines.append("checksum mismatch")
+        if is_intact or acknowledges_damage:
+            network.write("worker:queue", b"XACK", b"orders", b"1-0")
+
+    assert [hop.split()[2] for hop in verdicts(play, services)[:2]] == expected
+
+
+@pytest.mark.parametrize(("writes_again", "verdict"), [(False, "noticed"), (True, "unseen")])
+def test_only_a_row_from_before_the_flip_does_not_count_against_a_check(writes_again, verdict):
+    services = Services()
+
+    def write(network, link):
+        row = network.write(link, b"RPUSH", b"events", b"event %d" % next(network.ids))
+        services.rows.append(row)
+
+    def play(network):
+        write(network, "web:db")
+        price, is_intact = opened(network.enqueue(sealed(PRICE)))
+        if is_intact:
+            network.post("worker:bank", price)
+        else:
+            services.lines.append("checksum mismatch")
+        if writes_again:
+            write(network, "worker:db")
+
+    assert first_verdict(play, services) == verdict

@@ -64,7 +64,7 @@ def test_the_worst_flip_decides(hits, verdict):
         ([UNNOTICED, TEST], "19.99 could change on both hops without any service noticing."),
         (
             [UNNOTICED, UNSEEN],
-            "19.99 could change on the hop that can be seen, without anybody noticing.",
+            "19.99 could change on the only hop with a verdict, without anybody noticing.",
         ),
         (
             [TEST, NOTICED],
@@ -126,6 +126,24 @@ def test_holes_are_summed_up_as_advice():
             "That closes hops 4 and 6."
         ),
     ]
+
+
+@pytest.mark.parametrize(
+    ("count", "where"),
+    [(1, "in db before it is stored."), (2, "in db before it is stored, and in web.")],
+)
+def test_a_stored_value_must_be_verified_before_it_is_stored(count, where):
+    """A check by its reader would leave the wrong value in the database."""
+    hops = [hop(UNNOTICED, "worker", "db", stored_in=("db",)), hop(UNNOTICED, "db", "web")]
+    (advice,) = advise(hops[:count])
+    assert f"and verify it {where} That closes" in advice
+
+
+def test_a_late_complaint_is_not_left_out():
+    route = Route("19.99", (hop(TEST, reason="web complained only afterwards"),))
+    lines = list(format_route(route))
+    assert lines[0] == "19.99 could change on its only hop and still be used."
+    assert lines[2].endswith("web complained only afterwards: 99.99")
 
 
 def test_a_single_word_is_quoted_in_the_headline():

@@ -560,3 +560,19 @@ def test_a_worker_that_acts_seconds_later_is_waited_for(monkeypatch, delay_s):
     assert verdicts(network, Services(), late_s=5) == [
         f"{ends} unnoticed" for ends in ("test web", "web queue", "queue worker", "worker db")
     ]
+
+
+@pytest.mark.parametrize(
+    ("is_read", "is_in_state", "stored_in"),
+    [(True, False, ()), (True, True, ("db",)), (False, False, ("db",))],
+)
+def test_a_hole_names_the_store_that_no_reader_can_protect(is_read, is_in_state, stored_in):
+    services = Services()
+
+    def play(network):
+        price = store(network, PRICE)
+        services.rows += [price] * is_in_state
+        if is_read:
+            network.read("test:db", b"GET", b"invoice", price)
+
+    assert recorded(play, services).follow("19.99")[0].stored_in == stored_in

@@ -35,6 +35,12 @@ _HAND_OVERS = re.compile(r"[lr]pushx?|s?publish|xadd|notify", re.IGNORECASE)
 
 _FETCHES = re.compile(r"b?[lr]pop|b?l?mpop|b?rpoplpush|b?lmove|b?zpopm..|xreadgroup", re.IGNORECASE)
 
+_TRANSACTION_VERBS = frozenset({"BEGIN", "START", "COMMIT", "ROLLBACK"})
+
+_AMQP_METHOD = slice(7, 11)
+_AMQP_REJECT = b"\0\x3c\0\x5a"
+_NATS_POSTPONEMENT = re.compile(rb"-NAK|\+WPI")
+
 _PAGE_ASSET = re.compile(r"GET [^?]*\.(?:m?js|css|woff2?|ttf|otf|eot|(?:js|css)\.map)(?:\?|$)")
 _DEAD_LETTERS = re.compile(
     r"dead(?!line)|dlq|dlx|reject|fail(?!over|safe)|error|invalid|quarantin|poison|corrupt|damaged"
@@ -99,6 +105,27 @@ def is_hand_over(message: CapturedMessage) -> bool:
 def is_fetch(message: CapturedMessage) -> bool:
     """Return whether a message asks a queue for its next item, or answers such a request."""
     return _FETCHES.fullmatch(verb_of(message)) is not None
+
+
+def is_acknowledgement(message: CapturedMessage) -> bool:
+    """Return whether a consumer tells its queue that it has finished a job, or refuses it."""
+    if message.direction is not Direction.UP:
+        return False
+    if message.wire == "amqp":
+        method = message.data[_AMQP_METHOD] if message.kind == "method" else b""
+        return message.kind in ("ack", "nack") or method == _AMQP_REJECT
+    if message.wire == "nats":
+        is_postponed = _NATS_POSTPONEMENT.search(message.data) is not None
+        return target_of(message) == "acknowledgement" and not is_postponed
+    return is_removal(message)
+
+
+def may_store_data(message: CapturedMessage) -> bool:
+    """Return whether a message may give its receiver new data to keep."""
+    if not is_to_database(message):
+        return True
+    is_transaction = verb_of(message).upper() in _TRANSACTION_VERBS
+    return not (is_setup(message) or is_lookup(message) or is_removal(message) or is_transaction)
 
 
 def is_lasting_write(message: CapturedMessage) -> bool:
