@@ -6,7 +6,7 @@ This module does no I/O.
 from __future__ import annotations
 
 import re
-from collections.abc import Collection, Iterable, Iterator
+from collections.abc import Collection, Iterable, Iterator, Sequence
 from itertools import chain
 
 from straybit.capture.messages import CapturedMessage, is_setup
@@ -224,7 +224,8 @@ def _side_ways(flip: FlipFindings, checker: str, way: Collection[Carrier]) -> It
             and not carrier.is_put_aside_by(checker)
         ):
             yield f"the wrong value also went to {carrier.receiver}, in {carrier.message.identity}"
-        if carrier in way and is_lasting_write(carrier.message):
+        is_refused = _is_refused_by_database(carrier.message, flip.run.messages)
+        if carrier in way and is_lasting_write(carrier.message) and not is_refused:
             copies = sum(one.receiver == carrier.receiver for one in way)
             read = {one.place and one.place.key for one in way if one.sender == carrier.receiver}
             if copies > len(read):
@@ -238,16 +239,23 @@ def _states_after_refusal(flip: FlipFindings) -> Iterator[str]:
 
 
 def _was_only_written_earlier(flip: FlipFindings, database: str) -> bool:
-    """Return whether a database got all of the run's writes before the flip."""
-    if any(carrier.receiver == database for carrier in flip.trail.carriers):
-        return False
+    """Return whether a database got all the writes that it accepted before the flip."""
+    run = flip.run.messages
+    carrying = [carrier.message for carrier in flip.trail.carriers]
     writes = [
         message
-        for message in flip.run.messages
-        if ends_of(message)[1] == database and may_store_data(message)
+        for message in run
+        if ends_of(message)[1] == database
+        and (may_store_data(message) or any(message is one for one in carrying))
+        and not _is_refused_by_database(message, run)
     ]
     is_earlier = [is_to_database(write) and write.at < flip.finder.flipped.at for write in writes]
     return bool(writes) and all(is_earlier)
+
+
+def _is_refused_by_database(request: CapturedMessage, run: Sequence[CapturedMessage]) -> bool:
+    """Return whether a request stored nothing. Other services may store it despite an error."""
+    return is_to_database(request) and any(map(refusal_in, replies_to(request, run)))
 
 
 def _jobs_left_in_queues(

@@ -10,6 +10,7 @@ import pytest
 from straybit.experiment.runner import Failure
 from straybit.follow.comparison import HopProtection, compare_routes
 from straybit.follow.hops import Route
+from straybit_faults.wire import Direction
 
 from .fakes import Network, Services, recorded, verdicts
 from .orders import PRICE, crc, opened, sealed, store
@@ -479,3 +480,21 @@ def test_only_a_row_from_before_the_flip_does_not_count_against_a_check(writes_a
             write(network, "worker:db")
 
     assert first_verdict(play, services) == verdict
+
+
+def test_a_database_that_refuses_a_wrong_checksum_closes_its_hop():
+    """As the advice says. It has stored another row of this order before."""
+    services = Services()
+
+    def play(network):
+        event = network.write("web:db", b"RPUSH", b"events", b"event %d" % next(network.ids))
+        services.rows.append(event)
+        row = sealed(PRICE)
+        request = b"*3\r\n$3\r\nSET\r\n$6\r\nledger\r\n$%d\r\n%s\r\n" % (len(row), row)
+        row = network.send("worker:db", request)[-len(row) - 2 : -2]
+        _, is_intact = opened(row)
+        services.rows += [row] * is_intact
+        reply = b":1\r\n" if is_intact else b"-ERR checksum mismatch\r\n"
+        network.send("worker:db", reply, Direction.DOWN)
+
+    assert verdicts(play, services) == ["worker db noticed"]
