@@ -21,7 +21,7 @@ from __future__ import annotations
 
 import re
 from collections import Counter, defaultdict
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
 
 import msgspec
@@ -113,7 +113,7 @@ class PlaceVerdicts:
             if own and not (is_only_other_content and fate in (Fate.WRONG, Fate.UNKNOWN)):
                 has_new_error = any(sign.type is SignType.ERROR_REPLY for sign in own)
                 has_refused = has_new_error and _ends_in_errors(flip, service)
-                return Reaction(service, frozenset(own), own[min(own)], fate, has_refused)
+                return Reaction(service, frozenset(own), own[_clearest(own)], fate, has_refused)
         return None
 
     def _counts(self, flip: FlipFindings, sign: Sign) -> bool:
@@ -228,6 +228,11 @@ def signs_of(flip: FlipFindings) -> dict[Sign, str]:
             sign = Sign(sender_of(spot[0]), SignType.CHANGE, f"{spot} {text}")
             signs[sign] = f"sent another {field.strip()} in {identity}"
     return signs
+
+
+def _clearest(signs: Iterable[Sign]) -> Sign:
+    """Return the sign to quote. Of several log lines, prefer one that names a failed check."""
+    return min(signs, key=lambda sign: (sign.type, not names_a_check(sign.text), sign.text))
 
 
 def _verdict(

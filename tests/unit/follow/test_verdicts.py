@@ -576,3 +576,17 @@ def test_a_hole_names_the_store_that_no_reader_can_protect(is_read, is_in_state,
             network.read("test:db", b"GET", b"invoice", price)
 
     assert recorded(play, services).follow("19.99")[0].stored_in == stored_in
+
+
+def test_of_several_complaints_the_one_about_the_checksum_is_quoted():
+    services = Services()
+    error = 'ERROR: new row violates check constraint "checksum_mismatch"'
+
+    def play(network):
+        price, is_intact = opened(network.enqueue(sealed(PRICE)))
+        if is_intact:
+            store(network, price)
+        else:
+            services.lines += [error, "DETAIL: Failing row contains (7)"]
+
+    assert recorded(play, services).follow("19.99")[0].noticed_by == f"worker: {error}"
