@@ -87,10 +87,11 @@ def _wrong_values(result: RunResult) -> Iterator[Moment]:
     if not sightings:
         return
     first_at, first_server = min(sightings)
-    yield Moment(first_at, f"{first_server} accepts a wrong value")
+    last_at, _ = max(sightings)
     servers = {name for _, name in sightings}
+    if len(servers) == 1 or first_at < last_at:
+        yield Moment(first_at, f"{first_server} accepts a wrong value")
     if len(servers) > 1:
-        last_at, _ = max(sightings)
         yield Moment(last_at, f"{len(servers)} servers have accepted wrong values")
 
 

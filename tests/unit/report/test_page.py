@@ -217,6 +217,15 @@ def test_a_run_tells_who_believed_the_damage():
     ]
 
 
+def test_no_server_is_called_the_first_if_all_were_seen_at_once():
+    """The timeline only gives their number."""
+    trial = msgspec.structs.replace(
+        july_trial(0, defended=False), believed_s={"gossip-3": 4.1, "lb-1": 4.1}
+    )
+    told = [moment.what for moment in list_moments(fold([started("july-2008"), trial]))]
+    assert told[1:] == ["2 servers have accepted wrong values"]
+
+
 def test_a_phase_finds_its_budget():
     """A budget matches the phase's name or its first word."""
     page = page_of(Phase(name="restore in stages", at_s=0, until_s=20))
