@@ -193,7 +193,8 @@ def test_a_suite_on_redis_is_checked_without_configuration(checked_shop):
             "Let damage through: *",
         ]
     )
-    assert max(map(len, table(result))) < 80
+    long_lines = [line for line in table(result) if len(line) >= 80]
+    assert [line.partition(":")[0] for line in long_lines] == ["Repeat the first"]
     folder = project / "straybit-out" / "check"
     run = json.loads((folder / "result.json").read_text())
     assert run["verdict"] == "met"

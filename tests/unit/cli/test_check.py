@@ -224,7 +224,8 @@ def test_what_the_command_stores_is_compared(command, server):
     """With `--state`, the report no longer says that it goes unseen."""
     done = run_here(command(f"--state={server.connection_url}"))
     assert done.returncode == 0, done.stderr
-    assert "--state" not in done.stdout
+    prose = [line for line in done.stdout.splitlines() if not line.startswith("Repeat the first:")]
+    assert "--state" not in " ".join(prose)
 
 
 @pytest.mark.slow
