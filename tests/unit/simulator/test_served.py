@@ -47,12 +47,18 @@ def test_a_request_that_cannot_be_read_is_detected_by_luck(player, link):
 
 
 @pytest.mark.slow
-def test_what_proved_nothing_is_played_again(player, monkeypatch):
-    """If the message never comes, the trial is tried the maximum number of times, each INVALID."""
+@pytest.mark.parametrize(
+    ("place", "why"),
+    [
+        ("999/body/9", "no message matched 1/lb-1:storage-1/up/request/999/body/9"),
+        ("0/header.x-none/1", "request 0: request has no field header.x-none"),
+    ],
+)
+def test_what_proved_nothing_is_played_again(player, monkeypatch, place, why):
+    """If the message never comes or lacks the field, every attempt is INVALID and says which."""
     monkeypatch.setattr(ClusterSystem, "sent_within_s", 0.2)
-    found = player.attempts("sim", spec("1/lb-1:storage-1/up/request/0/header.x-none/1"))
-    assert [trial.outcome for trial in found] == ["INVALID"] * ATTEMPTS
-    assert all(trial.why.startswith("no message matched") for trial in found)
+    found = player.attempts("sim", spec(f"1/lb-1:storage-1/up/request/{place}"))
+    assert [(trial.outcome, trial.why) for trial in found] == [("INVALID", why)] * ATTEMPTS
 
 
 @pytest.fixture
