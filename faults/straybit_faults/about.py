@@ -40,6 +40,7 @@ class Value(msgspec.Struct, frozen=True):
 
     - `int-be`, `float-be`, `pg-numeric`, `pg-timestamp`, `pg-date`, `uuid` or `decimal128`;
     - `br` or `deflate`, as in HTTP's Content-Encoding; `protobuf`;
+    - `memberlist-packet` or `memberlist-stream`, for such messages in LZW;
     - `mask`, `deflate-stream` or `mask deflate-stream`, as in WebSocket.
       `context` then has the 4 bytes of the mask, if any, followed by the compressor's window;
     - `unread: REASON`, for data that cannot be decoded.

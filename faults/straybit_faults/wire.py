@@ -22,6 +22,7 @@ from typing import Protocol
 
 import msgspec
 
+from straybit_faults.identity import matches
 from straybit_faults.numbers import Form
 
 __all__ = [
@@ -131,6 +132,8 @@ class Message(msgspec.Struct, frozen=True, dict=True):
     `main_identity` names the part that matters, if `identity` names what only prepares for it,
     as in `SET ...; INSERT ...`. Flip ids do not use it.
     `is_trailer` marks headers that follow a body, as in HTTP/2.
+    `passengers` are further messages in the same bytes, such as gossip that is added to a ping.
+    They have this message's size, and some of its fields, under the same names.
     """
 
     kind: str
@@ -144,6 +147,7 @@ class Message(msgspec.Struct, frozen=True, dict=True):
     error: str = ""
     main_identity: str = ""
     is_trailer: bool = False
+    passengers: tuple[Message, ...] = ()
 
     @property
     def fields(self) -> tuple[Field, ...]:
@@ -153,6 +157,18 @@ class Message(msgspec.Struct, frozen=True, dict=True):
     @cached_property
     def _located(self) -> tuple[Field, ...]:
         return tuple(self.layout)
+
+    def select(self, kind: str | None, identity: str | None = None) -> Message:
+        """Return the first of this message and its passengers that an aim matches.
+
+        `identity` is a pattern. If nothing matches, return this message.
+        """
+        if not self.passengers:
+            return self
+        for message in (self, *self.passengers):
+            if kind in (None, message.kind) and matches(identity or "*", message.identity or ""):
+                return message
+        return self
 
     def field(self, name: str) -> Field | None:
         """Return the field called `name`.
@@ -259,6 +275,13 @@ class Wire(Protocol):
         `N` for a number, any other for any text, as in `argN` and `header.NAME`.
         Fields of an entry are named `OWNER.field`.
         """
+
+    # A wire whose protocol also uses UDP has `open_datagram() -> Conversation`.
+    # Each call of those parsers gets exactly one whole datagram. They return one message of that
+    # size, or raise ValueError.
+
+    # It may also have `recognises_datagram(data: bytes) -> bool`, the counterpart of `opening`.
+    # That never raises, and returns False for anything that could belong to another protocol.
 
 
 def __getattr__(name: str) -> object:

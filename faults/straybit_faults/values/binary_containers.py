@@ -12,6 +12,7 @@ from straybit_faults.values.scalars import encoding_of
 from straybit_faults.values.text import is_text
 from straybit_faults.wire import Field, FieldClass, Form
 from straybit_faults.wires import bson, protobuf
+from straybit_faults.wires.memberlist.contents import find_unpacked_data
 
 MAX_GUESSED_FIELD_NUMBER = 100
 """Data that does not say that it is protobuf counts as such only with low field numbers."""
@@ -46,6 +47,15 @@ def _bson_members(data: bytes) -> list[Member]:
             name = _INDEX.sub("", field.name)
             members.append(Member(name, field.at, field.length or 0, encoding_of(field), row))
     return members
+
+
+def memberlist_members(encoding: str, content: bytes) -> list[Member]:
+    """Return the data in an unpacked message of memberlist. Raises LimitError."""
+    try:
+        fields = find_unpacked_data(encoding, content)
+    except ValueError:
+        raise LimitError("it is too large, or not a message of memberlist") from None
+    return [Member(field.name, field.at, field.length or 0, encoding_of(field)) for field in fields]
 
 
 def _fits(field: Field, data: bytes) -> bool:

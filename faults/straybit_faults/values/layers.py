@@ -19,6 +19,7 @@ from typing import NamedTuple
 
 from straybit_faults.values.leaf import MAX_UNPACKED, LayerStep, LimitError
 from straybit_faults.values.text import ESCAPES, escaped_offset, unescape
+from straybit_faults.wires import lzw
 
 MASK_SIZE = 4
 
@@ -69,7 +70,7 @@ def locate(step: LayerStep, data: bytes, start: int, stop: int) -> tuple[int, in
 
 def is_compression(layer: str) -> bool:
     """Return whether a layer is a compressed format."""
-    return layer in ("gzip", "zlib", "deflate", "deflate-stream", "br", "zstd")
+    return layer in ("gzip", "zlib", "deflate", "deflate-stream", "br", "zstd", "lzw")
 
 
 def compression_of(data: bytes) -> str:
@@ -151,6 +152,11 @@ def _deflate_stream(data: bytes, window: bytes) -> Unpacked:
     return Unpacked(_inflate(data + _FLUSH, window)[0])
 
 
+def _lzw(data: bytes, _: bytes) -> Unpacked:
+    content, is_complete = lzw.decompress(data, MAX_UNPACKED + 1)
+    return Unpacked(content, "" if is_complete else "lzw's decoder")
+
+
 def _optional(module: str, coding: str) -> ModuleType:
     try:
         return import_module(module)
@@ -210,4 +216,5 @@ _UNPACKERS: dict[str, Callable[[bytes, bytes], Unpacked]] = {
     "deflate-stream": _deflate_stream,
     "br": _brotli,
     "zstd": _zstd,
+    "lzw": _lzw,
 }

@@ -11,7 +11,12 @@ from zlib import crc32
 
 from straybit_faults.about import Value, WholeMessage
 from straybit_faults.values import layers
-from straybit_faults.values.binary_containers import binary_members, list_item_of, protobuf_members
+from straybit_faults.values.binary_containers import (
+    binary_members,
+    list_item_of,
+    memberlist_members,
+    protobuf_members,
+)
 from straybit_faults.values.leaf import (
     LARGEST,
     MAX_MEMBERS,
@@ -29,6 +34,7 @@ from straybit_faults.values.protocols import about_wire
 from straybit_faults.values.scalars import SCALARS, encoding_of
 from straybit_faults.values.text import ESCAPES, NUMBER, is_text, unescape
 from straybit_faults.values.text_containers import multipart_members, text_members
+from straybit_faults.wires.memberlist.envelope import COMPRESSED_PACKET, COMPRESSED_STREAM
 
 MIN_BASE64 = 8
 MIN_UNPADDED_BASE64 = 16
@@ -212,7 +218,9 @@ class _TreeReader:
             return self._read_members(node, members)
         return self._read_members(node, text_members(data), is_released=not node.depth)
 
-    def _open_declared(self, node: _Node, names: list[str]) -> list[Leaf]:
+    def _open_declared(self, node: _Node, names: list[str]) -> list[Leaf] | None:
+        if names in ([COMPRESSED_PACKET], [COMPRESSED_STREAM]):
+            return self._open_memberlist(node, names[0])
         context = node.root.context
         for name in names:
             layer = "zlib" if name == "deflate" and layers.compression_of(node.data) else name
@@ -221,6 +229,12 @@ class _TreeReader:
                 raise LimitError(f"it is not valid {name}")
             node, context = inner, context[layers.MASK_SIZE :] if name == "mask" else b""
         return self.read(node, "")
+
+    def _open_memberlist(self, node: _Node, encoding: str) -> list[Leaf] | None:
+        inner = self._try_unpack(node, "lzw")
+        if inner is None:
+            raise LimitError("it is not valid lzw")
+        return self._read_members(inner, memberlist_members(encoding, inner.data))
 
     def _open_base64(self, node: _Node) -> list[Leaf] | None:
         if prefix := _DATA_URL.match(node.data):
