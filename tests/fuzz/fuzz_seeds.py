@@ -16,6 +16,7 @@ sys.path.append(str(Path(__file__).parents[1] / "unit/faults"))
 
 import brotli
 import bson
+import memberlist_messages as memberlist
 import msgpack
 import test_database_values as databases
 import test_mysql as mysql
@@ -77,6 +78,7 @@ def layers() -> list[bytes]:
         "deflate-stream": websocket.deflated(JSON)[0],
         "br": brotli.compress(JSON),
         "zstd": zstandard.ZstdCompressor(write_checksum=True).compress(JSON),
+        "lzw": memberlist.lzw(JSON),
     }
     return [bytes([number]) + packed[layer] for number, layer in enumerate(LAYERS)]
 
@@ -154,4 +156,6 @@ def make_seeds() -> dict[str, list[bytes]]:
         "mysql": mysql_talks(),
         "mongodb": mongodb_talks(),
         "resp": resp_talks(),
+        "memberlist": [NEXT_TURN.join(exchange) for exchange in memberlist.EXCHANGES.values()],
+        "memberlist_packets": memberlist.PACKETS,
     }

@@ -25,7 +25,7 @@ from straybit_faults.wires import find_wire
 from straybit_faults.wires.sql import abridge, abridge_main, data_in_sql
 from straybit_faults.wires.sql_names import name_parameters
 
-LAYERS = ("base64", "mask", "gzip", "zlib", "deflate", "deflate-stream", "br", "zstd")
+LAYERS = ("base64", "mask", "gzip", "zlib", "deflate", "deflate-stream", "br", "zstd", "lzw")
 ENCODINGS = ("", "br", "deflate", "protobuf", "mask", "mask deflate-stream", *SCALARS)
 EXTENSIONS = (
     b"",
@@ -181,6 +181,20 @@ def websocket(data: bytes) -> None:
         about_wire("http1").error(message)
 
 
+def memberlist_packets(data: bytes) -> None:
+    wire = find_wire("memberlist")
+    wire.recognises_datagram(data)
+    wire.reseal(bytearray(data))
+    try:
+        packet = wire.open_datagram().up.read(data)
+    except ValueError:
+        return
+    message = WholeMessage(
+        direction=Direction.UP, kind=packet.kind, identity="", data=data, fields=packet.fields
+    )
+    check_leaves("memberlist", message)
+
+
 def sql(data: bytes) -> None:
     abridge(data)
     abridge_main(data)
@@ -210,4 +224,6 @@ TARGETS = {
     "mysql": conversation_target("mysql"),
     "mongodb": conversation_target("mongodb"),
     "resp": conversation_target("resp"),
+    "memberlist": conversation_target("memberlist"),
+    "memberlist_packets": memberlist_packets,
 }

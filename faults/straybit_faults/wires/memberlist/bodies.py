@@ -101,7 +101,10 @@ def _read_payload(cursor: Cursor, size: int) -> list[Field]:
     if size > MAX_INSPECTED_SIZE:
         return [cursor.skip("payload", size)]
     payload = cursor.field("payload", size)
-    return [payload, *_find_serf_values(cursor, payload)]
+    values = _find_serf_values(cursor, payload)
+    if any(value.cls is FieldClass.ADDRESS for value in values):
+        payload = payload.with_class(FieldClass.ADDRESS)
+    return [payload, *values]
 
 
 def _find_serf_values(cursor: Cursor, field: Field) -> list[Field]:

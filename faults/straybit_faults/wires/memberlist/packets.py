@@ -17,7 +17,7 @@ from straybit_faults.wires.memberlist.envelope import (
 )
 from straybit_faults.wires.memberlist.schema import COMPOUND, COMPRESSED, HAS_CRC
 
-MAX_UNPACKED_SIZE = 1_048_576
+MAX_UNPACKED_SIZE = 262_144
 """Size limit of the content of a compressed packet. Over UDP, 1,400 bytes are usual."""
 
 
