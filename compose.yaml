@@ -34,7 +34,7 @@ x-bounds: &bounds
 
 x-ours: &ours
   <<: *bounds
-  image: ${STRAYBIT_IMAGE:-straybit:0.4.0}
+  image: ${STRAYBIT_IMAGE:-straybit:0.5.0}
   pull_policy: never # it is made here, by `straybit image` or `make image`
   read_only: true
   tmpfs: [/tmp]
@@ -79,7 +79,7 @@ services:
       network: none
       args:
         BASE: ${STRAYBIT_BASE:-python:3.11-slim-bookworm}
-        VERSION: 0.4.0
+        VERSION: 0.5.0
     entrypoint: ["sh", "-c"]
     command:
       - python3 -P -m straybit_nodes links >/tmp/links.json &&

@@ -12,7 +12,16 @@ from contextlib import chdir, contextmanager
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
-from programs import DEPOSIT, STORED, STRAYBIT, serve_bank, system_variables
+from programs import (
+    DEPOSIT,
+    DISRUPT,
+    ORDER,
+    STORED,
+    STRAYBIT,
+    serve_bank,
+    serve_ledger,
+    system_variables,
+)
 from shapes import describe_file, describe_json
 
 FLIP = "1/gossip-1:gossip-2/up/state/0/version/62"
@@ -83,6 +92,21 @@ def check_facts() -> Iterator[str]:
             "follow of an absent value", *follow, "--follow=47.11", "--", *DEPOSIT, BANK_URL=url
         )
         yield from _run("links without an engine", "links")
+
+
+def disruption_facts() -> Iterator[str]:
+    """Yield facts about `straybit disrupt`, including the ids that `--repeat` takes."""
+    with _in_empty_folder(), serve_ledger() as url:
+        shutil.copytree(STORED / "0.4/suite", "suite")
+        out = "straybit-out/disrupt"
+        finding = (*DISRUPT, "--only=charges reply lost", "--json", "--", *ORDER)
+        yield from _run("disrupt", *finding, out=out, LEDGER_URL=url)
+        report = json.loads(Path(out, "disruptions.json").read_bytes())
+        for entry in report["disruptions"] + report["untried"]:
+            yield f"disrupt: {entry['id']} is {entry['message']}, {entry['fault']}"
+
+        stateless = ("disrupt", "--through=LEDGER_URL", "--", *ORDER)
+        yield from _run("disrupt without a state", *stateless, LEDGER_URL=url)
 
 
 def system_facts() -> Iterator[str]:

@@ -15,6 +15,10 @@ STRAYBIT = (sys.executable, "-c", "from straybit.cli import main; main()")
 DEPOSIT = ("python", "-S", "bank.py")
 """The client of the bank, in a copy of `stored/bank`."""
 
+DISRUPT = ("disrupt", "--through=LEDGER_URL", "--state=ledger=cat rows", "--wait=1s")
+ORDER = ("sh", "suite/order.sh")
+"""The client of the ledger, in a copy of `stored/0.4`. It charges twice if a reply is lost."""
+
 
 def system_variables() -> dict[str, str]:
     """Return the environment variables with which `python`,
@@ -53,4 +57,11 @@ def serve_shop(suite: Path) -> Iterator[dict[str, str]]:
 def serve_bank(*, verify: bool = True) -> Iterator[str]:
     """Run the server of a small bank, and yield its URL."""
     with serve(STORED / "bank/bank.py", "serve", VERIFY="yes" if verify else "no") as port:
+        yield f"http://127.0.0.1:{port}"
+
+
+@contextmanager
+def serve_ledger() -> Iterator[str]:
+    """Run a server that writes the file `rows` in the current folder, and yield its URL."""
+    with serve(STORED / "0.4/suite/store.py") as port:
         yield f"http://127.0.0.1:{port}"

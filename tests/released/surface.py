@@ -97,6 +97,10 @@ def test_trial(cluster):
         pass
     surface.ANSWERS.extend(surface.describe_fields("trial.record", trial.record))
 
+def test_partition(cluster):
+    with cluster.partition("gossip-1:gossip-2") as partition:
+        surface.ANSWERS.extend(surface.describe_call("cluster.partition().heal", partition.heal))
+
 class TestWithStorage:
     @pytest.fixture
     def straybit_target(self):
@@ -227,7 +231,7 @@ def signature_of(what: Callable[..., object]) -> inspect.Signature:
 
 
 def python_facts() -> Iterator[str]:
-    """Yield what can be imported."""
+    """Yield what can be imported, and the keys of `x-straybit`."""
     for module in (*MODULES, *NAMES):
         with suppress(ModuleNotFoundError):
             found = importlib.import_module(module)
@@ -235,6 +239,10 @@ def python_facts() -> Iterator[str]:
             for name in dict.fromkeys([*names, *recorded_names(module)]):
                 if not inspect.ismodule(getattr(found, name, found)):
                     yield from describe(f"{module}.{name}", getattr(found, name))
+    with suppress(ModuleNotFoundError):
+        from straybit.targets.compose.hints import Hints
+
+        yield from (f"x-straybit has {key}" for key in Hints.__struct_encode_fields__)
     for entry in distribution("straybit").entry_points:
         yield f"entry point {entry.group} {entry.name}"
 
@@ -412,6 +420,7 @@ SECTIONS: dict[str, Callable[[], Iterator[str]]] = {
     "proxy": proxy_facts,
     "files": file_facts,
     "checks": outputs.check_facts,
+    "disruptions": outputs.disruption_facts,
     "systems": outputs.system_facts,
     "json": outputs.json_facts,
 }

@@ -10,7 +10,8 @@
 | `pytest/` | `pytest --straybit-report pytest`, with the trial of `replay.txt` |
 | `system/` | `straybit check valkey_pair:ValkeyPair --bits 1 --field arg3 --out system` |
 
-`test_stored_checks.py` opens what checks and `straybit follow` stored.
+The run of 0.4 is one of `flip-under-latency`, and its `pytest/` also has a recovery.
+`test_stored_checks.py` and `test_stored_experiments.py` open what checks, `follow` and `disrupt` stored.
 """
 
 import json
@@ -28,7 +29,7 @@ from straybit_faults.client import ProxyServer
 
 pytestmark = pytest.mark.slow
 
-VERSIONS = ("0.1", "0.2", "0.3")
+VERSIONS = ("0.1", "0.2", "0.3", "0.4")
 REPLAY_LINES = sorted(
     {(STORED / version / "replay.txt").read_text().strip() for version in VERSIONS}
 )
@@ -78,19 +79,20 @@ def test_a_run_says_the_same_when_its_report_is_written_again(stored):
     assert lacking(then, json.loads((stored / "run/result.json").read_bytes())) == []
 
 
-@pytest.mark.parametrize("folder", ["pytest", "system"])
+@pytest.mark.parametrize("folder", ["0.3/pytest", "0.3/system", "0.4/pytest"])
 def test_a_run_with_findings_fails_again_when_its_report_is_written_again(
     folder, straybit, tmp_path
 ):
     """The journal alone gives a result with the same keys, verdict and trials,
     and all other files.
     """
-    then = json.loads((STORED / "0.3" / folder / "result.json").read_bytes())
-    shutil.copy(STORED / "0.3" / folder / "journal.ndjson", tmp_path)
+    then = json.loads((STORED / folder / "result.json").read_bytes())
+    shutil.copy(STORED / folder / "journal.ndjson", tmp_path)
     assert straybit("report", ".").ret == 1
     now = json.loads((tmp_path / "result.json").read_bytes())
     assert set(describe_json("result", then)) - set(describe_json("result", now)) == set()
-    kept = {key: then[key] for key in ("verdict", "outcomes", "controls", "trials")}
+    keys = then.keys() & {"verdict", "outcomes", "controls", "trials", "recoveries"}
+    kept = {key: then[key] for key in keys}
     assert lacking(kept, now) == []
     assert {"junit.xml", "report.html", "summary.md"} <= {path.name for path in tmp_path.iterdir()}
 
