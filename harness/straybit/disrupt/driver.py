@@ -123,7 +123,7 @@ class DisruptDriver:
             ]:
                 break
         call = calls[-1 if planned.is_last else 0]
-        receiver = receiver_of(call)
+        receiver = receiver_of(call.key)
         links = [link for link in self.network.links() if receiver in link_ends(link)]
         toxic = toxic_for(planned.fault, call, run, links)
         victim = receiver if planned.fault is CallFault.KILLED else ""

@@ -16,6 +16,7 @@ from straybit.disrupt.driver import DisruptDriver
 from straybit.disrupt.errors import DisruptError, NoStateError
 from straybit.disrupt.faults import LATE_S
 from straybit.disrupt.judge import DisruptionJudge, FaultResult
+from straybit.disrupt.kills import refused_kills
 from straybit.disrupt.model import PlannedFault, Turn
 from straybit.disrupt.options import DisruptOptions
 from straybit.disrupt.planner import describe_gaps, plan_faults
@@ -60,18 +61,23 @@ def explore(
     services = driver.services
     plan = plan_faults(
         usual,
-        may_kill=lambda name: services is not None and services.may_restart(name),
+        has_containers=services is not None,
         state_commands=" ".join(driver.stores.hints.state.values()),
         seed=options.seed,
     )
     if not plan:
         raise no_messages("No message is sent in every run.", usual.unread)
-    chosen = _choose(plan, options)
+    wanted = _choose(plan, options)
+    refused = {} if services is None else refused_kills(wanted, services)
+    chosen = [planned for planned in wanted if planned not in refused]
     unproxied = [] if services is None else services.proxies.unproxied_links()
     gaps = [
         f"Not tried, because it has no proxy: {one.caller} -> {one.callee}." for one in unproxied
     ]
     recorder.begin(plan, chosen, [*describe_gaps(usual), *gaps], usual.unread)
+    recorder.leave_out(refused)
+    if not chosen:
+        raise DisruptError(f"Nothing was tried, because {refused[wanted[0]]}.")
 
     progress.say(_announce(len(chosen), usual, options.budget_s, time_s))
     driver.network.late_s = usual.settle_s

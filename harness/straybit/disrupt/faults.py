@@ -11,7 +11,7 @@ from enum import StrEnum
 from typing import Any
 
 from straybit.capture.messages import CapturedMessage
-from straybit.disrupt.calls import CapturedCall
+from straybit.disrupt.calls import CallKey, CapturedCall
 from straybit.targets.compose.conversation import general_name
 from straybit_faults.identity import matches
 from straybit_faults.wire import Direction
@@ -86,9 +86,9 @@ def faults_for(call: CapturedCall, *, may_kill: bool) -> list[CallFault]:
     return [fault for fault in CallFault if fault in possible]
 
 
-def receiver_of(call: CapturedCall) -> str:
+def receiver_of(key: CallKey) -> str:
     """Return the service that gets the work of a call."""
-    return call.key.caller if call.key.is_delivery else call.key.callee
+    return key.caller if key.is_delivery else key.callee
 
 
 def toxic_for(

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import operator
 from collections import Counter
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from functools import reduce
 from random import Random
 
@@ -24,7 +24,7 @@ _STORE_WIRES = (*DATABASE_WIRES, "amqp", "nats")
 
 
 def plan_faults(
-    usual: UsualOrder, may_kill: Callable[[str], bool], state_commands: str, seed: int = 0
+    usual: UsualOrder, state_commands: str, *, has_containers: bool, seed: int = 0
 ) -> list[PlannedFault]:
     """Return the faults in the order in which they are tried.
 
@@ -39,8 +39,7 @@ def plan_faults(
     ranks = {}
     for call, is_last in calls:
         is_to_store = bool(call.requests) and call.messages[0].wire in _STORE_WIRES
-        receiver = receiver_of(call)
-        can_die = not is_to_store and receiver != TEST and may_kill(receiver)
+        can_die = has_containers and not is_to_store and receiver_of(call.key) != TEST
         is_aside = is_login(call) or writes_other_table(call, state_commands)
         for fault in faults_for(call, may_kill=can_die):
             # Few tests retry, so faults on their own requests find the least.

@@ -5,7 +5,7 @@ Each disruption with a clear verdict becomes a trial, and each finding a failed 
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 
 import msgspec
 
@@ -80,6 +80,12 @@ class DisruptRecorder:
             limits=list(limits),
             unread=list(unread),
         )
+
+    def leave_out(self, reasons: Mapping[PlannedFault, str]) -> None:
+        """Record why these faults of the plan cannot be tried."""
+        if reasons:
+            untried = [self._untried(planned, reason) for planned, reason in reasons.items()]
+            self._write_detail(untried=untried)
 
     def add(self, result: FaultResult) -> None:
         """Record the result of a fault."""

@@ -5,13 +5,16 @@ from __future__ import annotations
 import os
 import sys
 import time
+from collections.abc import Mapping
 from contextlib import suppress
 from typing import Any
 
 import msgspec
 
+from straybit.backends.containers.bindings import outer_ports
 from straybit.backends.containers.containers import GRACE_S
 from straybit.backends.containers.engine import Engine, EngineError
+from straybit.backends.containers.namespaces import namespace_owners
 
 POLL_INTERVAL_S = 0.1
 MAX_STARTS = 3
@@ -47,11 +50,11 @@ def revive(engine: Engine, revival: Revival) -> list[str]:
             return None
 
     def resume_all() -> None:
-        for name in revival.running:
-            details = attempt(name, "inspect_container")
-            if details is None:
-                continue
-            state = details["State"]
+        inspected = {name: attempt(name, "inspect_container") for name in revival.running}
+        existing = [name for name in revival.running if inspected[name] is not None]
+        # A container can only join the namespaces of one that runs.
+        for name in sorted(existing, key=lambda name: bool(namespace_owners(inspected[name]))):
+            state = inspected[name]["State"]
             has_finished = revival.jobs_may_finish and state["ExitCode"] == 0
             if state.get("Paused"):
                 attempt(name, "unpause")
@@ -61,12 +64,26 @@ def revive(engine: Engine, revival: Revival) -> list[str]:
 
     resume_all()
     for name in revival.restart:
-        with suppress(OSError):  # the terminal may be gone
-            line = f"Restarting {name}: it may not survive a closed connection.\n"
-            os.write(sys.stderr.fileno(), line.encode())
+        _say(f"Restarting {name}: it may not survive a closed connection.")
         attempt(name, "restart", timeout=GRACE_S)
     deadline = time.monotonic() + revival.watch_s
     while time.monotonic() < deadline:
         time.sleep(POLL_INTERVAL_S)
         resume_all()
+    for name in revival.running:
+        was_started = starts[name] or name in revival.restart
+        if was_started and (details := attempt(name, "inspect_container")):
+            _announce_ports(name, details)
     return list(errors.values())
+
+
+def _announce_ports(name: str, details: Mapping[str, Any]) -> None:
+    """Name the ports that the engine has chosen anew. No process is left to keep the old ones."""
+    for binding, port in outer_ports(details).items():
+        if not binding.is_fixed:
+            _say(f"Port {binding} of {name} is now published at port {port} of {binding.host}.")
+
+
+def _say(line: str) -> None:
+    with suppress(OSError):  # the terminal may be gone
+        os.write(sys.stderr.fileno(), f"{line}\n".encode())

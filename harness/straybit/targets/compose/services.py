@@ -6,10 +6,12 @@ import time
 from collections import Counter
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from contextlib import suppress
+from functools import partial
 
 from straybit.backends.clock import LIVE
 from straybit.backends.containers.containers import Containers, service_of
 from straybit.backends.containers.engine import EngineError
+from straybit.backends.containers.ports import PortKeeper
 from straybit.quoting import gate
 from straybit.quoting.complaints import MAX_BRIEF_LENGTH, SERVICE_LOGS, Complaint
 from straybit.state.lines import BaselineLines
@@ -17,6 +19,9 @@ from straybit.target import Exit
 from straybit.targets.compose.group import READY_S, ContainerGroup, Summary, container_name
 from straybit.targets.compose.hints import Hints
 from straybit.targets.compose.proxies import ApplicationProxies
+from straybit.targets.compose.stopping import StopRefusal, StopRules, find_stop_effects
+from straybit_faults.flip import FlipIdError
+from straybit_faults.names import suggest_alternatives
 
 MAX_LINES_AFTER_EXIT = 200
 """How many lines to read from the end of a log to find the last line before an exit."""
@@ -45,6 +50,8 @@ class ComposeServices(Containers):
         self._say = say
         self._signalled: set[str] = set()
         self.find()
+        self._keepers = {name: PortKeeper(name, partial(self.inspect, name), say) for name in self}
+        self._stop_rules = self._find_stop_rules()
         self.watch()
         self.names = list(self._containers)
         for name in self.names:
@@ -76,6 +83,8 @@ class ComposeServices(Containers):
         elif kind == "start":
             self._signalled.discard(name)
         super()._handle_event(kind, name, attributes, t)
+        if kind in ("start", "die") and name in self._keepers:
+            self._follow_ports(name)
 
     def cause(self, name: str, status: int) -> str:
         """See ExitTracker.
@@ -112,21 +121,114 @@ class ComposeServices(Containers):
                     return gate.mask(line.strip())[:MAX_BRIEF_LENGTH]
         return ""
 
+    # -- published ports ---------------------------------------------------------------------------
+
+    def published(self, service: str, port: int) -> tuple[str, int]:
+        """Return the address on this machine of a container's TCP port.
+
+        It stays valid across restarts, until `close`.
+        """
+        if service not in self._keepers:
+            suggestion = suggest_alternatives(service, self.names, "there are")
+            raise EngineError(f"no service {service!r} is running; {suggestion}")
+        return self._keepers[service].address(port)
+
+    def _follow_ports(self, name: str) -> None:
+        """Keep the ports of a container that may have exited or restarted by itself."""
+        try:
+            self._keepers[name].update()
+        except EngineError as error:
+            if error.reason != "not found":
+                self.lose(name, str(error).removesuffix("."))
+
+    def close(self) -> None:
+        """Stop following the engine's events, and release the ports that were kept."""
+        for keeper in self._keepers.values():
+            keeper.close()
+        super().close()
+
     # -- restarts ----------------------------------------------------------------------------------
 
+    def _find_stop_rules(self) -> StopRules:
+        members = {name: self.inspect(name) for name in self}
+        effects = find_stop_effects(self.application, members, self._keepers)
+        for name in members:
+            if effects[name].is_removed:
+                self._say(
+                    f"{name} was started with --rm, so straybit never stops it. "
+                    "If a fault makes it exit, the engine deletes it and its anonymous volumes."
+                )
+        return StopRules(effects, self.hints.may_restart)
+
+    def stop_refusal(self, service: str) -> StopRefusal | None:
+        """Return why a service must not be killed or restarted, or None if it may."""
+        return self._stop_rules.refusal(self._containers_of(service))
+
+    def _require_stoppable(self, service: str, action: str) -> None:
+        if refusal := self.stop_refusal(service):
+            raise FlipIdError(
+                f"{service} cannot be {action}, because {refusal.reason}. {refusal.advice}."
+            )
+
+    def _with_guests(self, names: Collection[str]) -> list[str]:
+        """Add the containers in the namespaces of these, except for finished jobs."""
+        group = self._stop_rules.with_guests(names) if names else []
+        return [name for name in group if name in names or name in self.names]
+
+    def kill(self, name: str) -> None:
+        """Kill a container, and those that share its namespaces.
+
+        Raises FlipIdError first if killing any container of its service would destroy something.
+        """
+        self._require_stoppable(service_of(name), "killed")
+        for victim in reversed(self._with_guests([name])):
+            if self.ended(victim) is None:
+                super().kill(victim)
+                self._keepers[victim].update()
+
+    def terminate(self, name: str) -> None:
+        """Stop a container. Raises FlipIdError if that would destroy something."""
+        if self.ended(name) is None:
+            self._require_stoppable(service_of(name), "stopped")
+            super().terminate(name)
+            self._keepers[name].update()
+
+    def start(self, name: str) -> None:
+        """Start a container that has exited. Its published addresses work again on return."""
+        if self._stop_rules.effects[name].is_removed:
+            raise EngineError(
+                f"{name} has exited, and the engine has deleted it. Start it again without --rm."
+            )
+        super().start(name)
+        self._keepers[name].update()
+
     def revive(self, restart: Collection[str] = ()) -> None:
-        """Start the containers that have exited, and restart the services in `restart`."""
-        self._restart([name for name in self.names if not self.running(name)])
+        """Resume or start the containers that do not run, and restart the services in `restart`."""
+        for name in self.names:
+            if self.is_down_on_purpose(name) and self.ended(name) is None:
+                self.unpause(name)
+        exited = [name for name in self.names if self.ended(name) is not None]
+        try:
+            self._restart(exited)
+        except FlipIdError as error:
+            raise EngineError(
+                f"After the exit of {', '.join(exited)}, "
+                f"the containers in the same namespaces need a restart. {error}"
+            ) from None
         self.restart_services(restart, "the test keeps failing")
 
     def kill_service(self, service: str) -> None:
-        """Kill the running containers of a service. `revive` starts them again."""
+        """Kill the running containers of a service, as `kill` does. `revive` starts them again."""
         for name in self._containers_of(service):
             if self.running(name):
                 self.kill(name)
 
     def restart(self, names: Collection[str]) -> None:
-        """Stop containers, start them again, and wait until they are healthy and have proxies."""
+        """Stop containers, start them again, and wait until they are healthy and have proxies.
+
+        Containers that share their namespaces are restarted, too.
+        Raises FlipIdError first if stopping any of them would destroy something.
+        """
         self._restart(names)
         self.close_gaps()
 
@@ -144,18 +246,16 @@ class ComposeServices(Containers):
         return True
 
     def may_restart(self, service: str) -> bool:
-        """Return whether a restart keeps a service's files, or the user has allowed their loss."""
-        if service in self.hints.may_restart:
-            return True
-        details = map(self.inspect, self._containers_of(service))
-        return not any(map(self.application.has_tmpfs, details))
+        """Return whether a restart destroys nothing, or only what the user has allowed."""
+        return self.stop_refusal(service) is None
 
     def restartable(self, services: Collection[str]) -> list[str]:
         """Return the containers of the services that may be restarted, callers after callees."""
         callers = [service for service in self.proxies.callers() if service in services]
         others = sorted(set(services).difference(callers))
         permitted = filter(self.may_restart, [*others, *callers])
-        return [name for service in permitted for name in self._containers_of(service)]
+        names = [name for service in permitted for name in self._containers_of(service)]
+        return self._with_guests(names)
 
     def engine_names(self, names: Iterable[str]) -> tuple[str, ...]:
         """Return the names that the engine has for these containers."""
@@ -165,14 +265,25 @@ class ComposeServices(Containers):
         return [name for name in self.names if service_of(name) == service]
 
     def _restart_permitted(self, services: Collection[str], reason: str) -> None:
+        restarted: list[str] = []
         for name in self.restartable(services):
-            self._say(f"Restarting {name}: {reason}.")
-            self._restart([name])
+            if name not in restarted:
+                group = self._with_guests([name])
+                self._say(f"Restarting {', '.join(group)}: {reason}.")
+                self._restart(group)
+                restarted += group
 
     def _restart(self, names: Collection[str]) -> None:
+        names = self._with_guests(names)
+        to_stop = [name for name in names if self.ended(name) is None]
+        for name in to_stop:
+            self._require_stoppable(service_of(name), "restarted")
         for name in names:
-            self.terminate(name)
-            self.start(name)
+            for member in reversed(self._with_guests([name])):
+                if member in to_stop:
+                    self.terminate(member)
+            if self.ended(name) is not None:  # its restart policy may have been faster
+                self.start(name)
 
         def are_healthy() -> bool:
             return not any(self.trouble(name) for name in names if self.running(name))
