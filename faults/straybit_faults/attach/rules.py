@@ -1,15 +1,10 @@
-"""The nftables rules of a sidecar; see nft(8) and libnftables(3)."""
+"""The rules with which a sidecar redirects TCP connections; see nft(8)."""
 
 from __future__ import annotations
 
-import ctypes
-import json
-import socket
 from collections.abc import Iterator
-from contextlib import suppress
-from pathlib import Path
 
-NFT_TABLE = "inet straybit"
+from straybit_faults.attach.nftables import NFT_TABLE, NftTable
 
 FIRST_MARK = 0x5B170000
 """The packet mark of the first caller. It is arbitrary, and unlike those of known programs."""
@@ -22,7 +17,6 @@ DISGUISE_PORTS = "10000-32767"
 # Only a SYN is redirected: connection tracking takes any packet of an older connection for new.
 # Name servers and time servers are not recorded, because they get none of the application's data.
 _RULES = """
-create table {table} {{ flags owner; }}
 add chain {table} incoming {{ type nat hook prerouting priority -101; }}
 add rule {table} incoming {syn} socket transparent 0 redirect to :{relay_port}
 add chain {table} disguise {{ type nat hook postrouting priority 99; }}
@@ -37,12 +31,6 @@ add rule {table} outgoing oif != lo {syn} goto record
 add rule {table} outgoing oif != lo meta l4proto udp ct state new goto record
 """
 _SYN = "tcp flags & (syn | ack) == syn"
-_JSON_OUTPUT = 1 << 4
-_NETLINK_NETFILTER = 12
-
-
-class RulesError(OSError):
-    """Raised when the kernel refuses a rule, or nftables is not installed."""
 
 
 class RedirectRules:
@@ -51,23 +39,10 @@ class RedirectRules:
     Methods raise RulesError.
     """
 
-    def __init__(self, relay_port: int) -> None:
-        try:
-            self._library = ctypes.CDLL("libnftables.so.1")
-        except OSError:
-            raise RulesError("the proxy's image has no nftables") from None
-        self._library.nft_ctx_new.restype = ctypes.c_void_p
-        self._library.nft_ctx_get_output_buffer.restype = ctypes.c_char_p
-        self._library.nft_ctx_get_error_buffer.restype = ctypes.c_char_p
-        _require_netfilter()
-        self._context = ctypes.c_void_p(self._library.nft_ctx_new(0))
-        self._library.nft_ctx_buffer_output(self._context)
-        self._library.nft_ctx_buffer_error(self._context)
+    def __init__(self, table: NftTable, relay_port: int) -> None:
+        self._table = table
         self._marks: dict[str, int] = {}
-        self._run(_RULES.format(table=NFT_TABLE, syn=_SYN, relay_port=relay_port))
-        self._library.nft_ctx_output_set_flags(self._context, _JSON_OUTPUT)
-        self.owner_fd = _find_netfilter_socket()
-        """The socket that owns the rules."""
+        self._table.run(_RULES.format(table=NFT_TABLE, syn=_SYN, relay_port=relay_port))
 
     def mark_for(self, caller: str) -> int:
         """Return a packet mark with which a local connection appears to come from `caller`."""
@@ -75,48 +50,17 @@ class RedirectRules:
             mark = FIRST_MARK + len(self._marks)
             source = f"ip6 to [{caller}]" if ":" in caller else f"ip to {caller}"
             match = f"oif lo meta mark {mark} meta l4proto tcp"
-            self._run(f"add rule {NFT_TABLE} disguise {match} snat {source}:{DISGUISE_PORTS}")
+            self._table.run(f"add rule {NFT_TABLE} disguise {match} snat {source}:{DISGUISE_PORTS}")
             self._marks[caller] = mark
         return self._marks.get(caller, 0)
 
     def destinations(self) -> Iterator[tuple[str, int]]:
         """Yield the address and port of everything that the container has tried to reach."""
         for name in ("ipv4", "ipv6"):
-            listing = json.loads(self._run(f"list set {NFT_TABLE} {name}"))
-            for element in listing["nftables"][-1]["set"].get("elem", ()):
+            for element in self._table.read("set", name).get("elem", ()):
                 address, port = element["concat"]
                 yield address, int(port)
 
     def stop_redirecting(self) -> None:
         """Let new connections reach the service directly. Redirected ones keep working."""
-        self._run(f"flush chain {NFT_TABLE} incoming")
-
-    def _run(self, commands: str) -> str:
-        status = self._library.nft_run_cmd_from_buffer(self._context, commands.encode())
-        output: bytes = self._library.nft_ctx_get_output_buffer(self._context)
-        error: bytes = self._library.nft_ctx_get_error_buffer(self._context)
-        if status:
-            reason, _, rest = error.decode(errors="replace").partition("\n")
-            command = rest.partition("\n")[0]
-            raise RulesError(f"nftables refused `{command}` ({reason.removeprefix('Error: ')})")
-        return output.decode()
-
-
-def _require_netfilter() -> None:
-    """Raise RulesError if the kernel has no netfilter. The library would exit the process."""
-    try:
-        socket.socket(socket.AF_NETLINK, socket.SOCK_RAW, _NETLINK_NETFILTER).close()
-    except OSError as error:
-        raise RulesError(f"the kernel has no nftables ({error.strerror})") from None
-
-
-def _find_netfilter_socket() -> int:
-    """Return the descriptor of the library's socket, for which it has no function."""
-    for path in Path("/proc/self/fd").iterdir():
-        fd = int(path.name)
-        with suppress(OSError), socket.fromfd(fd, socket.AF_NETLINK, socket.SOCK_RAW) as copy:
-            family = copy.getsockopt(socket.SOL_SOCKET, socket.SO_DOMAIN)
-            protocol = copy.getsockopt(socket.SOL_SOCKET, socket.SO_PROTOCOL)
-            if (family, protocol) == (socket.AF_NETLINK, _NETLINK_NETFILTER):
-                return fd
-    raise RulesError("nftables has closed its socket")
+        self._table.run(f"flush chain {NFT_TABLE} incoming")

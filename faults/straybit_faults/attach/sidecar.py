@@ -18,8 +18,10 @@ from ipaddress import ip_address
 from typing import Any
 
 from straybit_faults.attach import sockets
+from straybit_faults.attach.cuts import CutRules
+from straybit_faults.attach.nftables import NftTable, Peers, RulesError
 from straybit_faults.attach.packets import HUB_SOCKET, LINGER_S, Packet, receive_packet, send_packet
-from straybit_faults.attach.rules import RedirectRules, RulesError
+from straybit_faults.attach.rules import RedirectRules
 
 BACKLOG = 4_096
 MAX_DESTINATIONS = 2_000
@@ -41,7 +43,9 @@ class Redirector:
         )
         self._relay.setblocking(False)
         self._relay_port = self._relay.getsockname()[1]
-        self.rules = RedirectRules(self._relay_port)
+        self.table = NftTable()
+        self.rules = RedirectRules(self.table, self._relay_port)
+        self.cuts = CutRules(self.table)
 
         # The relay has not called the service yet, so all that it has accepted came directly.
         before = [sock for sock in sockets.read_sockets() if sock.port != self._relay_port]
@@ -146,6 +150,22 @@ class Redirector:
             return []
         return [str(address[0]) for *_, address in entries]
 
+    def _do_link_local(self) -> list[str]:
+        """Return the service's link-local IPv6 addresses, which the engine does not list."""
+        return sockets.link_local_addresses()
+
+    def _do_cut(self, number: int, senders: list[Any], receivers: list[Any]) -> None:
+        """Add or replace a cut. `senders` and `receivers` have the fields of `Peers`."""
+        self.cuts.put(number, Peers(*senders), Peers(*receivers))
+
+    def _do_count_cut(self, number: int) -> int:
+        """Return how many packets a cut has dropped here."""
+        return self.cuts.count(number)
+
+    def _do_heal(self, number: int) -> int:
+        """Remove a cut, and return its final count."""
+        return self.cuts.remove(number)
+
     def _direct_sockets(self) -> list[sockets.TcpSocket]:
         if not self._direct:
             return []
@@ -181,10 +201,11 @@ def main(name: str) -> None:
             return
         try:
             hello = {"kind": "attached", "name": name, "has_missed": sidecar.has_missed}
-            send_packet(hub, hello, [sidecar.rules.owner_fd])
+            send_packet(hub, hello, [sidecar.table.owner_fd])
             sidecar.run()
         finally:
             sidecar.rules.stop_redirecting()
+            sidecar.cuts.remove_all()
     time.sleep(LINGER_S)  # if the hub was killed, the kernel is still closing its connections
 
 

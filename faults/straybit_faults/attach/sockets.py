@@ -82,6 +82,14 @@ def outgoing(sockets: Sequence[TcpSocket]) -> Iterator[TcpSocket]:
             yield sock
 
 
+def link_local_addresses() -> list[str]:
+    """Return the link-local IPv6 addresses of this process's namespace."""
+    table = Path("/proc/net/if_inet6")
+    lines = table.read_text().splitlines() if table.exists() else []
+    addresses = [ip_address(bytes.fromhex(line.split()[0])) for line in lines]
+    return [str(address) for address in addresses if address.is_link_local]
+
+
 def count_accepted() -> int:
     """Return how many connections the namespace has ever accepted."""
     lines = Path("/proc/net/snmp").read_text().splitlines()

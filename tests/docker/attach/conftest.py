@@ -5,14 +5,21 @@ import os
 import socket
 import subprocess
 import sys
+from contextlib import ExitStack, closing, suppress
 from pathlib import Path
 
 import pytest
 
+from straybit.backends.clock import LIVE
 from straybit.backends.containers.engine import find_engine
+from straybit.targets.compose.application import Application
+from straybit.targets.compose.hints import Hints
+from straybit.targets.compose.host import ComposeHost
 from straybit.targets.compose.image import proxy_image
+from straybit.targets.compose.session import behind_proxies
 
 WEB = Path(__file__).with_name("web.py")
+PEER = Path(__file__).with_name("peer.py")
 STRAYBIT = [sys.executable, "-c", "from straybit.cli import main; main()"]
 
 
@@ -124,6 +131,88 @@ class App:
             self.docker("rm", "--force", "--volumes", id)
         for id in self.docker("network", "ls", "--quiet", "--filter", f"name={self.name}").split():
             self.docker("network", "rm", id)
+
+
+class Trio(App):
+    """The services `a`, `b` and `c` of `peer.py`, on a network with IPv4 and IPv6."""
+
+    def __init__(self, folder):
+        super().__init__(folder)
+        self.name = f"straybit-trio-{os.getpid()}"
+        subnet = {"subnet": f"fd5b:17:{os.getpid() % 65536:x}::/64"}
+        network = {"enable_ipv6": True, "ipam": {"config": [subnet]}}
+        self.rest = {"name": self.name, "networks": {"default": network}}
+        self.ports = {}
+        self.services = {}
+        for name in "abc":
+            with socket.create_server(("127.0.0.1", 0)) as free:
+                self.ports[name] = free.getsockname()[1]
+            self.services[name] = self.web | {
+                "command": ["python3", "/peer.py"],
+                "volumes": [f"{PEER}:/peer.py:ro"],
+                "ports": [f"127.0.0.1:{self.ports[name]}:8000"],
+            }
+        self.session = ExitStack()
+        self._host = None
+
+    @property
+    def host(self):
+        """The backend of trials. The first use attaches."""
+        if self._host is None:
+            engine = self.session.enter_context(closing(find_engine()))
+            application = Application(engine, [str(self.file)])
+            session = self.session.enter_context(
+                behind_proxies(application, Hints(), lambda _: "", say=print, show_progress=print)
+            )
+            self._host = ComposeHost(session.services, session.proxies.server, 0)
+            self._host.recognise()
+        return self._host
+
+    def detach(self):
+        self._host = None
+        self.session.close()
+
+    def tell(self, service, *command, timeout_s=20):
+        with socket.create_connection(("127.0.0.1", self.ports[service]), timeout_s) as sock:
+            sock.sendall(json.dumps(command).encode() + b"\n")
+            with sock.makefile() as reply:
+                return json.load(reply)
+
+    def await_order(self):
+        def all_answer():
+            with suppress(OSError, ValueError):
+                return all(self.tell(name, "take") == [] for name in self.services)
+
+        assert LIVE.wait_until(all_answer, 60)
+
+    def address(self, service, key="IPAddress"):
+        return self.inspect(service, "{{range .NetworkSettings.Networks}}{{." + key + "}}{{end}}")
+
+    def arrivals(self, service, count=1):
+        """Wait for `count` messages. Return all new ones, each with its source address and port."""
+        arrived = []
+
+        def are_there():
+            arrived.extend(self.tell(service, "take"))
+            return len(arrived) >= count
+
+        assert LIVE.wait_until(are_there, 20), arrived
+        return arrived
+
+    def texts(self, service, count=1):
+        return [text for text, *_ in self.arrivals(service, count)]
+
+
+@pytest.fixture(scope="module")
+def trio(docker_engine, tmp_path_factory):
+    """Three running services, shared by the tests of a module."""
+    trio = Trio(tmp_path_factory.mktemp("trio"))
+    with pytest.MonkeyPatch.context() as patch, ExitStack() as stack:
+        patch.delenv("COMPOSE_PROJECT_NAME", raising=False)
+        stack.callback(trio.remove)
+        stack.callback(trio.detach)
+        trio.up()
+        yield trio
 
 
 @pytest.fixture

@@ -16,3 +16,7 @@ class FailingTestError(TargetError):
     def __init__(self, failure: str, advice: str = "Make it pass every time.") -> None:
         super().__init__(f"The test does not pass without a fault: {failure}. {advice}")
         self.failure = failure
+
+
+class LeakyCutError(EngineError):
+    """Raised after a partition that may have let packets through, and so proves nothing."""

@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import itertools
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
+from contextlib import AbstractContextManager
 from typing import NoReturn
 
 import msgspec
@@ -15,6 +16,8 @@ from straybit.backends.stalls import HostWatch
 from straybit.capture.logins import UNKNOWN
 from straybit.capture.messages import TrafficReader
 from straybit.target import Exit
+from straybit.targets.compose.attach.attachment import Attachment
+from straybit.targets.compose.attach.cuts import cut_packets
 from straybit.targets.compose.services import ComposeServices
 from straybit_faults.client import ProxyServer
 from straybit_faults.flip import FlipIdError
@@ -116,6 +119,16 @@ class ComposeHost:
     def restart(self, name: str) -> None:
         """See Host."""
         self.services.restart(self._containers(name))
+
+    def cut(self, pairs: Collection[tuple[str, str]]) -> AbstractContextManager[Callable[[], int]]:
+        """Drop all packets from the first to the second service of each pair; see `cut_packets`."""
+        proxies = self.services.proxies
+        if not isinstance(proxies, Attachment):
+            raise FlipIdError(
+                "a partition needs proxies that are attached to the containers, "
+                "and straybit cannot attach on this engine. See `straybit doctor`."
+            )
+        return cut_packets(proxies.sidecars, pairs)
 
     def control(self, name: str) -> NoReturn:
         """Raise FlipIdError: only the reference cluster can simulate disk and clock faults."""

@@ -20,7 +20,7 @@ from straybit_faults.client import ProxyServer
 class Attachment:
     """See `ApplicationProxies`. A link is created when its first connection arrives.
 
-    HubCall `start` first, and `close` in any case. `may_damage` is as in `Hints`.
+    Call `start` first, and `close` in any case. `may_damage` is as in `Hints`.
     """
 
     aims_at_paths = True

@@ -11,7 +11,7 @@ from dataclasses import dataclass, field
 from datetime import datetime
 from functools import partial
 from queue import Empty, SimpleQueue
-from typing import Any
+from typing import Any, Protocol
 
 from docker import APIClient
 from docker.types import CancellableStream
@@ -20,6 +20,7 @@ from straybit.backends import BackendError
 from straybit.backends.clock import LIVE
 from straybit.backends.containers.engine import EngineError
 from straybit.backends.containers.owner import OWNER, RUN, this_owner
+from straybit.targets.compose.attach.addresses import AddressBook
 from straybit.targets.compose.attach.hub import HubConnection, Notice
 from straybit.targets.compose.errors import CannotAttachError
 from straybit.targets.compose.group import ContainerGroup, Details, addresses_of
@@ -48,6 +49,16 @@ class Sidecar:
     greetings: SimpleQueue[Attached] = field(default_factory=SimpleQueue)
 
 
+class SidecarFollower(Protocol):
+    """Keeps rules in the sidecars. Its methods are called while `Sidecars.lock` is held."""
+
+    def refresh(self) -> None:
+        """Handle a new sidecar, or a changed address."""
+
+    def release(self, sidecar: Sidecar) -> None:
+        """Handle a sidecar whose container has exited, while it still answers."""
+
+
 class Sidecars:
     """Runs the hub and the sidecars of an application. Methods raise BackendError and ProxyError.
 
@@ -70,7 +81,10 @@ class Sidecars:
         self._on_release = on_release
         self._labels = {RUN: application.run_label, OWNER: this_owner()}
         self._hub_name = f"straybit-proxy-{secrets.token_hex(4)}"
-        self._lock = threading.RLock()
+        self.lock = threading.RLock()
+        """While it is held, no other thread adds or removes a sidecar."""
+        self.followers: list[SidecarFollower] = []
+        self.book = AddressBook()
         self._sidecars: dict[str, Sidecar] = {}
         self._routes: SimpleQueue[IncomingRoute | None] = SimpleQueue()
         self._events: CancellableStream[dict[str, Any]] | None = None
@@ -116,7 +130,7 @@ class Sidecars:
 
     def ask_each(self, method: str, *arguments: object) -> list[tuple[Sidecar, Any]]:
         """Call a method of each sidecar, and return the results."""
-        with self._lock:
+        with self.lock:
             return [(sidecar, self.hub.ask(sidecar.name, method, *arguments)) for sidecar in self]
 
     def listening(self, sidecar: Sidecar) -> list[int]:
@@ -127,7 +141,7 @@ class Sidecars:
 
     def update(self) -> None:
         """Replace the sidecars of containers that have exited, restarted or started."""
-        with self._lock:
+        with self.lock:
             wanted = {sidecar.name: sidecar for sidecar in self._wanted()}
             for sidecar in self:
                 if sidecar.name not in wanted:
@@ -136,6 +150,19 @@ class Sidecars:
             self._sidecars |= {sidecar.name: sidecar for sidecar in new}
             attaching = [partial(self._attach, sidecar) for sidecar in new]
             LIVE.together(attaching, at_once=MAX_STARTS_AT_ONCE)
+
+            moved = [old for old in self if old.addresses != wanted[old.name].addresses]
+            for sidecar in self:
+                sidecar.addresses = wanted[sidecar.name].addresses
+                self.book.assign(sidecar.service, sidecar.container_id, sidecar.addresses)
+            if new or moved:
+                for follower in self.followers:
+                    follower.refresh()
+
+    def learn_link_local(self) -> None:
+        """Add the link-local addresses of the containers to `book`."""
+        for sidecar, addresses in self.ask_each("link_local"):
+            self.book.assign_link_local(sidecar.service, addresses)
 
     # -- which containers need one -----------------------------------------------------------------
 
@@ -199,6 +226,8 @@ class Sidecars:
 
     def _release(self, sidecar: Sidecar) -> None:
         self._on_release(sidecar)
+        for follower in self.followers:
+            follower.release(sidecar)
         self.hub.ask("", "release", sidecar.name)
         del self._sidecars[sidecar.name]
         # The container's network may have gone before the proxy could pass its last packets on.

@@ -1,0 +1,45 @@
+"""Which service has which IP address; pure."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable
+
+from straybit.targets.compose.traffic import TEST
+from straybit_faults.attach.nftables import Peers
+
+
+class AddressBook:
+    """The addresses of the services. All other addresses count as those of the test.
+
+    A container that has exited keeps its addresses until another one takes them,
+    because it usually gets them back when it starts again.
+    """
+
+    def __init__(self) -> None:
+        self.services: set[str] = set()
+        """The services that have, or have had, a network of their own."""
+        self.owners: dict[str, str] = {}
+        """The service of each address."""
+        self._containers: dict[str, str] = {}
+
+    def assign(self, service: str, container_id: str, addresses: Collection[str]) -> None:
+        """Replace the addresses that the engine lists for a container."""
+        self.services = self.services | {service}  # a new set, because other threads may be reading
+        if not addresses:
+            return  # it is being stopped
+        for address, holder in list(self._containers.items()):
+            if holder == container_id:
+                del self._containers[address], self.owners[address]
+        self._containers |= dict.fromkeys(addresses, container_id)
+        self.owners |= dict.fromkeys(addresses, service)
+
+    def assign_link_local(self, service: str, addresses: Iterable[str]) -> None:
+        """Add addresses that a container has chosen itself."""
+        self.owners |= dict.fromkeys(addresses, service)
+
+    def peers(self, services: Collection[str]) -> Peers:
+        """Return the hosts of these services, which may include the test."""
+        chosen = {address for address, owner in self.owners.items() if owner in services}
+        if TEST in services:
+            return Peers(sorted(self.owners.keys() - chosen), is_negated=True)
+        return Peers(sorted(chosen))
