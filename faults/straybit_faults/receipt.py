@@ -45,6 +45,8 @@ class Receipt(msgspec.Struct, kw_only=True):
     `refused_by` then names the format's own check, such as gzip's checksum, if the flip fails it.
     `dropped` means that nothing of the message was passed on;
     `sent` and `delivered` are then the time of the drop.
+    `in_datagram` means that the changed message was passed on over UDP.
+    Offsets then count from the start of its datagram.
     """
 
     seq: int = 0
@@ -83,6 +85,7 @@ class Receipt(msgspec.Struct, kw_only=True):
     was: str = ""
     became: str = ""
     refused_by: str = ""
+    in_datagram: bool = False
 
     @property
     def is_about_content(self) -> bool:

@@ -13,7 +13,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from straybit_faults.attach.nftables import NFT_TABLE, NftTable, Peers
+from straybit_faults.attach.nftables import NFT_TABLE, HostSet, NftTable
 
 _INVALID_SOURCE = {"ip": "224.0.0.0", "ip6": "ff02::"}
 
@@ -33,7 +33,7 @@ add rule {NFT_TABLE} cut_out ip daddr 224.0.0.0/3 return
 add rule {NFT_TABLE} cut_out ip6 daddr ff00::/8 return
 """
 
-Cuts = Mapping[int, tuple[Peers, Peers]]
+Cuts = Mapping[int, tuple[HostSet, HostSet]]
 """For the number of each cut, the senders and the receivers that this container is cut off from."""
 
 
@@ -44,7 +44,7 @@ class CutRules:
         self._table = table
         self._cuts: Cuts = {}
 
-    def put(self, number: int, senders: Peers, receivers: Peers) -> None:
+    def put(self, number: int, senders: HostSet, receivers: HostSet) -> None:
         """Drop packets from `senders` and to `receivers`. An existing cut keeps its count."""
         self._install({**self._cuts, number: (senders, receivers)})
 

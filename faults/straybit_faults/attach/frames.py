@@ -54,6 +54,20 @@ class Lost(msgspec.Struct, frozen=True, tag=True):
     sidecar: str
 
 
+class SeenDatagrams(msgspec.Struct):
+    """What samples show of the datagrams from one service to another.
+
+    `kinds` has the kinds of messages of each wire.
+    `passed_by` has the sorts of datagrams that toxics cannot reach; see `diversion.Treatment`.
+    """
+
+    sender: str
+    receiver: str
+    ports: set[int] = set()
+    kinds: dict[str, set[str]] = {}
+    passed_by: set[str] = set()
+
+
 Frame = HubCall | HubReply | Attached | IncomingRoute | Lost
 _DECODER: msgspec.msgpack.Decoder[Frame] = msgspec.msgpack.Decoder(Frame)
 

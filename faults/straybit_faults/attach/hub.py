@@ -32,11 +32,14 @@ from straybit_faults.attach.frames import (
     read_frame,
     write_frame,
 )
+from straybit_faults.attach.link import AttachedLink
 from straybit_faults.attach.packets import HUB_SOCKET, LINGER_S, Packet, receive_packet, send_packet
+from straybit_faults.attach.switch import DatagramSwitch
 from straybit_faults.proxy.api import Api
+from straybit_faults.proxy.bodies import ProxyBody
 from straybit_faults.proxy.loop import Loop
 from straybit_faults.proxy.serve import prepare_process
-from straybit_faults.proxy.server import Server
+from straybit_faults.proxy.server import AUTO, Server
 from straybit_faults.proxy.tcp import TcpProxy
 
 STOP_S = 2.0
@@ -76,6 +79,8 @@ class Hub:
         self._links: dict[IncomingRoute, str] = {}
         self._held: dict[IncomingRoute, list[SocketPair]] = {}
         self._is_stopping = False
+        self._datagrams = DatagramSwitch(server)
+        server.protocols["tcp"] = AttachedLink
         self._listener = socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET)
         self._listener.bind(HUB_SOCKET)
         Path(HUB_SOCKET).chmod(0o666)  # sidecars run as another user
@@ -125,6 +130,9 @@ class Hub:
             case "reply":
                 sidecar.unanswered.discard(packet["id"])
                 self._send(HubReply(packet["id"], packet.get("result"), packet.get("error", "")))
+            case "tap":
+                named_fds = dict(zip(packet["names"], fds, strict=True))
+                self._datagrams.add_tap(sidecar.name, packet["service"], named_fds)
             case "connection":
                 client, service = (socket.socket(fileno=fd) for fd in fds)
                 route = IncomingRoute(sidecar.name, packet["caller"], packet["port"])
@@ -141,6 +149,7 @@ class Hub:
         self._loop.remove(sidecar.sock.fileno())
         sidecar.sock.close()
         self._sidecars.remove(sidecar)
+        self._datagrams.remove_tap(sidecar.name)
         for proxy, numbers in sidecar.connections.items():
             for number in numbers & proxy.connections.keys():
                 proxy.connections[number].reset()
@@ -214,6 +223,37 @@ class Hub:
         """Detach one sidecar."""
         if sidecar := self._find(name):
             self._release(sidecar)
+
+    def _do_put_links(self, upstreams: dict[str, str]) -> None:
+        """Create links without toxics. A link that exists only gets the new upstream."""
+        for name, upstream in upstreams.items():
+            if name in self._server.proxies:
+                self._server.proxies[name].set_upstream(upstream)
+            else:
+                self._server.create(ProxyBody(name=name, upstream=upstream, wire=AUTO))
+
+    def _do_name_senders(self, owners: dict[str, str], others: str) -> None:
+        """Set the service of each address, and the name for all other senders of datagrams."""
+        self._datagrams.owners = owners
+        self._datagrams.others = others
+
+    def _do_needing_datagrams(self) -> list[str]:
+        """Return the links whose datagrams must be diverted."""
+        links = self._server.proxies.values()
+        return [one.name for one in links if isinstance(one, AttachedLink) and one.needs_datagrams]
+
+    def _do_seen_datagrams(self) -> object:
+        """Return a list of `SeenDatagrams`. It is a copy, because another thread sends it."""
+        return msgspec.to_builtins(self._datagrams.seen())
+
+    def _do_take_overrun(self) -> list[str]:
+        """See `DatagramSwitch.take_overrun`."""
+        return self._datagrams.take_overrun()
+
+    def _do_recognised(self) -> dict[str, list[str]]:
+        """Return the wires of each link that has had a connection."""
+        links = self._server.proxies.values()
+        return {link.name: sorted(link.recognised) for link in links if link.number}
 
     def _do_count(self) -> dict[str, int]:
         """Return the number of open connections of each link."""

@@ -20,7 +20,7 @@ class RulesError(OSError):
     """Raised when the kernel refuses a rule, or nftables is not installed."""
 
 
-class Peers(NamedTuple):
+class HostSet(NamedTuple):
     """The hosts that have one of `addresses`; with `is_negated`, all other hosts."""
 
     addresses: Sequence[str]

@@ -10,7 +10,7 @@ from typing import Any
 HUB_SOCKET = "/dev/shm/straybit.sock"
 MAX_PACKET = 196_608
 """Size limit in bytes; a little less than the kernel's default buffer."""
-MAX_DESCRIPTORS = 2
+MAX_DESCRIPTORS = 8
 
 LINGER_S = 0.2
 """How long the rules stay after the connections were closed, so that both ends learn of it."""

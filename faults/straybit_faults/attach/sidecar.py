@@ -5,6 +5,7 @@ It imports only the standard library, because connections pass it by until it ha
 
 from __future__ import annotations
 
+import os
 import selectors
 import signal
 import socket
@@ -19,7 +20,8 @@ from typing import Any
 
 from straybit_faults.attach import sockets
 from straybit_faults.attach.cuts import CutRules
-from straybit_faults.attach.nftables import NftTable, Peers, RulesError
+from straybit_faults.attach.diversion import DiversionRules, open_tap
+from straybit_faults.attach.nftables import HostSet, NftTable, RulesError
 from straybit_faults.attach.packets import HUB_SOCKET, LINGER_S, Packet, receive_packet, send_packet
 from straybit_faults.attach.rules import RedirectRules
 
@@ -46,6 +48,7 @@ class Redirector:
         self.table = NftTable()
         self.rules = RedirectRules(self.table, self._relay_port)
         self.cuts = CutRules(self.table)
+        self.diversion = DiversionRules(self.table)
 
         # The relay has not called the service yet, so all that it has accepted came directly.
         before = [sock for sock in sockets.read_sockets() if sock.port != self._relay_port]
@@ -155,8 +158,8 @@ class Redirector:
         return sockets.link_local_addresses()
 
     def _do_cut(self, number: int, senders: list[Any], receivers: list[Any]) -> None:
-        """Add or replace a cut. `senders` and `receivers` have the fields of `Peers`."""
-        self.cuts.put(number, Peers(*senders), Peers(*receivers))
+        """Add or replace a cut. `senders` and `receivers` have the fields of `HostSet`."""
+        self.cuts.put(number, HostSet(*senders), HostSet(*receivers))
 
     def _do_count_cut(self, number: int) -> int:
         """Return how many packets a cut has dropped here."""
@@ -165,6 +168,26 @@ class Redirector:
     def _do_heal(self, number: int) -> int:
         """Remove a cut, and return its final count."""
         return self.cuts.remove(number)
+
+    def _do_udp_ports(self) -> list[int]:
+        """Return the ports on which the service takes datagrams from any sender."""
+        udp_sockets = sockets.read_sockets(sockets.UDP_TABLES)
+        return sorted({sock.port for sock in udp_sockets if not sock.peer_port})
+
+    def _do_tap(self, service: str) -> None:
+        """Let the hub receive and inject datagrams for this service."""
+        fds = open_tap()
+        try:
+            packet = {"kind": "tap", "service": service, "names": list(fds)}
+            send_packet(self._hub, packet, list(fds.values()))
+        finally:
+            for fd in fds.values():
+                os.close(fd)
+        self.diversion.start()
+
+    def _do_divert(self, senders: list[Any], outsiders: list[Any]) -> None:
+        """See `DiversionRules.divert`. The arguments have the fields of `HostSet`."""
+        self.diversion.divert(HostSet(*senders), HostSet(*outsiders))
 
     def _direct_sockets(self) -> list[sockets.TcpSocket]:
         if not self._direct:
@@ -206,6 +229,7 @@ def main(name: str) -> None:
         finally:
             sidecar.rules.stop_redirecting()
             sidecar.cuts.remove_all()
+            sidecar.diversion.stop()
     time.sleep(LINGER_S)  # if the hub was killed, the kernel is still closing its connections
 
 

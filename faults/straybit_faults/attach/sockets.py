@@ -1,4 +1,4 @@
-"""The TCP sockets of a network namespace; see proc_net(5) and ss(8)."""
+"""The sockets of a network namespace; see proc_net(5) and ss(8)."""
 
 from __future__ import annotations
 
@@ -12,6 +12,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 TABLES = (Path("/proc/net/tcp"), Path("/proc/net/tcp6"))
+UDP_TABLES = (Path("/proc/net/udp"), Path("/proc/net/udp6"))
 LISTENING = "0A"
 OPEN = ("01", "03")
 """The states ESTABLISHED and SYN_RECV."""
@@ -36,9 +37,9 @@ class TcpSocket(NamedTuple):
         return self.port, self.peer, self.peer_port
 
 
-def read_sockets() -> list[TcpSocket]:
+def read_sockets(tables: Iterable[Path] = TABLES) -> list[TcpSocket]:
     """Return the sockets of this process's namespace."""
-    return parse_sockets("".join(table.read_text() for table in TABLES if table.exists()))
+    return parse_sockets("".join(table.read_text() for table in tables if table.exists()))
 
 
 def parse_sockets(tables: str) -> list[TcpSocket]:
@@ -48,14 +49,15 @@ def parse_sockets(tables: str) -> list[TcpSocket]:
     """
     sockets = []
     for local, remote, state in re.findall(r"^\s*\d+: (\S+) (\S+) (\w\w)", tables, re.MULTILINE):
-        address, port = _parse_end(local)
-        peer, peer_port = _parse_end(remote)
+        address, port = parse_end(local)
+        peer, peer_port = parse_end(remote)
         if not ip_address(address).is_loopback and not ip_address(peer).is_loopback:
             sockets.append(TcpSocket(address, port, peer, peer_port, state))
     return sockets
 
 
-def _parse_end(text: str) -> tuple[str, int]:
+def parse_end(text: str) -> tuple[str, int]:
+    """Return an address and a port that are written as in the kernel's tables."""
     address, _, port = text.partition(":")
     words = (bytes.fromhex(word)[::-1] for word in re.findall(".{8}", address))
     return str(ip_address(b"".join(words).removeprefix(_IPV4_IN_IPV6))), int(port, 16)

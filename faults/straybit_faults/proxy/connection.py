@@ -265,6 +265,7 @@ class TcpConnection:
         if self.guesses:
             self.guesses = False
             name = recognise_wire(bytes(data[:_OPENING]), self.greeting[:_OPENING]) or "turns"
+            self.proxy.recognised.add(name)
             if name not in self.followed:
                 self._follow(find_wire(name), self.greeting)
             self.up.later(self.arm)  # removes the editor if no wire reads yet

@@ -1,12 +1,9 @@
 """A UDP proxy.
 
 Each client is a flow with its own socket to the upstream,
-and every datagram passes through the toxics.
+and every datagram passes through the toxics; see `flow`.
 A flow ends after `idle_s` without a datagram,
 or when there are too many flows and it is the least recently used.
-Each datagram is a separate stream: wires begin to read at its first byte.
-`latency` delays each datagram independently, so jitter changes their order.
-Of Toxiproxy's other toxics, only `timeout` is supported.
 Datagrams that a socket does not accept are lost, as usual with UDP, and an event is logged.
 """
 
@@ -15,26 +12,23 @@ from __future__ import annotations
 import socket
 import sys
 import time
-from collections import OrderedDict, deque
-from collections.abc import Callable
+from collections import OrderedDict
 from ipaddress import ip_address
 from pathlib import Path
 from typing import Any
 
 from straybit_faults.proxy.address import family_of
-from straybit_faults.proxy.editor import Editor
 from straybit_faults.proxy.errors import ApiError
-from straybit_faults.proxy.proxy import Proxy
-from straybit_faults.proxy.recorder import Recorder
+from straybit_faults.proxy.flow import MAX_DATAGRAM, MAX_WAITING, DatagramProxy, Flow
 from straybit_faults.proxy.shared import Shared
 from straybit_faults.receipt import Receipt
-from straybit_faults.toxics import Content, Matcher, Timer, Toxic
+from straybit_faults.toxics import Content, Toxic
 from straybit_faults.toxics.delay import Delay
 from straybit_faults.toxics.interruption import Interruption
 from straybit_faults.toxics.latency import Latency
 from straybit_faults.toxics.timeout import Timeout
+from straybit_faults.toxics.transports import acts_on_datagrams
 from straybit_faults.wire import Direction
-from straybit_faults.wires import find_wire
 
 MAX_FLOWS = 1_024
 """Maximum number of clients of one proxy.
@@ -45,19 +39,13 @@ A new one replaces the one that has been silent longest.
 IDLE_S = 60.0
 """Time without a datagram after which a flow is closed."""
 
-MAX_WAITING = 16_384
-"""Maximum number of delayed datagrams per proxy;
-beyond that, `latency` drops them and other toxics do not wait.
-"""
-
-_DATAGRAM = 65_536
 _ROUNDS = 64
 _SETTLED_S = 0.005  # until a receiver on this machine has taken a datagram or counted it as dropped
 
 Address = tuple[Any, ...]
 
 
-class UdpProxy(Proxy):
+class UdpProxy(DatagramProxy):
     """A UDP proxy; see the module. The constants of the same names describe its limits."""
 
     protocol = "udp"
@@ -77,8 +65,7 @@ class UdpProxy(Proxy):
         self.max_flows = max_flows
         self.idle_s = idle_s
         self.max_waiting = max_waiting
-        self.flows: OrderedDict[Address, Flow] = OrderedDict()
-        self.waiting: set[_Wait] = set()
+        self.flows: OrderedDict[Address, SocketFlow] = OrderedDict()
 
     def open_listener(self, host: str, port: int) -> socket.socket:
         """Return a bound socket. Raises OSError, and ApiError if the upstream is a host name."""
@@ -104,9 +91,9 @@ class UdpProxy(Proxy):
     def check(self, kind: str, toxic: Toxic) -> None:
         """Raise ApiError also for toxics that only apply to streams."""
         super().check(kind, toxic)
-        if isinstance(toxic, Delay) and toxic.wire != "datagram":
+        if isinstance(toxic, Delay) and not acts_on_datagrams(toxic):
             raise ApiError.bad_body("delay holds whole datagrams: aim it by the wire datagram")
-        if isinstance(toxic, Content) and toxic.is_about_bytes:
+        if isinstance(toxic, Content) and toxic.offset is not None:
             raise ApiError.bad_body("a udp link is not a stream; aim by wire and message")
         if isinstance(toxic, Interruption) or not isinstance(toxic, Content | Latency | Timeout):
             raise ApiError.bad_body(f"toxic {kind} has no meaning on a udp link")
@@ -122,7 +109,7 @@ class UdpProxy(Proxy):
             if self.listener is None:
                 return
             try:
-                data, address = self.listener.recvfrom(_DATAGRAM)
+                data, address = self.listener.recvfrom(MAX_DATAGRAM)
             except BlockingIOError:
                 return
             except OSError:
@@ -132,7 +119,7 @@ class UdpProxy(Proxy):
                 flow.pass_on(bytearray(data), Direction.UP)
         self.server.loop.soon.append(self.ready)
 
-    def _flow(self, address: Address) -> Flow | None:
+    def _flow(self, address: Address) -> SocketFlow | None:
         flow = self.flows.get(address)
         if flow is None:
             if len(self.flows) >= self.max_flows:
@@ -141,7 +128,7 @@ class UdpProxy(Proxy):
                     "full", reason=f"more than {self.max_flows} flows: the oldest was forgotten"
                 )
             try:
-                flow = Flow(self, address, self.number)
+                flow = SocketFlow(self, address, self.number)
             except OSError as error:
                 self.event("full", reason=f"no socket for the upstream: {error}")
                 return None
@@ -152,39 +139,30 @@ class UdpProxy(Proxy):
         self.mark_used(flow)
         return flow
 
-    def mark_used(self, flow: Flow) -> None:
+    def mark_used(self, flow: SocketFlow) -> None:
         """Mark a flow as the most recently used, and close flows idle for `idle_s`."""
         self.flows.move_to_end(flow.address)
         flow.used = time.monotonic()
         while next(iter(self.flows.values())).used < flow.used - self.idle_s:
             self._forget_oldest()
 
-    def report_full(self, connection: int) -> None:
-        """Log that a datagram of this flow cannot be delayed, because too many are waiting."""
-        self.event(
-            "full", connection=connection, reason=f"more than {self.max_waiting} datagrams waiting"
-        )
-
     def _forget_oldest(self) -> None:
         self.flows.popitem(last=False)[1].close()
 
 
-class Flow:
+class SocketFlow(Flow):
     """One client and its socket to the upstream."""
 
+    proxy: UdpProxy
+
     def __init__(self, proxy: UdpProxy, address: Address, number: int) -> None:
-        self.proxy = proxy
+        super().__init__(proxy, number, str(address[0]))
         self.address = address
-        self.number = number
-        self.source = str(address[0])
         self.used = 0.0
         self.upstream = socket.socket(family_of(proxy.target[0]), socket.SOCK_DGRAM)
         self.upstream.setblocking(False)
         self.upstream.connect(proxy.target)
-        self.closed = False
         self.refusals = 0
-        self.behind: deque[Callable[[], None]] = deque()
-        """Callbacks to run after the current datagram has passed."""
         proxy.server.loop.add(self.upstream.fileno(), lambda _: self._ready())
 
     def close(self) -> None:
@@ -198,7 +176,7 @@ class Flow:
             if self.closed:
                 return
             try:
-                data = self.upstream.recv(_DATAGRAM)
+                data = self.upstream.recv(MAX_DATAGRAM)
             except BlockingIOError:
                 return
             except OSError as error:
@@ -212,39 +190,6 @@ class Flow:
             self.proxy.mark_used(self)
             self.pass_on(bytearray(data), Direction.DOWN)
         self.proxy.server.loop.soon.append(self._ready)
-
-    def pass_on(self, data: bytearray, direction: Direction) -> None:
-        """Pass one datagram through the toxics."""
-        self.proxy.past[direction][0] += len(data)
-        matchers = self.proxy.matchers_for(self, direction)
-        if matchers and data:
-            Datagram(self, direction).change(data, matchers)
-        else:
-            self.delay(data, direction, [])
-        self.catch_up()
-
-    def catch_up(self) -> None:
-        """Run the callbacks that waited for the current datagram to pass."""
-        while self.behind and not self.closed:
-            self.behind.popleft()()
-
-    def delay(self, data: bytes | bytearray, direction: Direction, receipts: list[Receipt]) -> None:
-        """Send a datagram after the delay that toxics such as `latency` add."""
-        wait = 0.0
-        for armed in self.proxy.timing_for(self, direction):
-            if armed.on_data is not None:
-                armed.on_data(time.monotonic())
-            if isinstance(armed.attributes, Timeout):
-                return
-            wait += armed.attributes.delay_s(self.proxy.server.random.random())
-        if not wait:
-            self._send(data, direction, receipts)
-        elif len(self.proxy.waiting) < self.proxy.max_waiting:
-            _Wait(
-                self.proxy, time.monotonic() + wait, lambda: self._send(data, direction, receipts)
-            )
-        else:
-            self.proxy.report_full(self.number)
 
     def _send(self, data: bytes | bytearray, direction: Direction, receipts: list[Receipt]) -> None:
         listener = self.proxy.listener
@@ -285,108 +230,6 @@ class Flow:
                 receipt.delivered = now if is_taken else None
 
         self.proxy.server.loop.at(now + _SETTLED_S, settle)
-
-
-class Datagram:
-    """One datagram, in the role of the stream that an editor changes.
-
-    Toxics of the wire `datagram` may replace it with several datagrams or none;
-    with other wires it remains one.
-    """
-
-    closing = False
-    accepted = 0
-    held = 0
-
-    def __init__(self, flow: Flow, direction: Direction) -> None:
-        self.flow = flow
-        self.direction = direction
-        self.number = flow.number
-        self.receipts: list[Receipt] = []
-        self.joined = bytearray()
-        server = flow.proxy.server
-        self.editor = Editor(Recorder(self, server.book, server.events, flow.proxy.name))
-        self.editor.next = self
-
-    def change(self, data: bytearray, matchers: list[Matcher]) -> None:
-        """Pass the datagram through the editor and send the result."""
-        names = {matcher.attributes.wire for matcher in matchers}
-        for wire in map(find_wire, sorted(names, key=lambda name: name != "datagram")):
-            conversation = wire.open()
-            self.editor.follow(
-                wire, conversation.up if self.direction is Direction.UP else conversation.down
-            )
-        for reader in self.editor.readers:
-            reader.window = _DATAGRAM
-        self.editor.arm(matchers)
-        self.editor.push(memoryview(data))
-        self.editor.conclude()
-        while self.editor.held and not self._is_whole():
-            self.editor.held[0].give_up("a message cannot wait within a datagram")
-            self.editor.drain()
-        if self.joined:
-            self._send(self.joined)
-
-    def resume(self) -> None:
-        """Do nothing: a datagram is read at once."""
-
-    def _is_whole(self) -> bool:
-        """Return whether a toxic that acts on whole datagrams holds it."""
-        return bool(self.editor.held) and self.editor.held[0].reader.wire.name == "datagram"
-
-    def _send(self, data: bytearray) -> None:
-        receipts, self.receipts = self.receipts, []
-        self.flow.delay(data, self.direction, receipts)
-
-    def push(self, data: bytes | bytearray | memoryview) -> None:
-        """Take the editor's output."""
-        if self._is_whole():
-            self._send(bytearray(data))
-        else:
-            self.joined += data
-
-    def end(self) -> None:
-        """Do nothing: a datagram has no end."""
-
-    def add(self, offset: int, receipt: Receipt) -> None:
-        """Keep a receipt until its datagram is sent."""
-        self.receipts.append(receipt)
-
-    def now(self) -> float:
-        """Return CLOCK_MONOTONIC seconds."""
-        return time.monotonic()
-
-    def at(self, when: float, callback: Callable[[], None]) -> Timer:
-        """Call `callback` at `when`, or immediately if too many datagrams are delayed."""
-        proxy = self.flow.proxy
-        if len(proxy.waiting) >= proxy.max_waiting:
-            proxy.report_full(self.number)
-            when = 0.0
-        return _Wait(proxy, when, callback)
-
-    def later(self, callback: Callable[[], None]) -> None:
-        """Call `callback` after the current datagram, unless the flow is closed by then."""
-        self.flow.behind.append(callback)
-        self.flow.proxy.server.loop.soon.append(self.flow.catch_up)
-
-
-class _Wait:
-    """A delayed datagram, counted until its timer fires or is cancelled."""
-
-    def __init__(self, proxy: UdpProxy, when: float, callback: Callable[[], None]) -> None:
-        self.proxy = proxy
-        self.callback = callback
-        proxy.waiting.add(self)
-        self.timer = proxy.server.loop.at(when, self._due)
-
-    def cancel(self) -> None:
-        """Cancel the callback; has no effect after it has run."""
-        self.timer.cancel()
-        self.proxy.waiting.discard(self)
-
-    def _due(self) -> None:
-        self.proxy.waiting.discard(self)
-        self.callback()
 
 
 def _drops(port: int) -> int | None:

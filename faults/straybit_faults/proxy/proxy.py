@@ -47,6 +47,8 @@ class Proxy(ABC):
         self.set_upstream(upstream)
         self.wire: Wire | None = None
         self.recognises = False
+        self.recognised: set[str] = set()
+        """The wires that were chosen for its connections."""
         self.armed: dict[str, Armed[Any]] = {}
         self.number = 0  # number of the next connection
         self.listener: socket.socket | None = None

@@ -49,6 +49,8 @@ class Server(Shared):
     def __init__(self, loop: Loop, *, seed: int = 0) -> None:
         super().__init__(loop, seed=seed)
         self.proxies: dict[str, Proxy] = {}
+        self.protocols = dict(PROTOCOLS)
+        """The class of the proxies of each protocol."""
         loop.failed = self._log_error
 
     # -- proxies -----------------------------------------------------------------------------------
@@ -66,7 +68,7 @@ class Server(Shared):
             raise ApiError(409, "proxy already exists")
         toxics = [_read_toxic(toxic, body.name, 0) for toxic in body.toxics]
         _check_addresses(body)
-        kind = PROTOCOLS.get(body.protocol or "tcp")
+        kind = self.protocols.get(body.protocol or "tcp")
         if kind is None:
             raise ApiError.bad_body(
                 f"protocol must be one of {', '.join(PROTOCOLS)}, not {body.protocol!r}"

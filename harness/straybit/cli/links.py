@@ -16,6 +16,8 @@ from straybit.experiment.progress import RunProgress
 from straybit.experiment.rerun import BASELINE_LIMIT_S
 from straybit.quoting import gate
 from straybit.targets.compose.application import Application
+from straybit.targets.compose.attach.attachment import Attachment
+from straybit.targets.compose.attach.datagrams import DatagramTaps
 from straybit.targets.compose.choice import ApplicationChoice
 from straybit.targets.compose.errors import FailingTestError
 from straybit.targets.compose.group import ContainerGroup
@@ -23,11 +25,13 @@ from straybit.targets.compose.hints import Hints
 from straybit.targets.compose.links import ComposeLink
 from straybit.targets.compose.session import (
     ProxiedApplication,
+    Say,
     behind_proxies,
     command_as_test,
     read_hints,
 )
 from straybit.targets.compose.traffic import ComposeTraffic, link_ends
+from straybit.targets.compose.udp_links import DatagramLink, describe_samples, watch_datagrams
 from straybit_faults.client import ProxyError
 
 
@@ -47,7 +51,7 @@ def command(
     """List the links that COMMAND uses, or else those that the compose file suggests.
 
     With a COMMAND, proxies are attached as for `straybit follow`, and the command runs a few times.
-    No bit is flipped.
+    No bit is flipped. For services that talk by themselves, use `straybit links -- sleep 3`.
     """
     with one_line(ProxyError):
         choice = ApplicationChoice(files, containers, labels)
@@ -62,14 +66,26 @@ def command(
             elif not isinstance(application, Application):
                 raise ValueError("--container and --label need a command: add -- COMMAND.")
             elif watch:
-                counts = application.connections()
-                reasons = {link: _count(count, "connection") for link, count in counts.items()}
-                _print(reasons, "No service is connected to another one.")
+                _print_open(application)
             else:
                 guesses = application.guess_links()
                 reasons = {link: f"guessed from {reason}" for link, reason in guesses.items()}
-                _print(reasons, "The compose file shows no links.")
+                _print(reasons, {}, "The compose file shows no links.")
                 say("To see the real links, run `straybit links -- COMMAND` with your test.")
+
+
+def _print_open(application: Application) -> None:
+    counts = application.connections()
+    reasons = {link: _count(count, "connection") for link, count in counts.items()}
+    udp_links, listeners = watch_datagrams(application)
+    _print(
+        reasons, dict.fromkeys(udp_links, "datagrams"), "No service is connected to another one."
+    )
+    if unexplained := listeners - {link.callee for link in udp_links}:
+        say(
+            f"UDP ports are open in {', '.join(sorted(unexplained))}. "
+            "To see who sends to them, run `straybit links -- sleep 3`."
+        )
 
 
 def _print_used(application: ContainerGroup, test: Sequence[str], overrides: Hints) -> None:
@@ -83,6 +99,8 @@ def _print_used(application: ContainerGroup, test: Sequence[str], overrides: Hin
             application, hints, run_test, say=progress.say, show_progress=progress.say
         ) as session,
     ):
+        proxies = session.proxies
+        taps = DatagramTaps(proxies.sidecars) if isinstance(proxies, Attachment) else None
 
         def count_messages() -> Counter[str]:
             traffic = ComposeTraffic(session.proxies.server)
@@ -93,7 +111,15 @@ def _print_used(application: ContainerGroup, test: Sequence[str], overrides: Hin
             return Counter(message.link for message in traffic.exchange().messages)
 
         reasons = _describe_links(session, session.repeat_if_excused(count_messages))
-    _print(reasons, "The command used no link.")
+        udp_reasons = {} if taps is None else _describe_datagrams(taps, progress.say)
+    _print(reasons, udp_reasons, "The command used no link.")
+
+
+def _describe_datagrams(taps: DatagramTaps, warn: Say) -> dict[DatagramLink, str]:
+    if taps.failure and taps.listeners():
+        warn(f"UDP is not shown: {taps.failure}.")
+    taps.await_samples()
+    return describe_samples(taps.seen())
 
 
 def _describe_links(
@@ -107,11 +133,12 @@ def _describe_links(
     return reasons
 
 
-def _print(reasons: Mapping[ComposeLink, str], if_none: str) -> None:
-    if not reasons:
+def _print(tcp: Mapping[ComposeLink, str], udp: Mapping[DatagramLink, str], if_none: str) -> None:
+    rows = [*sorted(tcp.items()), *sorted(udp.items())]
+    if not rows:
         click.echo(if_none)
-    width = max((len(str(link)) for link in reasons), default=0)
-    for link, reason in sorted(reasons.items()):
+    width = max((len(str(link)) for link, _ in rows), default=0)
+    for link, reason in rows:
         click.echo(gate.quote(f"{link!s:<{width}}  {reason}"))
 
 

@@ -24,6 +24,7 @@ from straybit_faults.flip import (
 from straybit_faults.names import suggest_alternatives
 from straybit_faults.toxics import TOXICS, Content
 from straybit_faults.toxics.attributes import refuse_aim
+from straybit_faults.toxics.transports import DATAGRAM, with_default_aim
 from straybit_faults.wire import Direction
 from straybit_faults.wires import find_wire
 
@@ -180,12 +181,28 @@ def check_link(link: Link, links: Links) -> str:
     raise FlipIdError(f"there is no link {link}; {hint}")
 
 
+def _wire_of(flip: Flip, links: Links) -> str:
+    """Return the wire that reads a flip's message.
+
+    If a link can carry several protocols, `links` has a method that chooses by the message's kind.
+    """
+    wire = check_link(flip.link, links)
+    kind = None
+    if isinstance(flip.aim, FieldAim | DataAim):
+        kind = flip.aim.kind
+    elif isinstance(flip.aim, ToxicAim):
+        kind = with_default_aim(flip.aim.toxic, dict(flip.aim.attributes)).get("message")
+    if kind is None or not hasattr(links, "wire_for"):
+        return wire
+    return str(links.wire_for(str(flip.link), kind))
+
+
 def check_flip(flip: Flip, links: Links) -> None:
     """Raise FlipIdError unless the flip's link, message, field and bit can exist.
 
     The message says what is possible.
     """
-    wire = check_link(flip.link, links)
+    wire = _wire_of(flip, links)
     aim = flip.aim
     if isinstance(aim, OffsetAim):
         return
@@ -215,7 +232,7 @@ def check_flip(flip: Flip, links: Links) -> None:
 
 def toxic_of(flip: Flip, links: Links) -> ToxicRequest:
     """Return the toxic that makes the proxy perform this flip."""
-    return toxic_for_wire(check_link(flip.link, links), flip)
+    return toxic_for_wire(_wire_of(flip, links), flip)
 
 
 def toxic_for_wire(wire: str, flip: Flip) -> ToxicRequest:
@@ -276,6 +293,8 @@ def _typed_attributes(flip: Flip, aim: ToxicAim, wire: str) -> dict[str, Any]:
             raise FlipIdError(f"toxic {aim.toxic} has no attribute {name!r}; {suggestion}")
     if "links" in given:
         given["links"] = given["links"].split(",") if given["links"] else []
+    if wire == DATAGRAM:
+        given = with_default_aim(aim.toxic, given)
     if "message" in given:
         given.setdefault("wire", wire)
     try:

@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 import itertools
-from collections.abc import Callable, Collection, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping
 from contextlib import AbstractContextManager
-from typing import NoReturn
+from typing import Any, NoReturn
 
 import msgspec
 
@@ -13,17 +13,17 @@ from straybit.backends.clock import LIVE
 from straybit.backends.containers.containers import service_of
 from straybit.backends.processes.host import STALL_S
 from straybit.backends.stalls import HostWatch
-from straybit.capture.logins import UNKNOWN
 from straybit.capture.messages import TrafficReader
 from straybit.target import Exit
 from straybit.targets.compose.attach.attachment import Attachment
 from straybit.targets.compose.attach.cuts import cut_packets
 from straybit.targets.compose.services import ComposeServices
+from straybit.targets.compose.trial_links import ComposeLinks
 from straybit_faults.client import ProxyServer
 from straybit_faults.flip import FlipIdError
 from straybit_faults.names import suggest_alternatives
 from straybit_faults.traffic import TrafficEvent
-from straybit_faults.values import known_schemes
+from straybit_faults.wire import Direction
 
 
 class ComposeHost:
@@ -35,11 +35,10 @@ class ComposeHost:
 
     def __init__(self, services: ComposeServices, proxy: ProxyServer, seed: int) -> None:
         self.services = services
-        self.proxy = proxy
+        self.links = ComposeLinks(services.proxies, proxy)
+        self.proxy = self.links.server
         self.seed = seed
-        self.links = self
         self.serials = itertools.count()
-        self._wires: dict[str, str] = {}
         self._exits: list[Exit] = []
         self._next_event = 0
 
@@ -52,25 +51,31 @@ class ComposeHost:
 
     def recognise(self) -> None:
         """Detect each link's protocol from its traffic or its port, then stop recording."""
-        messages = TrafficReader().read(self.new_events()).messages
-        wires_by_link = {message.link: message.wire for message in messages}
-        wires_by_port: dict[str, str] = {}
-        for wire, default_port in known_schemes().values():
-            wires_by_port.setdefault(str(default_port), wire)
-        for link, proxy in self.proxy.proxies().items():
-            port = proxy.upstream.rpartition(":")[2]
-            self._wires[link] = wires_by_link.get(link) or wires_by_port.get(port) or UNKNOWN
+        self.links.learn(TrafficReader().read(self.new_events()).messages)
         self.proxy.reset()
 
-    def wires(self, caller: str | None = None) -> Mapping[str, str]:
-        """See Links."""
-        if caller is None:
-            return dict(self._wires)
-        return {link: wire for link, wire in self._wires.items() if link.startswith(f"{caller}:")}
+    def used_links(self) -> Mapping[str, str]:
+        """Return the wire of each link that has carried connections or datagrams so far."""
+        survey = self.links.survey()
+        return {link: survey.wire(link) for link in survey.used()}
 
-    def owners(self) -> Sequence[str]:
-        """See Links. The result is empty, because messages can be about any service."""
-        return ()
+    def came(self, link: str) -> str:
+        """Return the kinds of messages seen on a link, such as `ack, ping over UDP`, or ""."""
+        return self.links.survey().describe_messages(link)
+
+    def untouched(
+        self,
+        link: str,
+        toxic_type: str,
+        *,
+        direction: Direction = Direction.UP,
+        attributes: Mapping[str, Any] | None = None,
+    ) -> str:
+        """Return a sentence on the traffic so far that a toxic on `link` cannot reach, or "".
+
+        With `attributes`, it also considers a toxic that is aimed at only one of TCP and UDP.
+        """
+        return self.links.survey().describe_untouched(link, toxic_type, direction, attributes or {})
 
     def server(self, service: str) -> str:
         """See Backend."""

@@ -237,6 +237,8 @@ class ComposeSystem(System):
 
     def felt(self, receipt: Receipt) -> float | None:
         """Return when the receiver of a changed message next used or closed that connection."""
+        if receipt.in_datagram:
+            return receipt.felt  # the proxy watches the receiver's socket
         self._events += self.backend.new_events()
         sent_at = receipt.sent or 0.0
         on_link = [event for event in self._events if event.proxy == receipt.proxy]

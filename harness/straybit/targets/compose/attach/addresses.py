@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable
 
 from straybit.targets.compose.traffic import TEST
-from straybit_faults.attach.nftables import Peers
+from straybit_faults.attach.nftables import HostSet
 
 
 class AddressBook:
@@ -37,9 +37,9 @@ class AddressBook:
         """Add addresses that a container has chosen itself."""
         self.owners |= dict.fromkeys(addresses, service)
 
-    def peers(self, services: Collection[str]) -> Peers:
+    def peers(self, services: Collection[str]) -> HostSet:
         """Return the hosts of these services, which may include the test."""
         chosen = {address for address, owner in self.owners.items() if owner in services}
         if TEST in services:
-            return Peers(sorted(self.owners.keys() - chosen), is_negated=True)
-        return Peers(sorted(chosen))
+            return HostSet(sorted(self.owners.keys() - chosen), is_negated=True)
+        return HostSet(sorted(chosen))

@@ -5,6 +5,7 @@ from __future__ import annotations
 import threading
 from collections import Counter
 from collections.abc import Collection, Iterable
+from itertools import product
 
 from straybit.backends.containers.engine import EngineError
 from straybit.capture.proxy_links import OBSERVE
@@ -32,6 +33,7 @@ class Attachment:
         self._outside = OutsideServers(application, may_damage)
         self._guesses = list(self._guess_links())
         self._names: dict[ComposeLink, str] = {}
+        self._reserved: set[str] = set()
         self._naming = threading.Lock()
         self.used: set[ComposeLink] = set()
         """The links that have had a connection."""
@@ -80,6 +82,25 @@ class Attachment:
                 if is_possible and link.caller in (TEST, *running):
                     self._find_or_create(link, sidecar)
 
+    def reserve_links(self) -> None:
+        """Create a link between any two services, so that it can get toxics before it is used.
+
+        Its port is 0 until its first connection. From now on, new links record no traffic.
+        """
+        services = sorted(self.sidecars.book.services)
+        replicas = Counter(sidecar.service for sidecar in self.sidecars)
+        with self._naming:
+            upstreams = {
+                link_name(caller, callee): f"{callee}:0"
+                for caller, callee in product([*services, TEST], services)
+                if caller != callee or replicas[callee] > 1
+            }
+            existing = {*self._reserved, *self._names.values()}
+            missing = {name: upstreams[name] for name in upstreams if name not in existing}
+            if missing:
+                self.sidecars.hub.ask("", "put_links", missing)
+            self._reserved |= upstreams.keys()
+
     def _route(self, sidecar: Sidecar, route: IncomingRoute) -> None:
         link = ComposeLink(self._caller_at(route.caller), sidecar.service, route.port)
         name = self._find_or_create(link, sidecar)
@@ -90,7 +111,11 @@ class Attachment:
         with self._naming:
             if link not in self._names:
                 name = self._choose_name(link, sidecar)
-                self.server.create(name, f"{link.callee}:{link.port}", wire="auto", toxics=OBSERVE)
+                upstream = f"{link.callee}:{link.port}"
+                if self._reserved:
+                    self.sidecars.hub.ask("", "put_links", {name: upstream})
+                else:
+                    self.server.create(name, upstream, wire="auto", toxics=OBSERVE)
                 self._names = self._names | {link: name}
             return self._names[link]
 

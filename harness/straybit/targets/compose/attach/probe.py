@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import secrets
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from contextlib import closing
 from functools import partial
 
@@ -13,8 +13,12 @@ from straybit.backends.containers.guardian import DockerCall, Guardian, Removal
 from straybit.backends.containers.owner import OWNER, RUN, this_owner
 from straybit.backends.doctor import Finding
 from straybit.targets.compose.attach.attachment import Attachment
+from straybit.targets.compose.attach.cuts import cut_packets
+from straybit.targets.compose.attach.datagrams import DatagramTaps
+from straybit.targets.compose.attach.sidecars import Sidecars
 from straybit.targets.compose.image import proxy_image
 from straybit.targets.compose.selection import Selection
+from straybit.targets.compose.traffic import TEST
 from straybit_faults.client import ProxyError
 
 MAX_LIFETIME_S = 120
@@ -24,7 +28,7 @@ def check_attaching(engine: Engine, say: Callable[[str], None]) -> Finding:
     """Return the doctor's finding on users' own applications."""
     finding = partial(Finding, "compose", "your own application")
     try:
-        can_close = _try_attaching(engine, say)
+        limits = _try_attaching(engine, say)
     except (BackendError, ProxyError) as error:
         fallback = explain_no_proxies(engine) or (
             "with a compose file, straybit falls back to creating the services again"
@@ -33,14 +37,11 @@ def check_attaching(engine: Engine, say: Callable[[str], None]) -> Finding:
     supported = "`straybit follow` and trials work"
     if explain_other_clock(engine.info()):
         supported = "`straybit follow` works, but no trials"
-    note = (
-        "" if can_close else "the kernel cannot close connections, so their callers are restarted"
-    )
-    return finding(True, supported, note)
+    return finding(True, supported, "; ".join(limits))
 
 
-def _try_attaching(engine: Engine, say: Callable[[str], None]) -> bool:
-    """Attach and detach. Return whether the kernel can also close open connections.
+def _try_attaching(engine: Engine, say: Callable[[str], None]) -> list[str]:
+    """Attach and detach. Return what does not work although straybit can attach.
 
     Raises BackendError and ProxyError with what is missing.
     """
@@ -56,4 +57,16 @@ def _try_attaching(engine: Engine, say: Callable[[str], None]) -> bool:
         guardian.set_undo("proxies", [Removal(application.run_label)])
         with closing(Attachment(application, image)) as attachment:
             attachment.start()
-            return all(answer for _, answer in attachment.sidecars.ask_each("can_close"))
+            return list(_find_limits(attachment.sidecars, name))
+
+
+def _find_limits(sidecars: Sidecars, service: str) -> Iterator[str]:
+    if not all(answer for _, answer in sidecars.ask_each("can_close")):
+        yield "the kernel cannot close connections, so their callers are restarted"
+    try:
+        with cut_packets(sidecars, [(TEST, service), (service, TEST)]):
+            pass
+    except ProxyError as error:
+        yield f"partitions do not work: {error}"
+    if failure := DatagramTaps(sidecars).failure:
+        yield f"faults do not reach UDP: {failure}"

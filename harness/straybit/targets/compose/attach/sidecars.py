@@ -196,7 +196,7 @@ class Sidecars:
             network_mode=f"container:{sidecar.container_id}",
             ipc_mode=f"container:{self._hub_name}",
             cap_drop=["ALL"],
-            cap_add=["NET_ADMIN"],
+            cap_add=["NET_ADMIN", "NET_RAW"],
             security_opt=["no-new-privileges"],
             auto_remove=True,
         )

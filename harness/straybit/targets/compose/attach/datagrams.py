@@ -1,0 +1,106 @@
+"""Watch the datagrams of an attached application, and divert those that toxics need."""
+
+from __future__ import annotations
+
+import logging
+import time
+
+import msgspec
+
+from straybit.backends.clock import LIVE
+from straybit.targets.compose.attach.sidecars import Sidecar, Sidecars
+from straybit.targets.compose.traffic import TEST, link_ends, link_name
+from straybit_faults.attach.frames import SeenDatagrams
+from straybit_faults.client import ProxyError
+
+_LOG = logging.getLogger(__name__)
+
+FIRST_DATAGRAM_S = 2.0
+"""How long to wait for a service's first datagram. Gossip usually probes once a second."""
+
+
+class DatagramTaps:
+    """Samples datagrams from now on; see `SidecarFollower`. Methods raise ProxyError."""
+
+    def __init__(self, sidecars: Sidecars) -> None:
+        self.failure = ""
+        """Why datagrams cannot be reached; empty if they can."""
+        self._sidecars = sidecars
+        self._hub = sidecars.hub
+        self._senders: dict[str, set[str]] = {}
+        """For each sidecar with a tap, the services whose datagrams it diverts."""
+        self._wanted: list[tuple[str, str]] = []
+        with sidecars.lock:
+            sidecars.followers.append(self)
+            self.refresh()
+        self._started_at = time.monotonic()
+
+    def seen(self) -> list[SeenDatagrams]:
+        """Return what the samples have shown so far."""
+        return msgspec.convert(self._hub.ask("", "seen_datagrams"), list[SeenDatagrams])
+
+    def listeners(self) -> set[str]:
+        """Return the services that have a UDP port."""
+        return {sidecar.service for sidecar, ports in self._sidecars.ask_each("udp_ports") if ports}
+
+    def await_samples(self) -> None:
+        """Wait briefly until each service with a UDP port has received a datagram."""
+        remaining_s = self._started_at + FIRST_DATAGRAM_S - time.monotonic()
+        if self.failure or remaining_s <= 0:
+            return
+        listeners = self.listeners()
+        LIVE.wait_until(
+            lambda: listeners <= {seen.receiver for seen in self.seen()}, remaining_s, every_s=0.05
+        )
+
+    def follow_toxics(self) -> None:
+        """Divert the datagrams of exactly those links whose toxics need them."""
+        with self._sidecars.lock:
+            if self._wanted:
+                for service in self._hub.ask("", "take_overrun"):
+                    _LOG.warning(
+                        "straybit: the proxy was too slow, and lost datagrams to %s.", service
+                    )
+            links = self._hub.ask("", "needing_datagrams")
+            # A link to a further TCP port, such as `a:b..8080`, has no datagrams.
+            self._wanted = [ends for ends in map(link_ends, links) if link_name(*ends) in links]
+            for sidecar in self._sidecars:
+                diverted = self._senders.get(sidecar.name)
+                if diverted is not None and diverted != self._senders_for(sidecar):
+                    self._divert(sidecar)
+
+    def refresh(self) -> None:
+        """See SidecarFollower."""
+        try:
+            self._sidecars.learn_link_local()
+            self._hub.ask("", "name_senders", self._sidecars.book.owners, TEST)
+            for sidecar in self._sidecars:
+                if sidecar.name in self._senders:
+                    self._divert(sidecar)
+                elif not self.failure:
+                    self._tap(sidecar)
+        except ProxyError as error:  # connections do not depend on these rules
+            self.failure = str(error)
+
+    def release(self, sidecar: Sidecar) -> None:
+        """See SidecarFollower."""
+        self._senders.pop(sidecar.name, None)
+
+    def _tap(self, sidecar: Sidecar) -> None:
+        self._hub.ask(sidecar.name, "tap", sidecar.service)
+        self._divert(sidecar)
+        has_toxic = any(sidecar.service in ends for ends in self._wanted)
+        if has_toxic and self._hub.ask(sidecar.name, "udp_ports"):
+            _LOG.warning(
+                "straybit: %s started during a fault, which may have missed its first datagrams.",
+                sidecar.service,
+            )
+
+    def _divert(self, sidecar: Sidecar) -> None:
+        senders = self._senders_for(sidecar)
+        book = self._sidecars.book
+        self._hub.ask(sidecar.name, "divert", book.peers(senders), book.peers([TEST]))
+        self._senders[sidecar.name] = senders
+
+    def _senders_for(self, sidecar: Sidecar) -> set[str]:
+        return {sender for sender, receiver in self._wanted if receiver == sidecar.service}
