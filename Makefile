@@ -9,6 +9,9 @@ CACHE ?= $(HOME)/.cache/straybit
 BACKEND ?= process
 IMAGE_FOR_BACKEND := $(if $(filter docker,$(BACKEND)),image)
 CHAOS_OUT := $(abspath $(OUT))/chaos
+REAL_OUT := $(abspath $(OUT))/chaos-real
+# A test is repeated only if the machine was too busy for a verdict.
+CHAOS_OPTIONS := --reruns 2 --only-rerun 'INVALID: (the machine stalled|other programs took|the processors were)' -rfER -p no:cacheprovider
 DEMO ?=
 PYTEST_ARGS ?=
 # A test runs again only if it has no verdict because the machine was too busy. The summary lists it as RERUN.
@@ -72,7 +75,7 @@ help:
 	@sed -nE 's/^### (.*)/\n\1/p; s/^([a-z0-9-]+):.*## (.*)/  \1\t\2/p' $(MAKEFILE_LIST) | expand -t 18
 
 ### For everyday use
-.PHONY: demo chaos chaos-on test check test-slow test-docker docs package clean
+.PHONY: demo chaos chaos-on chaos-real test check test-slow test-docker docs package clean
 demo: $(VENV)/.ready $(IMAGE_FOR_BACKEND) ## replay both S3 incidents of 2008, without and with defences, and write a report
 	$(BIN)/straybit demo --backend $(BACKEND) $(DEMO)
 
@@ -89,12 +92,22 @@ chaos: ## run the chaos suite in examples/chaos: in containers if Docker answers
 	esac; \
 	$(MAKE) --silent --no-print-directory chaos-on BACKEND=$$backend
 
-# A test is repeated only if the machine was too busy for a verdict.
 chaos-on: $(VENV)/.ready $(IMAGE_FOR_BACKEND)
 	@rm -rf $(CHAOS_OUT); \
 	$(BIN)/pytest examples/chaos --straybit-backend=$(BACKEND) --straybit-report=$(CHAOS_OUT) --straybit-replay-file=$(CHAOS_OUT)/replay.txt \
-		--reruns 2 --only-rerun 'INVALID: (the machine stalled|other programs took|the processors were)' -rfER -p no:cacheprovider $(PYTEST_ARGS); \
+		$(CHAOS_OPTIONS) $(PYTEST_ARGS); \
 	status=$$?; [ ! -f $(CHAOS_OUT)/report.html ] || echo "report: $(OUT)/chaos/report.html"; exit $$status
+
+chaos-real: $(VENV)/.ready ## run the chaos suite in examples/real-cluster, on SeaweedFS, nginx and Serf; needs a Docker engine
+	@docker info >/dev/null 2>&1 || { echo "no Docker engine answers: start one, or run .ci/engine make chaos-real" >&2; exit 2; }
+	@docker image inspect straybit-serf:bookworm >/dev/null 2>&1 || docker compose --file examples/real-cluster/compose.yaml build
+	@for image in $$(docker compose --file examples/real-cluster/compose.yaml config --images); do \
+		docker image inspect $$image >/dev/null 2>&1 || docker pull --quiet $$image || exit 2; \
+	done
+	@rm -rf $(REAL_OUT); \
+	$(BIN)/pytest examples/real-cluster --straybit-report=$(REAL_OUT) --straybit-replay-file=$(REAL_OUT)/replay.txt \
+		$(CHAOS_OPTIONS) $(PYTEST_ARGS); \
+	status=$$?; [ ! -f $(REAL_OUT)/report.html ] || echo "report: $(OUT)/chaos-real/report.html"; exit $$status
 
 test: $(VENV)/.ready ## run the tests; takes a few minutes
 	$(PYTEST) $(SPREAD) -m 'not slow and not proof and $(HERE)' $(LATER) $(PYTEST_ARGS)

@@ -1,0 +1,45 @@
+# Real servers for the chaos suite: SeaweedFS speaks S3 behind nginx, and three Serf agents gossip.
+#   make chaos-real
+name: real-cluster
+
+x-agent: &agent
+  image: straybit-serf:bookworm
+  pull_policy: never # gossip-1 builds it
+  command: serf agent -config-file /etc/serf.json
+  volumes: ["./serf.json:/etc/serf.json:ro"]
+  networks: [cluster]
+  dns: 127.0.0.1 # do not look outside for the name of a service that is down
+  init: true
+
+services:
+  storage:
+    image: chrislusf/seaweedfs:4.18
+    entrypoint: weed # the image's own script would reserve 1 GB for each volume
+    command: >-
+      server -dir=/data -ip=127.0.0.1 -master.peers=none -master.telemetry=false
+      -master.electionTimeout=500ms -master.volumeSizeLimitMB=64 -volume.max=100
+      -s3 -s3.ip.bind=0.0.0.0 -s3.port.iceberg=0
+    environment:
+      AWS_ACCESS_KEY_ID: chaos
+      AWS_SECRET_ACCESS_KEY: chaos-secret
+    healthcheck:
+      test: [CMD, wget, -q, -O, /dev/null, "http://127.0.0.1:8333/healthz"]
+      interval: 1s
+      retries: 60
+    networks: [cluster]
+    stop_grace_period: 1s
+    init: true
+  lb:
+    image: nginx:alpine
+    volumes: ["./nginx.conf:/etc/nginx/nginx.conf:ro"]
+    ports: ["127.0.0.1::80"]
+    networks: [cluster, public]
+    dns: 127.0.0.1
+    init: true
+  gossip-1: {<<: *agent, hostname: gossip-1, build: .}
+  gossip-2: {<<: *agent, hostname: gossip-2}
+  gossip-3: {<<: *agent, hostname: gossip-3}
+
+networks:
+  cluster: {internal: true} # a flipped address leads nowhere
+  public: {}
