@@ -17,7 +17,7 @@ services:
     entrypoint: weed # the image's own script would reserve 1 GB for each volume
     command: >-
       server -dir=/data -ip=127.0.0.1 -master.peers=none -master.telemetry=false
-      -master.electionTimeout=500ms -master.volumeSizeLimitMB=64 -volume.max=100
+      -master.volumeSizeLimitMB=64 -volume.max=100
       -s3 -s3.ip.bind=0.0.0.0 -s3.port.iceberg=0
     environment:
       AWS_ACCESS_KEY_ID: chaos
