@@ -56,6 +56,7 @@ class Alteration:
 
     def aim(self, message: Message) -> Field:
         """Return the field to change. Raises ValueError if the message has none."""
+        message = message.select(self.toxic.message, self.toxic.identity)
         self.field, self.waiting = self.toxic.pick(message, self.decision.draws)
         return self.field
 

@@ -531,6 +531,7 @@ class Editor:
 
     def _decide(self, matcher: Matcher, message: Message) -> Alteration | None:
         toxic: Content = matcher.attributes
+        message = message.select(toxic.message, toxic.identity)
         if message.kind != toxic.message or toxic.value_aim is not None:
             return None
         if message.unnamed and toxic.identity is not None:

@@ -206,6 +206,7 @@ def _is_waiting(matcher: Matcher) -> bool:
 
 
 def _wants(toxic: Content, wire: str, message: Message) -> bool:
+    message = message.select(toxic.message, toxic.identity)
     if toxic.wire not in (None, wire) or toxic.message not in (None, message.kind):
         return False
     return toxic.identity is None or matches(toxic.identity, message.identity or "")

@@ -74,6 +74,16 @@ def test_each_message_of_a_compound_can_be_selected():
     assert packet.select("dead") is packet
 
 
+def test_a_flip_finds_a_message_inside_a_compound():
+    """The ping before it has a field of the same name, which stays as it is."""
+    data = compound(PING, alive())
+    changed = compound(PING, alive("fossip-3"))
+    aim = {"message": "alive", "field": "node", "bit": 0}
+    assert flip(data, **aim) == changed
+    assert flip(with_crc(data), repair=True, **aim) == with_crc(changed)
+    assert flip(data, message="alive", path="meta.role") == compound(PING, alive(role="rtorage"))
+
+
 def test_a_compressed_compound_has_its_kinds_but_no_inner_fields():
     """A field must be bytes on the wire."""
     message = read(compressed(compound(PING, alive()))).select("alive")
