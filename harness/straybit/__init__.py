@@ -8,12 +8,9 @@ from straybit.compat.modules import install
 
 if TYPE_CHECKING:
     from straybit.campaign.reference.player import stepped
-    from straybit.outcome import DANGEROUS, Outcome
-    from straybit.scenarios.run import Run
-    from straybit.scenarios.scenario import scenario
-    from straybit.targets.compose.target import Compose
-    from straybit.targets.reference.faulty_balancer import FaultyBalancer
-    from straybit.targets.reference.host_faults import (
+    from straybit.chaos.cluster import Cluster
+    from straybit.chaos.faulty_balancer import FaultyBalancer
+    from straybit.chaos.host_faults import (
         BitRot,
         FullDisk,
         Kill,
@@ -22,6 +19,11 @@ if TYPE_CHECKING:
         SlowDisk,
         WrongClock,
     )
+    from straybit.chaos.partition import Partition
+    from straybit.outcome import DANGEROUS, Outcome
+    from straybit.scenarios.run import Run
+    from straybit.scenarios.scenario import scenario
+    from straybit.targets.compose.target import Compose
     from straybit.trial.errors import InvalidTrial, TrialFailed
     from straybit.trial.flips import BitFlip, Toxic
     from straybit.trial.trial import Trial
@@ -31,6 +33,7 @@ __all__ = [
     "DANGEROUS",
     "BitFlip",
     "BitRot",
+    "Cluster",
     "Compose",
     "FaultyBalancer",
     "Flip",
@@ -38,6 +41,7 @@ __all__ = [
     "InvalidTrial",
     "Kill",
     "Outcome",
+    "Partition",
     "Pause",
     "Restart",
     "Run",
@@ -53,11 +57,13 @@ __all__ = [
 _MODULE_OF = {
     "DANGEROUS": "straybit.outcome",
     "BitFlip": "straybit.trial.flips",
+    "Cluster": "straybit.chaos.cluster",
     "Compose": "straybit.targets.compose.target",
-    "FaultyBalancer": "straybit.targets.reference.faulty_balancer",
+    "FaultyBalancer": "straybit.chaos.faulty_balancer",
     "Flip": "straybit_faults.flip",
     "InvalidTrial": "straybit.trial.errors",
     "Outcome": "straybit.outcome",
+    "Partition": "straybit.chaos.partition",
     "Run": "straybit.scenarios.run",
     "Toxic": "straybit.trial.flips",
     "Trial": "straybit.trial.trial",
@@ -66,7 +72,7 @@ _MODULE_OF = {
     "stepped": "straybit.campaign.reference.player",
 } | dict.fromkeys(
     ("BitRot", "FullDisk", "Kill", "Pause", "Restart", "SlowDisk", "WrongClock"),
-    "straybit.targets.reference.host_faults",
+    "straybit.chaos.host_faults",
 )
 
 

@@ -163,6 +163,25 @@ class Host(Backend, Protocol):
         Output lines that match the regular expression `errors` are reported as notices.
         """
 
+    def group(self, name: str, services: Collection[str]) -> None:
+        """Give some started services a common name, such as a region, for `cluster.partition`."""
+
+    def s3(
+        self,
+        link: str,
+        *,
+        keys: tuple[str, str] = ("", ""),
+        region: str = "us-east-1",
+        uploads: bool = True,
+    ) -> None:
+        """Declare that a link, such as `client:lb`, leads to a service that speaks S3.
+
+        `keys` are the access key and the secret key.
+        Trials and probes then add their own uploads, in a bucket that is removed afterwards.
+        With `uploads=False`, only trials with `checksum=` do.
+        Raises ValueError for an unknown link.
+        """
+
     def log(self, service: str) -> str:
         """Return everything that a service has written to its standard output and error."""
 
@@ -193,6 +212,8 @@ class Managed:
 
     User-defined systems are called through a `Guard`, one trial at a time.
     """
+    first_probe_s = 0.0
+    """How much longer than later ones the first good `steady` after a fault usually takes."""
     trials: Callable[..., Any] | None = None
     """The function that creates trials for `trial`; set by the code that started the system."""
 

@@ -95,6 +95,8 @@ class Notice(msgspec.Struct, frozen=True, kw_only=True):
     so it rejects only messages that were changed in transit.
     `is_sure`: only the trial's own flips can have caused this notice.
     `algorithm` names the checksum that did not match, in lower case, such as `md5` or `crc32c`.
+    `is_single`: the defence reports each message that it rejects,
+    so this notice counts for only one of the trial's flips.
     """
 
     by: str
@@ -104,6 +106,7 @@ class Notice(msgspec.Struct, frozen=True, kw_only=True):
     is_damage: bool = False
     is_sure: bool = False
     algorithm: str = ""
+    is_single: bool = False
 
 
 class System(Managed):

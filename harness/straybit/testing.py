@@ -17,7 +17,7 @@ from straybit.compat.modules import finder_of
 from straybit.target import Answer, System, Target
 from straybit.targets.effects import find_unreported
 from straybit.targets.start import start_fork_server, start_target
-from straybit.trial.guard import Guard
+from straybit.trial.target_view import TargetView
 from straybit_faults.aim import check_aim
 from straybit_faults.flip import Flip, Link, OffsetAim
 from straybit_faults.proxy.reader import Reader, UnreadableError
@@ -155,7 +155,7 @@ def _check_undisturbed(system: System) -> None:
     """Raise AssertionError if a link carries no traffic, or the system raises a false alarm."""
     links = [*system.backend.links.wires()]
     assert links, "the target has no links: call backend.link(...) in start"
-    guarded = Guard(system)
+    guarded = TargetView(system)
     control = Flip(Link.parse(links[0]), Direction.UP, OffsetAim(0, 0, 0), control=True)
     problems = [*guarded.prepare((control,))]
     assert not problems, f"the system is not steady: {problems[0]}"
@@ -177,7 +177,7 @@ def _drive(system: System, link: str) -> list[Answer]:
     """Return the clients' answers. Raises AssertionError if the link carried no traffic."""
     proxy = system.backend.proxy
     with proxy.observe(link):
-        answers = [*Guard(system).drive(link)]
+        answers = [*TargetView(system).drive(link)]
 
         def has_traffic() -> bool:
             return any(event.proxy == link for event in proxy.traffic().passages)

@@ -151,6 +151,14 @@ class Topology(msgspec.Struct, frozen=True):
                 ]
         return tuple(links)
 
+    def balancer_links(self) -> dict[str, list[str]]:
+        """Return the links on which each load balancer forwards requests."""
+        balancers = [one.name for one in self.services() if one.kind is ServiceKind.BALANCER]
+        return {
+            name: [link.name for link in self.links(name) if link.wire == "http1"]
+            for name in balancers
+        }
+
     def wires(self, caller: str | None = None) -> dict[str, str]:
         """Return the wire of each link by the link's name, for all links or those of one caller."""
         return {link.name: link.wire for link in self.links(caller)}

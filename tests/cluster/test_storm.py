@@ -15,8 +15,8 @@ import time
 
 import pytest
 
+from straybit.chaos.host_faults import BitRot, Kill, Pause, apply_fault, heal
 from straybit.targets.reference.control import ControlError
-from straybit.targets.reference.host_faults import BitRot, Kill, Pause, apply_fault, heal
 from straybit.targets.reference.probe import wait_steady
 from straybit.workload.ledger import digest
 from straybit.workload.s3_clients import S3

@@ -17,7 +17,7 @@ from straybit.campaign.diff import read_map
 from straybit.report.values import change_of
 from straybit.target import Answer
 from straybit.targets.reference.clusters import Clusters
-from straybit.targets.start import start_target
+from straybit.targets.start import cluster_of, start_target
 from straybit_faults.flip import FlipIdError
 
 pytestmark = [pytest.mark.docker, pytest.mark.timeout(300)]
@@ -189,8 +189,8 @@ def test_commands_take_a_compose_file(shop, straybit, tmp_path):
 HOLD = """
 import sys
 from straybit import Compose, Kill, Pause
-from straybit.targets.start import start_target
-with start_target(Compose("compose.yaml")) as shop, shop.fault(Pause("db")), shop.fault(Kill("queue")):
+from straybit.targets.start import cluster_of, start_target
+with start_target(Compose("compose.yaml")) as shop, cluster_of(shop).fault(Pause("db")), cluster_of(shop).fault(Kill("queue")):
     print(flush=True)
     sys.stdin.read()
 """
@@ -244,6 +244,6 @@ def test_an_application_that_is_down_is_started_and_removed(engine, tmp_path, mo
             BitFlip("many:db", value="19.99"), BitFlip("pod:db", value="19.99")
         ) as trial:
             trial.expect_outcome("SILENT")
-        with system.fault(Pause("many")):
+        with cluster_of(system).fault(Pause("many")):
             assert system.steady() == ["many is paused", "many#2 is paused"]
     assert engine.containers("com.docker.compose.project=straybit-odd") == []

@@ -63,7 +63,7 @@ LAYERS = (
     ("workload", "journal", "compat"),
     ("backends",),
     ("trial",),
-    ("state",),
+    ("chaos", "state"),
     ("report",),
     ("capture",),
     ("experiment",),
@@ -126,7 +126,7 @@ def test_the_harness_imports_downwards():
 def test_an_import_upwards_is_found():
     """The check finds an engine that imports its target."""
     source = (
-        "from straybit.targets.reference.cluster import Cluster\n"
+        "from straybit.targets.reference.cluster import ReferenceCluster\n"
         "from straybit_nodes.topology import Topology"
     )
     found = upwards("straybit.trial.trial", source, modules_of("straybit"))

@@ -19,7 +19,7 @@ from straybit.cli._screen import busy
 from straybit.cli._settings import as_settings, defences_option, size_options
 from straybit.quoting.gate import quote
 from straybit.targets.reference.backends import BACKENDS
-from straybit.targets.reference.cluster import Cluster
+from straybit.targets.reference.cluster import ReferenceCluster
 from straybit.targets.reference.settings import Settings
 from straybit.targets.reference.standing import end, start
 from straybit.targets.reference.standing.cluster_file import FOLDER, ClusterFile
@@ -57,7 +57,7 @@ cluster_option = option(
 )
 
 
-def open_cluster(folder: Path) -> AbstractContextManager[Cluster]:
+def open_cluster(folder: Path) -> AbstractContextManager[ReferenceCluster]:
     """Connect to the cluster that `--cluster` names; see `find_cluster`."""
     return find_cluster(folder, say=lambda text: click.echo(quote(text), err=True))
 

@@ -27,7 +27,7 @@ class Clusters:
         Otherwise, start a new one.
         """
         self._cluster = self._clusters.cluster(
-            self._module.wanted_cluster(backend, topology, defences, seed)
+            self._module.cluster_config(backend, topology, defences, seed)
         )
         return self._cluster
 

@@ -12,6 +12,7 @@ from typing import Any, Protocol
 import msgspec
 
 from straybit import target
+from straybit.workload.uploads import WRONG
 
 _TRAFFIC_MODULE = "straybit.targets.reference.traffic"
 
@@ -70,10 +71,9 @@ def today(traffic: Any) -> Any:
 def _convert_answer(answer: Any) -> target.Answer:
     if isinstance(answer, target.Answer):
         return answer
-    wrong: dict[str, str] = import_module(_TRAFFIC_MODULE).WRONG
     return target.Answer(
         request=answer.identity,
-        wrong=wrong.get(answer.verdict, ""),
+        wrong=WRONG.get(answer.verdict, ""),
         noticed_by=answer.reply.noticed_by,
         lost=not (answer.reply.status or answer.reply.noticed_by),
     )

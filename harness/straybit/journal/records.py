@@ -137,6 +137,7 @@ class TrialPhases(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True)
 
     `felt_s`, `detected_s` and `reverted_s` are measured from when the flip was sent.
     `recovered_s` is measured from the revert, or from the first stage of a staged restore.
+    If the test ended another fault during the trial, it is measured from that end.
     """
 
     felt_s: float | None = None
@@ -148,6 +149,7 @@ class TrialPhases(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True)
 class Trial(JournalRecord, frozen=True, kw_only=True):
     """One trial and its outcome.
 
+    `host_faults` are its faults besides `flips`, such as `Kill(host='db')`.
     `at_s` is when the first flip was sent.
     The times in `receipts` are also seconds since the start of the run.
     `reached` names the servers and clients that held or received the wrong value,
@@ -178,6 +180,7 @@ class Trial(JournalRecord, frozen=True, kw_only=True):
     expected: Outcome | None = None
     why: str = ""
     flips: tuple[str, ...] = ()
+    host_faults: tuple[str, ...] = ()
     at_s: float | None = None
     receipts: tuple[Receipt, ...] = ()
     unread: tuple[str, ...] = ()

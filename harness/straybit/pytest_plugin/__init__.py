@@ -7,6 +7,7 @@ so it imports only pytest and the standard library until a fixture is used.
 
 from __future__ import annotations
 
+import os
 import random
 import re
 import time
@@ -32,11 +33,12 @@ from straybit.pytest_plugin.reports import (
 
 if TYPE_CHECKING:
     from straybit.capture.proxy_links import ProxyLinks
+    from straybit.chaos.cluster import Cluster
     from straybit.check.pytest.fixture import OwnLink
     from straybit.target import System, Target
     from straybit.targets.compose.target import Compose
     from straybit.targets.reference import Topology
-    from straybit.targets.reference.cluster import Cluster
+    from straybit.targets.reference.cluster import ReferenceCluster
     from straybit.targets.reference.clusters import Clusters
     from straybit.trial.trials import Trials
 
@@ -84,6 +86,8 @@ OPTIONS = (
 
 NAMED_TARGET: pytest.StashKey[Target | Compose] = pytest.StashKey()
 """The target that `--straybit-target` names; all tests share it."""
+
+_ANNOUNCED: pytest.StashKey[set[str]] = pytest.StashKey()
 
 _RUNS_NO_TESTS = (
     "collectonly",
@@ -229,7 +233,7 @@ def straybit_target(pytestconfig: pytest.Config) -> Topology | Target | Compose:
 
         try:
             if NAMED_TARGET not in pytestconfig.stash:
-                pytestconfig.stash[NAMED_TARGET] = find_target(name)
+                pytestconfig.stash[NAMED_TARGET] = find_target(_locate_target(pytestconfig, name))
         except TargetError as error:
             pytest.fail(f"--straybit-target: {error}", pytrace=False)
         return pytestconfig.stash[NAMED_TARGET]
@@ -345,7 +349,7 @@ def cluster(
     straybit_budgets: dict[str, float],
     straybit_workload: Any,  # noqa: ANN401 - None or a user's own traffic
     straybit_steady: Any,  # noqa: ANN401 - None or a user's own probe
-) -> Iterator[Cluster | System]:
+) -> Iterator[Cluster]:
     """The running system, in a clean state: the reference cluster, or your own `straybit_target`.
 
     `with cluster.trial(flip) as trial:` flips a bit in it.
@@ -365,14 +369,14 @@ def cluster(
         }
     )
     request.node.stash[CLUSTER_TEST] = test
-    running: Cluster | System
+    running: Cluster
     system: System
     if isinstance(straybit_target, Topology):
         running = _get_cluster(
             straybit_systems, straybit_target, straybit_backend, straybit_defences, straybit_seed
         )
         system = ClusterSystem(running, traffic=straybit_workload, steady=straybit_steady)
-        running.system = system
+        running.use_system(system)
         test.folder = running.folder
         test.about = {
             **describe_cluster(running.topology, running.defences),
@@ -380,9 +384,12 @@ def cluster(
         }
     else:
         is_named = straybit_target is request.config.stash.get(NAMED_TARGET, None)
-        name = setting(request.config, "target") if is_named else ""
+        name = _locate_target(request.config, setting(request.config, "target")) if is_named else ""
+        _check_model_settings(
+            request.config, straybit_defences, straybit_backend, is_named=is_named
+        )
         system = _get_system(straybit_systems, straybit_target, name, straybit_seed)
-        running = system
+        running = _own_cluster(system, straybit_workload, straybit_steady)
         test.folder = getattr(system.backend, "home", None)
         test.about = {"backend": getattr(system.backend, "name", "")}
 
@@ -403,10 +410,46 @@ def _junit_properties(trials: Trials) -> Iterator[tuple[str, str]]:
     """Yield the outcome and the flips of each trial, and the receivers that may not have read."""
     for trial in trials.made:
         outcome = "not judged" if trial.record is None else trial.record.outcome
-        flips = " ".join(map(str, trial.flips))
-        yield "straybit", f"{outcome} {flips}"
+        yield "straybit", " ".join((outcome, *trial.faults))
         if trial.record is not None and trial.record.unread:
             yield UNREAD, ", ".join(trial.record.unread)
+
+
+def _check_model_settings(
+    config: pytest.Config, defences: str, backend: str, *, is_named: bool
+) -> None:
+    """Tell the user about settings of the model of S3 that their own target cannot follow.
+
+    A target from a fixture may be built from these settings, or share a suite with the model.
+    """
+    from straybit.targets.announce import announce  # noqa: PLC0415 - as above
+
+    defaults = {name: default for name, default, _ in OPTIONS}
+    announced = config.stash.setdefault(_ANNOUNCED, set())
+    for name, value in (("defences", defences), ("backend", backend)):
+        sentence = f"--straybit-{name}={value} changes only the model of S3, not your own target."
+        if value == defaults[name] or sentence in announced:
+            continue
+        if is_named and name == "defences":  # a pass would claim that they are not needed
+            pytest.fail(f"{sentence} Turn its checks off in its own settings.", pytrace=False)
+        announced.add(sentence)
+        announce(sentence)
+
+
+def _own_cluster(system: System, workload: Any, steady: Any) -> Cluster:  # noqa: ANN401 - as in `cluster`
+    from straybit.targets.cluster import Overrides  # noqa: PLC0415 - as above
+    from straybit.targets.start import cluster_of  # noqa: PLC0415 - as above
+
+    return cluster_of(system, Overrides(workload=workload, steady=steady))
+
+
+def _locate_target(config: pytest.Config, name: str) -> str:
+    """Look for a compose file that the configuration file names beside that file first."""
+    if config.inipath is not None and name == config.getini(dest("target")):
+        beside = config.inipath.parent / name
+        if beside.is_file():
+            return os.path.relpath(beside)
+    return name
 
 
 def _get_system(
@@ -435,7 +478,7 @@ def _get_system(
 
 def _get_cluster(
     clusters: Clusters, target: Topology, backend: str, defences: str, seed: int
-) -> Cluster:
+) -> ReferenceCluster:
     """Return a cluster.
 
     If it cannot start, fail the test with a plain message and without an internal traceback.

@@ -7,7 +7,7 @@ from contextlib import nullcontext
 
 import pytest
 
-LOGGER = "straybit.targets.compose"
+LOGGER = "straybit.targets"
 
 
 class _TerminalHandler(logging.Handler):

@@ -202,8 +202,7 @@ def _why_unproven(item: pytest.Item, call: pytest.CallInfo[None]) -> str:
     test = item.stash.get(CLUSTER_TEST, None)
     if call.when != "call" or test is None or test.trials is None:
         return ""
-    from straybit.targets.reference.cluster import OperatedSystem  # noqa: PLC0415 - only for tests with a cluster
-    from straybit.trial.errors import InvalidTrial, TrialFailed  # noqa: PLC0415 - as above
+    from straybit.trial.errors import InvalidTrial, TrialFailed  # noqa: PLC0415 - only for tests with a cluster
 
     if call.excinfo is not None:
         first_line = str(call.excinfo.value).partition("\n")[0]
@@ -211,17 +210,15 @@ def _why_unproven(item: pytest.Item, call: pytest.CallInfo[None]) -> str:
     for trial in test.trials.made:
         if trial.record is None and not trial.ended_by:
             return (
-                f"a trial of {trial.flips[0]} was created but never judged: "
+                f"a trial of {trial.faults[0]} was created but never judged: "
                 "use it in a `with` statement"
             )
         if trial.ended_by and not issubclass(trial.ended_by, TrialFailed | InvalidTrial):
             return (
-                f"{trial.ended_by.__name__} ended a trial of {trial.flips[0]} "
+                f"{trial.ended_by.__name__} ended a trial of {trial.faults[0]} "
                 "before it was judged: catch the error inside the `with` block"
             )
-    if isinstance(test.trials.system, OperatedSystem):
-        return test.trials.system.with_blocks.explain_unentered()
-    return ""
+    return test.trials.with_blocks.explain_unentered()
 
 
 def pytest_report_teststatus(report: pytest.TestReport) -> tuple[str, str, str] | None:

@@ -219,6 +219,8 @@ def _describe_outcomes(result: RunResult, trials: Sequence[Trial]) -> Iterator[s
 
 def _name_faults(trials: Sequence[Trial]) -> str:
     """Return the most specific noun that fits the faults of all trials."""
+    if any(trial.host_faults for trial in trials):
+        return "fault"
     if not all(_corrupts(flip) for trial in trials for flip in trial.flips):
         return "fault"
     identities = [receipt.identity or "" for trial in trials for receipt in trial.receipts]
@@ -245,7 +247,8 @@ def count_messages(trial: Trial) -> int:
         name = receipt.crc or receipt.identity or receipt.offset
         message = (receipt.proxy, receipt.direction, receipt.connection, name)
         by_message.setdefault(message, Counter())[receipt.toxic] += 1
-    return sum(max(toxics.values()) for toxics in by_message.values()) or len(trial.flips)
+    count = sum(max(toxics.values()) for toxics in by_message.values())
+    return count or len(trial.flips) or len(trial.host_faults)
 
 
 def _name_subject(count: int, left: int, total: int, noun: str) -> str:
@@ -330,7 +333,7 @@ def fault_class(trial: Trial) -> str:
     That is the kind of the message, and the field without its owner.
     """
     if not trial.flips:
-        return "no flip"
+        return "host fault" if trial.host_faults else "no flip"
     match _aim_of(trial.flips[0]):
         case None:
             return "an unknown flip"

@@ -9,11 +9,11 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Sequence
 from functools import partial
 
+from straybit.chaos.network_toxics import ListedToxic
 from straybit.journal import records
 from straybit.outcome import DANGEROUS, Outcome
 from straybit.scenarios.run import Run
 from straybit.scenarios.scenario import Scenario
-from straybit.targets.reference.network_toxics import ListedToxic
 from straybit.targets.reference.probe import wait_steady
 from straybit.trial.flips import BitFlip
 from straybit.trial.steady import NotSteadyError

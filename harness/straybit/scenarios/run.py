@@ -19,7 +19,7 @@ from straybit.compat.clusters import RunAttributes
 from straybit.journal import records
 from straybit.journal.file import Journal
 from straybit.outcome import DANGEROUS
-from straybit.targets.reference.cluster import Cluster
+from straybit.targets.reference.cluster import ReferenceCluster
 from straybit.targets.reference.restore import Recovery, RestoreError, StageResult, restore
 from straybit.targets.reference.service_names import names_of_kind
 from straybit.trial.trial import Trial
@@ -54,7 +54,7 @@ class Run(RunAttributes):
 
     def __init__(
         self,
-        cluster: Cluster,
+        cluster: ReferenceCluster,
         journal: Journal,
         *,
         seed: int,

@@ -22,7 +22,7 @@ from straybit.outcome import Outcome
 from straybit.target import System, Target
 from straybit.targets.start import start_target
 from straybit.trial.errors import TargetError
-from straybit.trial.guard import Guard
+from straybit.trial.target_view import TargetView
 from straybit_faults.flip import FieldAim, Flip, Link
 from straybit_faults.values import about_wire, plausible_bits, values_in
 from straybit_faults.wire import Direction
@@ -96,7 +96,7 @@ def _capture_messages(system: System, link: str) -> tuple[CapturedMessage, ...]:
     proxy = system.backend.proxy
     with proxy.observe(link):
         proxy.cut(link)
-        Guard(system).drive(link)
+        TargetView(system).drive(link)
         events = [event for event in proxy.traffic().passages if event.proxy == link]
     return TrafficReader(system.backend.links.wires()).read(events).messages
 

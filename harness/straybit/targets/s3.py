@@ -12,10 +12,10 @@ from straybit.target import Answer, Host, System
 from straybit.targets.command import filled
 from straybit.workload.ledger import payload
 from straybit.workload.s3_clients import MODES, S3
+from straybit.workload.uploads import BUCKET_EXISTS_CODES
 
 BUCKET = "straybit"
 BODY_BYTES = 512
-BUCKET_EXISTS_CODES = {"BucketAlreadyExists", "BucketAlreadyOwnedByYou"}
 REQUEST_TIMEOUT_S = 5.0
 
 
@@ -37,6 +37,7 @@ class S3Server(msgspec.Struct, frozen=True, kw_only=True):
         port = backend.port()
         backend.run("s3", filled(shlex.split(self.command), port=port, folder=backend.folder))
         host, proxy_port = backend.link("client:s3", ("127.0.0.1", port), "http1")
+        backend.s3("client:s3", keys=self.keys, uploads=False)
         s3 = S3(
             f"http://{host}:{proxy_port}",
             MODES[self.mode],

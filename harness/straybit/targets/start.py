@@ -15,13 +15,18 @@ from straybit.backends.processes.host import ProcessHost
 from straybit.journal.records import Trial
 from straybit.outcome import Outcome
 from straybit.target import System, Target
+from straybit.targets.announce import announce
+from straybit.targets.cluster import Overrides, TargetCluster
+from straybit.targets.compose.cluster import ComposeCluster
 from straybit.targets.compose.system import ComposeSystem
 from straybit.targets.compose.target import Compose, start_compose
+from straybit.targets.written import WrittenCluster
 from straybit.trial.answers import describe_damage
 from straybit.trial.errors import TargetError
 from straybit.trial.guard import Guard, call_guarded
 from straybit.trial.spread import Spread
 from straybit.trial.steady import await_no_problems
+from straybit.trial.target_view import TargetView
 from straybit.trial.trials import Trials
 from straybit_faults.client import ProxyError
 from straybit_faults.names import suggest_alternatives
@@ -103,6 +108,7 @@ def start_target(
     with (
         nullcontext(fork_server) if fork_server else start_fork_server() as forks,
         closing(ProcessHost(forks, folder, seed=seed, wires=wires)) as host,
+        _removing_bucket(host),
     ):
         system = call_guarded(target_name, "start", lambda: target.start(host), within_s)
         if not isinstance(system, System):
@@ -113,13 +119,32 @@ def start_target(
         system.found_as = name
         system.trials = Trials(system)
         try:
-            _await_steady(target_name, Guard(system), host, within_s)
+            _await_steady(target_name, TargetView(system), host, within_s)
             yield system
         except BaseException:
             with suppress(TargetError):  # the first error is more useful
                 call_guarded(target_name, "close", system.close, system.call_within_s)
             raise
         call_guarded(target_name, "close", system.close, system.call_within_s)
+
+
+@contextmanager
+def _removing_bucket(host: ProcessHost) -> Iterator[None]:
+    """Remove straybit's bucket afterwards, since the server may keep its data somewhere else."""
+    with closing(host.s3_endpoints) as endpoints:
+        try:
+            yield
+        finally:
+            announce(endpoints.remove_bucket())
+
+
+def cluster_of(system: System, overrides: Overrides | None = None) -> TargetCluster:
+    """Return the `Cluster` for a system that `start_target` has started."""
+    overrides = overrides or Overrides()
+    if isinstance(system, ComposeSystem):
+        return ComposeCluster(system, overrides)
+    assert isinstance(system.backend, ProcessHost)
+    return WrittenCluster(system, system.backend, overrides)
 
 
 def _await_steady(target_name: str, guard: Guard, host: ProcessHost, within_s: float) -> None:
@@ -141,7 +166,7 @@ class ReusableSystem:
 
     def __init__(self, system: System) -> None:
         self.system = system
-        self._baseline = Guard(system).golden()
+        self._baseline = TargetView(system).golden()
 
     def prove_clean(self) -> bool:
         """Return whether the system works, and no earlier trial can have left hidden damage.
@@ -155,7 +180,7 @@ class ReusableSystem:
         if any(_may_have_left_damage(trial.record) for trial in trials):
             return False
 
-        guard = Guard(self.system)
+        guard = TargetView(self.system)
         spread = Spread(self._baseline, ())
         try:
             problems: list[object] = list(self.system.backend.doubts())

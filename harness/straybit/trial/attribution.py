@@ -12,6 +12,9 @@ These are matched by elimination. A checksum rejects only changed bytes, and the
 a receipt for every change. So if a notice matches no receipt, it belongs to a flip
 that went to the same service and has no notice yet.
 
+In a user's system, a checksum may also be verified further on, and one line in its log may be
+all that shows it. Such a rejection counts for one message, and never for all of them.
+
 This module does no I/O.
 """
 
@@ -66,6 +69,11 @@ def attribute(
                 attributed[receipt.seq].append(notice)
 
     # Then, by elimination.
+    matched = set[Notice]().union(*attributed.values())
+    for notice in in_order:
+        if notice.is_single and notice not in matched:
+            for receipt in _rejected_by(notice, receipts, attributed):
+                attributed[receipt.seq].append(notice)
     unexplained = [
         notice for notice in in_order if notice.is_damage and notice.about not in changed_names
     ]
@@ -78,6 +86,25 @@ def attribute(
                 attributed[receipt.seq].append(notice)
                 break
     return attributed
+
+
+def _rejected_by(
+    notice: Notice, receipts: Sequence[Receipt], attributed: Mapping[int, Sequence[Notice]]
+) -> list[Receipt]:
+    """Return the receipts of the one message that a rejection is most likely about."""
+    earlier = [receipt for receipt in receipts if _was_sent_before(receipt, notice)]
+    received = [receipt for receipt in earlier if receiver_of(receipt) == notice.service]
+    candidates = received or earlier
+    if not candidates:
+        return []
+    chosen = candidates[-1]
+    for receipt in candidates:
+        if not any(known.by == notice.by for known in attributed[receipt.seq]):
+            chosen = receipt
+            break
+    if chosen.crc is None:
+        return [chosen]
+    return [one for one in candidates if (one.proxy, one.crc) == (chosen.proxy, chosen.crc)]
 
 
 def _was_sent_before(receipt: Receipt, notice: Notice) -> bool:

@@ -5,6 +5,8 @@ A trial *fails* if an expectation was not met. It ends with an *error* if it pro
 
 from __future__ import annotations
 
+from straybit_faults.flip import FlipIdError
+
 
 class _TrialError(Exception):
     """Base class. `replay` is the command that replays the trial, or empty if there is none."""
@@ -34,3 +36,7 @@ class TargetError(InvalidTrial):
 
 class UnknownCheckError(ValueError):
     """An expectation names an unknown check or outcome."""
+
+
+class UnsupportedError(FlipIdError):
+    """A test asks for something that its target cannot do. The message says what to do instead."""

@@ -223,7 +223,8 @@ class Collector:
 
         changed_names, changed_during_trial = self._find_changed_names(notices + exclusive)
         for notice in exclusive:
-            is_sure = notice.is_sure or notice.about not in changed_during_trial
+            is_about_one = notice.is_single or notice.about in changed_during_trial
+            is_sure = notice.is_sure or not is_about_one
             notices.append(msgspec.structs.replace(notice, is_sure=is_sure))
 
         if self._end is not None:
@@ -248,6 +249,18 @@ class Collector:
     def compare_state(self, step: Step = None) -> tuple[Damage, ...]:
         """Compare the state with the baseline. Record the current damage, and return it."""
         return self.spread.look(self._system.state(), step, at=self._backend.clock.now())
+
+    def damage_handed_on(self) -> list[Damage]:
+        """Return the wrong values outside the receivers, in an application without replicas.
+
+        All its services count as one server, so these values were stored and have not spread.
+        """
+        replicas = self._system.application_replicas
+        if replicas is None or replicas:
+            return []
+        servers = set(map(self._backend.server, self.receivers))
+        all_damage = sorted(self.spread.all_damage)
+        return [one for one in all_damage if self._backend.server(one.service) not in servers]
 
     def crashed(self) -> tuple[str, ...]:
         """Return the services whose process exited by itself."""

@@ -155,9 +155,7 @@ def require_flips(faults: Iterable[object]) -> None:
         if isinstance(fault, Flip):
             continue
         if hasattr(fault, "host"):
-            raise FlipIdError(
-                f"{fault!r} acts on a host, not on a link; use `with cluster.fault({fault!r}):`"
-            )
+            raise FlipIdError(f"{fault!r} acts on a host, not on a link; pass it to cluster.trial")
         raise FlipIdError(
             f"this system's trials take faults such as BitFlip(...) and Toxic(...), not {fault!r}"
         )

@@ -71,6 +71,7 @@ class Guard(System):
         self.sent_within_s = system.sent_within_s
         self.drives_after = system.drives_after
         self.application_replicas = system.application_replicas
+        self.first_probe_s = system.first_probe_s
         self._system = system
         self._name = type(system).__name__
         self._exits_before_trial: int | None = None  # set when the trial begins
@@ -91,10 +92,10 @@ class Guard(System):
 
     def prepare(self, flips: Sequence[Flip]) -> Iterable[str]:
         """See System."""
-        return [
-            *self.backend.doubts(),
-            *self._call_for_list("prepare", str, lambda: self._system.prepare(flips)),
-        ]
+        doubts = list(self.backend.doubts())
+        doubts += self._call_for_list("prepare", str, lambda: self._system.prepare(flips))
+        self.application_replicas = self._system.application_replicas  # may depend on the flips
+        return doubts
 
     def steady(self) -> Iterable[str]:
         """See System."""

@@ -15,10 +15,11 @@ from straybit.trial.budgets import budgets_with, wait_for
 from straybit.trial.errors import InvalidTrial
 from straybit.trial.evidence import Collector
 from straybit.trial.flips import check_flip, require_flips
-from straybit.trial.guard import Guard
+from straybit.trial.other_faults import OtherFaults
 from straybit.trial.record import TrialState, make_record
 from straybit.trial.spread import Damage
 from straybit.trial.steady import EVERY_S, NotSteadyError, await_no_problems, await_steady
+from straybit.trial.target_view import view_of
 from straybit.trial.toxics import TrialToxics
 from straybit.trial.validity import Validity
 from straybit_faults.client import ProxyError
@@ -66,28 +67,34 @@ class Phases:
         title: str = "",
         replay: str = "",
         raises: bool = True,
+        other_faults: OtherFaults | None = None,
     ) -> None:
-        if not flips:
+        self._others = other_faults or OtherFaults()
+        if not flips and not self._others.names:
             raise ValueError(
                 "a trial needs a flip, such as BitFlip('gossip-1:gossip-2', message='state', ...)"
             )
         require_flips(flips)
-        self._system = system.apart() if system.is_own else Guard(system)
+        self._system = view_of(system)
         self._trials = system.trials
         backend = system.backend
         _check_flips(flips, backend.links)
 
         self.id = id
         self.flips = flips
+        self.faults = (*map(str, flips), *self._others.names)
+        """The ids of the flips, and the host faults."""
         self.budgets = budgets_with(budgets or {})
         self._options = _Options(drive=drive, aftershock=aftershock, start=start, raises=raises)
 
         # These change as the trial runs.
         self.begun = False
         self.record: records.Trial | None = None
-        self._state = TrialState(budgets=self.budgets, title=title, replay=replay)
+        self._state = TrialState(
+            budgets=self.budgets, title=title, replay=replay, host_faults=self._others.names
+        )
 
-        receivers = sorted({flip.receiver for flip in flips})
+        receivers = sorted({flip.receiver for flip in flips} or set(self._others.hosts))
         self._toxics = TrialToxics(backend, flips)
         self._collector = Collector(self._system, self._toxics.by_name, receivers)
         self._validity = Validity(
@@ -152,6 +159,7 @@ class Phases:
 
         try:
             self._toxics.arm()
+            self._others.apply()
         except BaseException:
             with self._cleanup, suppress(ProxyError):  # the last toxic may not have been added
                 self.revert()
@@ -177,6 +185,8 @@ class Phases:
 
     def settle(self) -> None:
         """Wait until every flip was delivered and read, then give the damage time to spread."""
+        if not self.flips:
+            return
         self._state.delivered_late = not self.wait_delivered(self._system.sent_within_s)
         if self._state.delivered_late:
             return
@@ -246,15 +256,22 @@ class Phases:
 
     # -- after the fault ---------------------------------------------------------------------------
 
-    def revert(self) -> None:
-        """Remove every toxic; safe to call twice.
+    def revert(self, *, await_effect: bool = False) -> None:
+        """Remove every fault; safe to call twice.
 
+        With `await_effect`, host faults stay until a probe has noticed them.
         If any toxic cannot be removed, raises the last ProxyError.
         """
+        state = self._state
         try:
             self._toxics.disarm(self._collector.delivery.unsent)
+            if await_effect:  # only now, because a toxic would disturb the probe
+                state.why_untimed = self._others.await_effect(self.budgets["recovered"])
         finally:
-            self._state.reverted = self._state.reverted or self._clock.now()
+            if state.reverted is None:
+                state.reverted = self._clock.now()
+                state.earlier_end = self._others.first_end()
+            self._others.revert()
 
     def recover(self, *, since_s: float | None = None, budget: str = "recovered") -> None:
         """Wait until the system is steady and undamaged, then read back what was written.
@@ -267,6 +284,10 @@ class Phases:
         state.recovery_budget = budget
         began = state.reverted if since_s is None else state.start + since_s
         was_steady_at_times = self._await_recovery(began)
+        self._others.settle()
+        if not self.flips:
+            # Nodes rightly see a peer differently while it is down. Only what stays is damage.
+            spread.forget_repaired()
 
         # `away` describes the services that the test itself has paused, stopped or killed.
         away = self._system.backend.away()
@@ -308,12 +329,15 @@ class Phases:
         except NotSteadyError as error:
             state.problems = error.missing
             return error.came_back
-        took_s = steady.since - (began or steady.since)
+        working_since = steady.working_since(self._system.first_probe_s)
+        took_s = working_since - (began or working_since)
         state.recovered_s = round(max(0.0, took_s), 6)
         return True
 
     def _recovery_timeout_s(self) -> float:
         budget = self._state.recovery_budget
+        if not self.flips:
+            return 2 * wait_for(self.budgets, budget)
         if self.look():
             return self.budgets[budget]
         # An undamaged system gets more time, so that a slow recovery can still be measured.

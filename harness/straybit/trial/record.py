@@ -12,6 +12,7 @@ from straybit.journal.records import Detection, Local, TrialKind, TrialPhases
 from straybit.outcome import Evidence, by_luck, judge
 from straybit.trial.answers import is_misled
 from straybit.trial.evidence import Collector
+from straybit.trial.other_faults import FaultEnd
 from straybit.trial.steady import MAX_PROBLEMS_SHOWN
 from straybit_faults.flip import Flip
 from straybit_faults.receipt import Receipt
@@ -27,6 +28,7 @@ class TrialState(msgspec.Struct, kw_only=True):
     """The zero point of the times in the record."""
     title: str = ""
     replay: str = ""
+    host_faults: tuple[str, ...] = ()
 
     # Validity
     doubt: str = ""
@@ -40,7 +42,11 @@ class TrialState(msgspec.Struct, kw_only=True):
     reverted: float | None = None
     """When the fault was removed."""
     recovered_s: float | None = None
-    """How long the recovery took, or None if the system did not recover."""
+    """How long the recovery took since then, or None if the system did not recover."""
+    earlier_end: FaultEnd | None = None
+    """The end of the first fault that the test applied and removed while the trial ran."""
+    why_untimed: str = ""
+    """Why `recovered_s` says nothing about the trial's host faults."""
     recovery_budget: str = "recovered"
     """The name of the budget that limits `recovered_s`."""
     problems: tuple[str, ...] = ()
@@ -67,6 +73,17 @@ class TrialState(msgspec.Struct, kw_only=True):
     def describe_problems(self) -> str:
         """Return the first few `problems` as one line."""
         return "; ".join(self.problems[:MAX_PROBLEMS_SHOWN])
+
+    @property
+    def recovered_at_most_s(self) -> float | None:
+        """The time from the end of the first fault until the system was seen to work.
+
+        A trial does not probe while its flips are armed, since they would hit the probes.
+        So the system may have recovered from an earlier fault much sooner.
+        """
+        if self.recovered_s is None or self.earlier_end is None or self.reverted is None:
+            return self.recovered_s
+        return round(self.reverted - self.earlier_end.at + self.recovered_s, 6)
 
     @property
     def recovery_limit_s(self) -> float:
@@ -101,7 +118,7 @@ def make_record(
     believed_s = {
         server: round(at - state.start, 6) for server, at in spread.first_wrong_at.items()
     }
-    is_control = all(flip.control for flip in flips)
+    is_control = all(flip.control for flip in flips) and not state.host_faults
     return trial_record(
         id_,
         evidence,
@@ -111,6 +128,7 @@ def make_record(
         kind=TrialKind.CONTROL if is_control else TrialKind.FAULT,
         why=next(_reasons(state, collector, evidence)),
         flips=tuple(str(flip) for flip in flips),
+        host_faults=state.host_faults,
         unread=delivery.unconfirmed_receivers(),
         unattributed=collector.unattributed(),
         local=_effect_on_receiver(state, collector, evidence),
@@ -219,6 +237,8 @@ def _reasons(state: TrialState, collector: Collector, evidence: Evidence) -> Ite
         yield f"detected by {', '.join(evidence.detected_by)}, and no wrong value was accepted"
     for answer in collector.lost_requests:
         yield f"{answer.request or 'a client'} got no answer"
+    if state.host_faults and not collector.delivery.receipts:
+        yield state.why_untimed or f"the system works again after {', '.join(state.host_faults)}"
     yield _describe_no_effect(collector)
 
 
@@ -265,15 +285,16 @@ def _phase_times(
     receipts: Sequence[Receipt],
     detections: Sequence[Detection],
 ) -> TrialPhases:
+    recovered_s = None if state.why_untimed else state.recovered_at_most_s
     if sent_at is None:
-        return TrialPhases()
+        return TrialPhases(recovered_s=recovered_s if state.host_faults else None)
     read_times = [receipt.felt for receipt in receipts if receipt.felt is not None]
     detection_times = [detection.at_s for detection in detections if detection.at_s is not None]
     return TrialPhases(
         felt_s=_since(sent_at, max(read_times, default=None)),
         detected_s=_since(sent_at, min(detection_times, default=None)),
         reverted_s=_since(sent_at, state.reverted),
-        recovered_s=state.recovered_s,
+        recovered_s=recovered_s,
     )
 
 

@@ -5,7 +5,9 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import contextmanager
 
-from straybit.environment import Backend, Watch
+import msgspec
+
+from straybit.environment import Backend, Time, Watch
 from straybit.inputs.units import is_duration, parse_duration
 from straybit.journal.records import Recovery
 from straybit.trial.budgets import BUDGETS
@@ -17,12 +19,28 @@ HealthCheck = Callable[[], Iterable[str]]
 """A function that returns one line for each problem."""
 
 PROBLEM_TIMEOUT_S = 10.0
-"""How long to wait for a fault to cause a visible problem.
+"""How long to wait for a fault to cause a visible problem, unless the budget is longer.
 
 Gossip notices a silent peer only after several heartbeats.
 """
 MAX_SLOWDOWN = 4
 """The largest factor by which a busy machine is assumed to slow down a recovery."""
+
+
+class Probes(msgspec.Struct, frozen=True, kw_only=True):
+    """The checks that time a recovery.
+
+    `problems` tells whether the system works, and `damage` whether its nodes hold wrong values.
+    `symptoms` is like `problems`, but leaves out what straybit knows only because it stopped a
+    service itself. That knowledge ends with the fault, so it would make any recovery look instant.
+    `steady_s` is how long nothing may be wrong. `advice` says how to make a fault visible.
+    """
+
+    problems: HealthCheck
+    symptoms: HealthCheck
+    damage: HealthCheck = tuple
+    steady_s: float = 0.0
+    advice: str = ""
 
 
 def to_seconds(within_s: float | str) -> float:
@@ -56,21 +74,30 @@ def find_budget(budget: str, budgets: Mapping[str, float]) -> float:
 @contextmanager
 def expect_recovery(
     backend: Backend,
-    probe: HealthCheck,
+    probes: Probes,
     *,
     test: str,
     budget_s: float,
     on_measured: Callable[[Recovery], None],
+    fault_ended: Callable[[], float | None] = lambda: None,
 ) -> Iterator[None]:
-    """Measure the time from the start of the `with` block until `probe` is steadily healthy.
+    """Measure the time from the start of the `with` block until the system works steadily.
 
+    If `fault_ended` returns an earlier time after the block, the measurement counts from then.
     The measurement stops at the end of the first probe in the healthy series,
     because only then is the system known to work.
     Raises InvalidTrial if nothing is wrong before the block,
     or if the machine may have caused the delay.
     Raises TrialFailed if the system recovers too late or not at all.
     """
-    problem = _await_problem(backend, probe)
+    problem = await_symptom(probes, backend.clock, budget_s)
+    if not problem:  # any budget would be met
+        raise InvalidTrial(
+            f"INVALID: nothing went wrong within {max(PROBLEM_TIMEOUT_S, budget_s):g} s, "
+            "so there is no recovery to measure; "
+            "apply the fault before `expect_recovery`, and repair it inside the block. "
+            f"{probes.advice}".strip()
+        )
     budget = format_duration(budget_s)
     with backend.watch_host() as host:
         began = backend.clock.now()
@@ -80,10 +107,18 @@ def expect_recovery(
             if host.excuse:
                 raise InvalidTrial(f"INVALID: {host.excuse}; {failed}") from None
             raise
+        if (ended_at := fault_ended()) is not None:
+            began = min(began, ended_at)
         # Wait beyond the budget, so that a failure can say how long the recovery really took.
         wait_s = 2 * max(budget_s, BUDGETS["recovered"])
         try:
-            steady = await_steady(probe, backend.clock, budget_s=wait_s)
+            steady = await_steady(
+                probes.problems,
+                backend.clock,
+                budget_s=wait_s,
+                for_s=probes.steady_s,
+                confirm=probes.damage,
+            )
         except NotSteadyError as error:
             took_s = None
             failure = (
@@ -101,24 +136,16 @@ def expect_recovery(
         raise TrialFailed(failure)
 
 
-def _await_problem(backend: Backend, probe: HealthCheck) -> str:
-    """Wait until `probe` reports a problem, and return the first one.
-
-    Raises InvalidTrial if no problem appears, since any budget would then be met.
-    """
-    problems: list[str] = []
+def await_symptom(probes: Probes, clock: Time, budget_s: float) -> str:
+    """Wait until a fault shows, and return its first symptom; "" if there is none in time."""
+    symptoms: list[str] = []
 
     def is_broken() -> bool:
-        problems.extend(probe())
-        return bool(problems)
+        symptoms.extend(tuple(probes.symptoms()) or probes.damage())
+        return bool(symptoms)
 
-    if not backend.clock.wait_until(is_broken, PROBLEM_TIMEOUT_S, every_s=EVERY_S):
-        raise InvalidTrial(
-            f"INVALID: nothing went wrong within {PROBLEM_TIMEOUT_S:g} s, "
-            "so there is no recovery to measure; "
-            "apply the fault before `expect_recovery`, and repair it inside the block"
-        )
-    return problems[0]
+    clock.wait_until(is_broken, max(PROBLEM_TIMEOUT_S, budget_s), every_s=EVERY_S)
+    return symptoms[0] if symptoms else ""
 
 
 def _blame_host(recovery: Recovery, host: Watch) -> str:

@@ -93,6 +93,15 @@ class Spread:
             self._damage_counts.append(len(self.current_damage))
         return self.current_damage
 
+    def forget_repaired(self) -> None:
+        """Keep only the damage of the latest state."""
+        self.all_damage = set(self.current_damage)
+        holders = {self._server(damage.service) for damage in self.current_damage}
+        for server in self.first_wrong_at.keys() - holders:
+            del self.first_wrong_at[server]
+        if not holders:
+            self.depth = 0
+
     def add_receivers(self, services: Iterable[str]) -> None:
         """Add more receivers. On a shared link, only the receipts show who got a message."""
         self._receivers |= frozenset(map(self._server, services))

@@ -19,12 +19,24 @@ class Steady(msgspec.Struct, frozen=True):
     """A series of good probes, with times on the monotonic clock.
 
     The first probe began at `since` and ended at `first_ended`. The last one ended at `at`.
+    `usual_s` is the longest time that one of the others took.
     """
 
     since: float
     at: float
     probes: int
     first_ended: float = 0.0
+    usual_s: float = 0.0
+
+    def working_since(self, extra_s: float = 0.0) -> float:
+        """Return when the system began to work.
+
+        A probe may wait for a service and then succeed. So if the first one took clearly longer
+        than usual, the system was still broken for the difference.
+        `extra_s` is the usual time of work that only the first probe does.
+        """
+        waited_s = self.first_ended - self.since - self.usual_s - extra_s
+        return self.since + waited_s if waited_s > EVERY_S else self.since
 
 
 class NotSteadyError(RuntimeError):
@@ -53,10 +65,12 @@ def await_steady(
     probes: int = PROBES,
     every_s: float = EVERY_S,
     for_s: float = 0.0,
+    confirm: Callable[[], Iterable[str]] = tuple,
 ) -> Steady:
     """Wait for a series of at least `probes` good probes that lasts at least `for_s` seconds.
 
     The probes start `every_s` seconds apart.
+    `confirm` looks for more problems after each good probe; its time does not count.
     Raises NotSteadyError if a probe reports a problem after `budget_s` seconds have passed.
     A series of good probes that began in time is completed,
     so slow probes do not make a healthy system look broken.
@@ -64,11 +78,14 @@ def await_steady(
     deadline = clock.now() + budget_s
     since = 0.0
     first_ended = 0.0
+    usual_s = 0.0
     good_in_a_row = 0
     came_back = False
     while True:
         began = clock.now()
         problems = tuple(probe())
+        ended = clock.now()
+        problems = problems or tuple(confirm())
         now = clock.now()
         if problems:
             if now >= deadline:
@@ -77,11 +94,14 @@ def await_steady(
         else:
             if good_in_a_row == 0:
                 since = began
-                first_ended = now
+                first_ended = ended
+                usual_s = 0.0
+            else:
+                usual_s = max(usual_s, ended - began)
             good_in_a_row += 1
             came_back = True
             if good_in_a_row >= probes and now - since >= for_s:
-                return Steady(since, now, good_in_a_row, first_ended)
+                return Steady(since, now, good_in_a_row, first_ended, usual_s)
         clock.pause(max(0.0, began + every_s - now))
 
 

@@ -11,7 +11,7 @@ import msgspec
 
 from straybit.journal import records
 from straybit.outcome import DANGEROUS, Outcome, describe_outcome
-from straybit.trial.errors import InvalidTrial, TrialFailed, UnknownCheckError
+from straybit.trial.errors import InvalidTrial, TrialFailed, UnknownCheckError, UnsupportedError
 from straybit.trial.phases import POLL_INTERVAL_S, Phases
 from straybit.trial.record import NO_STATE
 from straybit.trial.recovery import to_seconds
@@ -58,6 +58,7 @@ class Trial(Phases):
             try:
                 if error_type is None:
                     self.settle()
+                    self.revert(await_effect=True)
             finally:
                 self.revert()
             if error_type is not None:
@@ -97,6 +98,7 @@ class Trial(Phases):
         Raises TrialFailed if a message was missed, and InvalidTrial if a flip was not delivered.
         Raises UnknownCheckError if the system has no check of that name.
         """
+        self._require_flips("expect_detected")
         if by is not None:
             by = _find_check(by, self._system.checks)
         if within_s is None:
@@ -149,6 +151,11 @@ class Trial(Phases):
         Call this inside the `with` block.
         Raises TrialFailed if there is no alarm within `within_s` seconds.
         """
+        self._require_flips("expect_alarm")
+        if not self._system.is_own:
+            raise UnsupportedError(
+                "only the model of S3 has alarms; use expect_detected(by=NAME) for your own checks"
+            )
         within_s = to_seconds(within_s)
         if self.record is None and self.wait_delivered(self._system.sent_within_s):
             self._clock.wait_until(self._drive_until_alarm, within_s, every_s=POLL_INTERVAL_S)
@@ -175,6 +182,8 @@ class Trial(Phases):
         record = self._require_ended()
         if record.reached:
             self._fail(f"the damage spread to {', '.join(record.reached)}: {record.why}")
+        if damage := self._collector.damage_handed_on():
+            self._fail(f"the damage did not stay with its receiver: {damage[0]}")
         if not self._collector.spread.baseline:
             raise InvalidTrial(
                 self._with_context(f"INVALID: {NO_STATE}, so cannot tell whether damage spread")
@@ -190,11 +199,11 @@ class Trial(Phases):
             self._fail(f"cannot tell whether the damage spread: {'; '.join(unchecked)}")
 
     def expect_recovered(self, *, within_s: float | str | None = None) -> None:
-        """Check that the system was steady within `within_s` seconds of removing the fault.
+        """Check that the system was steady within `within_s` seconds of the end of each fault.
 
         The default is the budget `recovered`.
         A system that the fault never disturbed has recovered after 0 seconds.
-        Raises TrialFailed.
+        Raises TrialFailed, or InvalidTrial if the trial could not observe the recovery.
         """
         self._require_ended()
         within_s = self.budgets["recovered"] if within_s is None else to_seconds(within_s)
@@ -207,11 +216,26 @@ class Trial(Phases):
         elif took_s > within_s:
             result = f"recovered after {took_s:.2f} s"
         else:
+            self._require_timed(within_s)
             return
         self._fail_time_limit(
             f"{result}, expected within {within_s:g} s",
             merely_late=self._state.recovered_within_twice_the_budget,
         )
+
+    def _require_timed(self, within_s: float) -> None:
+        """Raise InvalidTrial unless the system was seen to recover from every fault in time."""
+        state = self._state
+        if state.why_untimed:
+            raise InvalidTrial(f"INVALID: {state.why_untimed}")
+        at_most_s = state.recovered_at_most_s
+        if state.earlier_end is not None and at_most_s is not None and at_most_s > within_s:
+            raise InvalidTrial(
+                f"INVALID: the system was first seen to work {at_most_s:.2f} s after "
+                f"{state.earlier_end.fault} ended, expected within {within_s:g} s. "
+                "A trial probes only after its block. To time that fault exactly, "
+                "use cluster.expect_recovery, or a trial of its own, as in cluster.trial(Kill(...))"
+            )
 
     def expect_outcome(self, *outcomes: Outcome | str) -> None:
         """Check that the trial has one of these outcomes.
@@ -260,9 +284,9 @@ class Trial(Phases):
         if record.outcome in (self._expected or HARMLESS):
             return
         self._require_valid()
-        count = len(self.flips)
+        count = len(self.faults)
         has_toxic = any(isinstance(flip.aim, ToxicAim) for flip in self.flips)
-        noun = "fault" if has_toxic else "corrupted message"
+        noun = "fault" if has_toxic or record.host_faults else "corrupted message"
         subject = f"The {noun}" if count == 1 else f"The {count} {noun}s"
         lines = [
             f"{subject} {describe_outcome(record.outcome, count)} ({record.outcome}).",
@@ -281,6 +305,13 @@ class Trial(Phases):
                 f"nobody noticed {earlier_flips[-1]}."
             )
         self._fail("\n".join(lines))
+
+    def _require_flips(self, method: str) -> None:
+        if not self.flips:
+            raise UnsupportedError(
+                f"{method} is about changed messages, and {self.faults[0]} changes none; "
+                "use expect_recovered or expect_outcome"
+            )
 
     def _require_ended(self) -> records.Trial:
         if self.record is None:

@@ -4,14 +4,16 @@ from __future__ import annotations
 
 import shlex
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from dataclasses import KW_ONLY, dataclass
+from dataclasses import KW_ONLY, dataclass, field
 
 from straybit.journal.records import Recovery
 from straybit.target import System
 from straybit.trial.budgets import replay_options
 from straybit.trial.errors import TrialFailed
 from straybit.trial.flips import require_flips
+from straybit.trial.other_faults import OtherFaults
 from straybit.trial.trial import Trial
+from straybit.trial.with_blocks import WithBlocks
 from straybit_faults.flip import Flip
 
 
@@ -36,9 +38,16 @@ class Trials:
     """
     recoveries: tuple[Recovery, ...] = ()
     """Every recovery that the test measured, in order."""
+    with_blocks: WithBlocks = field(default_factory=WithBlocks)
+    """The context managers that the cluster returned to the test."""
 
     def __call__(
-        self, *flips: Flip, title: str = "", aftershock: bool = False, on: System | None = None
+        self,
+        *flips: Flip,
+        title: str = "",
+        aftershock: bool = False,
+        on: System | None = None,
+        other_faults: OtherFaults | None = None,
     ) -> Trial:
         """Return a trial of these flips.
 
@@ -47,7 +56,10 @@ class Trials:
         """
         require_flips(flips)
         system = on or self.system
-        replay = replay_command(system, flips, self.budgets or {}, aftershock=aftershock)
+        if other_faults is not None and other_faults.names:
+            replay = ""  # a host fault has no id, so only the whole test repeats it
+        else:
+            replay = replay_command(system, flips, self.budgets or {}, aftershock=aftershock)
         self.on_trial(replay)
         trial = Trial(
             system,
@@ -57,9 +69,14 @@ class Trials:
             aftershock=aftershock,
             title=title or self.id,
             replay=replay,
+            other_faults=other_faults,
         )
         self.made += (trial,)
         return trial
+
+    def add_recovery(self, recovery: Recovery) -> None:
+        """Keep a recovery that the test has measured."""
+        self.recoveries += (recovery,)
 
 
 def replay_command(

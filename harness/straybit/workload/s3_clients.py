@@ -15,7 +15,7 @@ import base64
 import functools
 import hashlib
 import threading
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING, Any
 
 import google_crc32c
@@ -35,6 +35,11 @@ PARSE = "client:parse"
 
 This is detection by luck: a flip of a different bit could have gone unnoticed.
 """
+BAD_SIGNED_HASH = "XAmzContentSHA256Mismatch"
+BAD_CHECKSUM_CODES = frozenset(
+    {"BadDigest", "InvalidDigest", "XAmzContentChecksumMismatch", BAD_SIGNED_HASH}
+)
+"""The error codes with which S3 servers refuse a body that does not match its checksum."""
 
 
 class Mode(msgspec.Struct, frozen=True):
@@ -112,6 +117,14 @@ def checksum_name(checksum: str | None) -> str:
     return name
 
 
+def explain_unsent(check: str, checksum: str) -> str:
+    """Return advice if `check` is an algorithm that clients with `checksum` don't send."""
+    in_use = ("crc32", "sha256") if checksum == DEFAULT_CHECKSUM else (checksum,)
+    if check not in CHECKSUMS or check in in_use:
+        return ""
+    return f'The clients of this trial send no {check}: pass checksum="{check}" to cluster.trial.'
+
+
 class Reply(msgspec.Struct, frozen=True):
     """A client's result: `ok`, or an HTTP status (0: no reply) and a code.
 
@@ -133,6 +146,11 @@ class Reply(msgspec.Struct, frozen=True):
         if self.ok or not self.status:
             return ""
         return f"http:{self.status}:{self.code}"
+
+    @property
+    def is_bad_checksum(self) -> bool:
+        """Whether the server refused a body because it did not match its checksum."""
+        return self.code in BAD_CHECKSUM_CODES
 
     @property
     def is_lost(self) -> bool:
@@ -201,6 +219,17 @@ class S3:
     def delete(self, bucket: str, key: str) -> Reply:
         """DELETE an object. Deleting a missing object succeeds."""
         return self._call(lambda: self._client.delete_object(Bucket=bucket, Key=key))
+
+    def remove_bucket(self, bucket: str) -> Reply:
+        """Delete a bucket and all its objects."""
+
+        def call() -> Mapping[str, Any]:
+            for page in self._client.get_paginator("list_objects_v2").paginate(Bucket=bucket):
+                for stored in page.get("Contents", ()):
+                    self._client.delete_object(Bucket=bucket, Key=stored["Key"])
+            return self._client.delete_bucket(Bucket=bucket)
+
+        return self._call(call)
 
     def close(self) -> None:
         """Close the client's connections."""

@@ -5,7 +5,7 @@ import shlex
 import pytest
 
 from straybit import BitFlip, Compose, Kill, Restart, Toxic
-from straybit.targets.start import start_target
+from straybit.targets.start import cluster_of, start_target
 
 pytestmark = [pytest.mark.docker, pytest.mark.timeout(300)]
 
@@ -77,7 +77,7 @@ def test_toxics_and_receipts_outlast_restarts(app):
     with start_target(Compose(app.file)) as system:
         with system.trial(BitFlip("web:store", value="19.99")) as trial:
             for fault in (Kill("store"), Restart("web")):
-                with system.fault(fault):
+                with cluster_of(system).fault(fault):
                     pass
             trial.expect_outcome("SILENT")
         assert "99.99" in trial.record.why

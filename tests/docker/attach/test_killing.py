@@ -9,6 +9,7 @@ import pytest
 from straybit import Compose, Kill, Restart
 from straybit.backends import BackendError
 from straybit.targets.compose.target import start_compose
+from straybit.targets.start import cluster_of
 from straybit_faults.flip import FlipIdError
 
 pytestmark = [pytest.mark.docker, pytest.mark.timeout(300)]
@@ -47,12 +48,15 @@ def test_a_trial_keeps_a_tmpfs(app):
     try:
         with trials_on(app) as (system, services):
             for fault in (Kill("cache"), Restart("cache"), Kill("guest"), Restart("web")):
-                with pytest.raises(FlipIdError, match=r"tmpfs.*may_restart"), system.fault(fault):
+                with (
+                    pytest.raises(FlipIdError, match=r"tmpfs.*may_restart"),
+                    cluster_of(system).fault(fault),
+                ):
                     pass
             services.pause("cache")
             services.revive()
             assert (app.starts(), services.trouble("cache")) == (before, "")
-            with system.fault(Kill("store")):
+            with cluster_of(system).fault(Kill("store")):
                 assert services.trouble("store") == "store is exited"
     finally:
         app.compose("down", "--volumes", "--timeout=0")
@@ -71,7 +75,7 @@ def test_a_trial_keeps_a_port_that_the_engine_chose(app, caplog):
     app.order[-1] = f"http://{first}/price"
     with trials_on(app) as (system, services):
         address = services.published("web", 8000)
-        with system.fault(Kill("web")), pytest.raises(ConnectionRefusedError):
+        with cluster_of(system).fault(Kill("web")), pytest.raises(ConnectionRefusedError):
             socket.create_connection(address)
         socket.create_connection(address).close()
         app.await_order()

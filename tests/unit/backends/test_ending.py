@@ -15,7 +15,7 @@ from straybit.backends.processes.processes import Processes
 from straybit.backends.signals import interruption
 from straybit.targets.reference import clusters as clusters_module
 from straybit.targets.reference import on_containers as docker_module
-from straybit.targets.reference.cluster import Cluster, Spec
+from straybit.targets.reference.cluster import ReferenceCluster, Spec
 from straybit.targets.reference.clusters import Clusters
 from straybit.targets.reference.on_containers import DockerBackend
 from straybit.targets.reference.on_processes import ProcessBackend
@@ -143,7 +143,7 @@ class Services:
 
 
 def cluster_of(services, tmp_path, run="straybit-1"):
-    return Cluster(
+    return ReferenceCluster(
         Spec(topology=Topology.gossip_only(2)),
         tmp_path,
         backend="docker",

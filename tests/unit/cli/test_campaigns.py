@@ -12,7 +12,7 @@ from straybit.campaign.reference.player import Player
 from straybit.campaign.store import DATABASE
 from straybit.cli import main
 from straybit.journal.result import exit_code
-from straybit.targets.reference.cluster import Cluster
+from straybit.targets.reference.cluster import ReferenceCluster
 
 STATE = "gossip-1:gossip-2/state"
 FLIP = "1/gossip-1:gossip-2/up/state/0/gossip-3.version/62"
@@ -254,9 +254,11 @@ def test_a_backend_agrees_with_itself(straybit, tmp_path):
 @pytest.mark.parametrize("flags", [(), ("--no-aftershock",), ("--aftershock",)])
 def test_a_replay_restarts_the_cluster_only_if_asked_to(straybit, monkeypatch, flags):
     """`--aftershock` restarts every node, and the replay line keeps the option."""
-    restarted, restart = [], Cluster.restart
+    restarted, restart = [], ReferenceCluster.restart
     monkeypatch.setattr(
-        Cluster, "restart", lambda cluster, name: restarted.append(name) or restart(cluster, name)
+        ReferenceCluster,
+        "restart",
+        lambda cluster, name: restarted.append(name) or restart(cluster, name),
     )
     done = straybit(
         "replay", f"{FLIP}/control", "--backend", "sim", "--gossip-only", "3", "--json", *flags

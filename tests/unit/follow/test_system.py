@@ -5,12 +5,13 @@ from unittest.mock import Mock
 
 import pytest
 
-from straybit import BitFlip, Kill
+from straybit import BitFlip
 from straybit.target import Answer
 from straybit.targets.compose.hints import Hints
 from straybit.targets.compose.services import ComposeServices
 from straybit.targets.compose.system import ComposeSystem
 from straybit.trial.trial import Trial
+from straybit.workload.endpoints import S3Endpoints
 
 from ..trial.conftest import FakeCluster
 
@@ -49,7 +50,7 @@ def shop():
 @pytest.fixture
 def system(shop):
     """The system at the beginning of a trial."""
-    system = ComposeSystem(Mock(services=shop), shop.send)
+    system = ComposeSystem(Mock(services=shop, s3_endpoints=S3Endpoints()), shop.send)
     system.learn()
     assert system.prepare([FLIP]) == []
     return system
@@ -60,8 +61,7 @@ def test_an_order_that_is_billed_twice_is_damage(shop, system):
     also after a fault before the trial.
     """
     system.steady()
-    with system.fault(Kill("worker")):
-        pass
+    system.note_disturbance()
     system.prepare([FLIP])
     shop.waiting = ["19.99"]
     system.drive("web:queue")
@@ -70,8 +70,8 @@ def test_an_order_that_is_billed_twice_is_damage(shop, system):
 
 def test_an_order_that_waited_for_a_killed_service_is_no_damage(shop, system):
     """What a test orders during a fault may be billed after the next reset."""
-    with system.fault(Kill("worker")):
-        shop.waiting = ["19.99"]
+    system.note_disturbance()
+    shop.waiting = ["19.99"]
     assert (system.steady(), system.state()) == ([], {"db": {}})
 
 
@@ -96,6 +96,7 @@ def test_a_wrong_value_that_a_service_writes_to_its_database_has_not_spread(shop
     """The outcome is SILENT, although the database did not receive the flipped message itself."""
     backend = FakeCluster()
     backend.services, backend.recognise = shop, Mock()
+    backend.s3_endpoints = S3Endpoints()
 
     def send():
         backend.proxy.flow()

@@ -11,13 +11,13 @@ import pytest
 
 from straybit import BitFlip, Toxic
 from straybit.backends import BackendError
+from straybit.chaos.host_faults import FullDisk, SlowDisk, inject_host_fault
 from straybit.journal.records import Verdict
 from straybit.outcome import Outcome
 from straybit.scenarios import COMPARISON
 from straybit.scenarios.july_2008.play import BASELINE_S
 from straybit.scenarios.scenario import Scenario
 from straybit.targets.reference.control import NodeRefusedError, NodeSilentError
-from straybit.targets.reference.host_faults import FullDisk, SlowDisk, inject_host_fault
 from straybit.targets.reference.probe import _put_and_get as put_and_get
 from straybit.targets.reference.probe import wait_steady
 from straybit.targets.reference.restore import RestoreError, restore

@@ -116,9 +116,9 @@ def test_a_call_without_with_is_noticed(cluster, method, arguments):
     running = cluster(Topology.gossip_only(2))
     with running.partition("gossip-2:gossip-1"):
         pass
-    assert running.system.with_blocks.explain_unentered() == ""
+    assert running.system.trials.with_blocks.explain_unentered() == ""
     getattr(running, method)(*arguments)
-    assert f"`with cluster.{method}(...):`" in running.system.with_blocks.explain_unentered()
+    assert f"`with cluster.{method}(...):`" in running.system.trials.with_blocks.explain_unentered()
 
 
 def test_only_the_restore_repairs_a_poisoned_cluster(cluster):
@@ -160,12 +160,7 @@ def test_a_trial_waits_until_an_earlier_fault_no_longer_diverts_requests(cluster
 @pytest.mark.parametrize(
     ("fault", "options", "error", "message"),
     [
-        (
-            Kill("gossip-3"),
-            {},
-            FlipIdError,
-            r"use `with cluster.fault\(Kill\(host='gossip-3'\)\):`",
-        ),
+        (Kill("gossip-9"), {}, FlipIdError, "there is no service 'gossip-9'"),
         ("lb-1", {}, FlipIdError, "such as BitFlip"),
         (FaultyBalancer("lb-9"), {}, FlipIdError, "no load balancer 'lb-9'"),
         (UPLOAD, {"checksum": "md4"}, ValueError, "choose from md5, crc32"),

@@ -5,8 +5,7 @@ import time
 import pytest
 from botocore.exceptions import ClientError
 
-from straybit.targets.reference.control import Control, ControlError
-from straybit.targets.reference.host_faults import (
+from straybit.chaos.host_faults import (
     BitRot,
     FullDisk,
     Kill,
@@ -18,6 +17,7 @@ from straybit.targets.reference.host_faults import (
     heal,
     inject_host_fault,
 )
+from straybit.targets.reference.control import Control, ControlError
 
 from .conftest import TOKEN
 

@@ -12,10 +12,10 @@ from msgspec.structs import replace
 
 from straybit import BitFlip, BitRot
 from straybit.backends import BackendError
+from straybit.chaos.host_faults import HostReceipt
 from straybit.targets.reference.beliefs import Entry, WrongValue
-from straybit.targets.reference.cluster import Cluster, Spec
+from straybit.targets.reference.cluster import ReferenceCluster, Spec
 from straybit.targets.reference.control import Announcement, ControlError, StoredObject, View
-from straybit.targets.reference.host_faults import HostReceipt
 from straybit.targets.reference.virtual.backend import SimBackend
 from straybit.workload.s3_clients import Reply
 from straybit_faults.client import ProxyError
@@ -71,7 +71,7 @@ def make(recorder, tmp_path):
     def make(spec=Spec(topology=SMALL), **how):  # noqa: B008 - frozen
         names = [service.name for service in SMALL.services()]
         how = {"proxy": SimpleNamespace(), **how}
-        return Cluster(
+        return ReferenceCluster(
             spec,
             tmp_path,
             backend="none",

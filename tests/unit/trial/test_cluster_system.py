@@ -6,8 +6,8 @@ from types import SimpleNamespace
 import pytest
 
 from straybit import BitFlip, BitRot, Kill
+from straybit.chaos.host_faults import HostReceipt
 from straybit.target import Notice
-from straybit.targets.reference.host_faults import HostReceipt
 from straybit.targets.reference.system import ClusterSystem
 from straybit.workload.s3_clients import Reply
 from straybit_nodes.topology import Topology

@@ -6,7 +6,8 @@ from types import SimpleNamespace
 import pytest
 
 from straybit.trial.errors import InvalidTrial, TrialFailed
-from straybit.trial.recovery import expect_recovery
+from straybit.trial.recovery import Probes, expect_recovery
+from straybit.trial.steady import await_steady
 
 PROBE_S = 0.01
 BUSY = {"excuse": "other programs took 80% of the processors"}
@@ -17,7 +18,9 @@ FULL = {"overload": "the processors were fully busy for 4 s"}
 def measure(cluster):
     """Measure a system that is broken for `broken_s`, and return the recorded recoveries."""
 
-    def _measure(broken_s, *, budget_s=1.0, repair=lambda: None, **about_host):
+    def _measure(
+        broken_s, *, budget_s=1.0, repair=lambda: None, ended=None, damage=tuple, **about_host
+    ):
         clock = cluster.clock
         host = SimpleNamespace(**{"excuse": "", "overload": "", "late_s": 0.0, **about_host})
         backend = SimpleNamespace(clock=clock, watch_host=lambda: nullcontext(host))
@@ -29,7 +32,8 @@ def measure(cluster):
             return problems
 
         options = {"test": "t", "budget_s": budget_s, "on_measured": _measure.recorded.append}
-        with expect_recovery(backend, probe, **options):
+        probes = Probes(problems=probe, symptoms=probe, damage=damage)
+        with expect_recovery(backend, probes, fault_ended=lambda: ended, **options):
             repair()
         return _measure.recorded
 
@@ -86,3 +90,34 @@ def test_a_repair_that_fails_on_a_busy_machine_has_no_verdict(measure, host, err
 
     with pytest.raises(error, match="the restore failed"):
         measure(0.5, repair=repair, **host)
+
+
+def test_a_fault_that_ended_before_the_block_counts_from_its_end(measure, cluster):
+    """The time between the two is part of the recovery."""
+    with pytest.raises(TrialFailed, match=r"recovery took 3\.5 s"):
+        measure(0.5, ended=cluster.clock.now() - 3)
+
+
+def test_a_system_with_wrong_values_has_not_recovered(measure):
+    """That all nodes are healthy is not enough."""
+    with pytest.raises(TrialFailed, match=r"did not recover .*: db holds 99\.99"):
+        measure(0.5, damage=lambda: ["db holds 99.99"])
+
+
+@pytest.mark.parametrize(
+    ("first_s", "extra_s", "broken_s"), [(4.3, 0, 4), (4.3, 4, 0), (0.35, 0, 0)]
+)
+def test_a_probe_that_waits_for_a_service_does_not_hide_its_absence(
+    cluster, first_s, extra_s, broken_s
+):
+    """Only the time beyond that of a usual probe counts."""
+    clock = cluster.clock
+    began = clock.now()
+    durations = iter([first_s])
+
+    def probe():
+        clock.pause(next(durations, 0.3))
+        return []
+
+    steady = await_steady(probe, clock, budget_s=1)
+    assert steady.working_since(extra_s) - began == pytest.approx(broken_s)

@@ -8,7 +8,7 @@ import pwd
 import shutil
 import socket
 import sys
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from pathlib import Path
 from signal import Signals
 
@@ -23,8 +23,10 @@ from straybit.backends.services import PROXY
 from straybit.backends.stalls import HostWatch
 from straybit.environment import ERRORS
 from straybit.target import Address
+from straybit.workload.endpoints import S3Endpoint, S3Endpoints
 from straybit_faults.client import NewProxy
 from straybit_faults.flip import Link
+from straybit_faults.names import suggest_alternatives
 from straybit_faults.wires import add_wire, find_wire
 
 START_TIMEOUT_S = 30.0
@@ -64,6 +66,8 @@ class ProcessHost(Processes):
         self.links = self
         self.serials = itertools.count()
         self.error_log = ErrorLog()
+        self.groups: dict[str, tuple[str, ...]] = {}
+        self.s3_endpoints = S3Endpoints()
         self._wires: dict[str, str] = {}
         self.proxy = SharingProxy(HOST, self.ports[0], self._wires, self._services)
         self._servers: dict[str, str] = {}
@@ -170,6 +174,35 @@ class ProcessHost(Processes):
         if self.folder.parent in self._temporary:
             self.folder.parent.chmod(0o711)
 
+    def group(self, name: str, services: Collection[str]) -> None:
+        """See Host."""
+        for service in services:
+            if service not in self._servers:
+                suggestion = suggest_alternatives(service, self._servers, "there are")
+                raise ValueError(f"no service {service!r} was started; {suggestion}")
+        self.groups[name] = tuple(services)
+
+    def s3(
+        self,
+        link: str,
+        *,
+        keys: tuple[str, str] = ("", ""),
+        region: str = "us-east-1",
+        uploads: bool = True,
+    ) -> None:
+        """See Host."""
+        if link not in self._listen_addresses:
+            raise ValueError(f"there is no link {link!r}; call backend.link first")
+        endpoint = S3Endpoint(
+            service=Link.parse(link).callee,
+            link=link,
+            url=f"http://{self._listen_addresses[link]}",
+            keys=keys,
+            region=region,
+            uploads=uploads,
+        )
+        self.s3_endpoints.add(endpoint)
+
     def log(self, service: str) -> str:
         """See Host."""
         return (self.logs / f"{service}.err").read_text(errors="replace")
@@ -184,6 +217,10 @@ class ProcessHost(Processes):
         self.start(service)
 
     # -- for trials --------------------------------------------------------------------------------
+
+    def service_names(self) -> list[str]:
+        """Return the names of the target's services."""
+        return list(self._servers)
 
     def wires(self, caller: str | None = None) -> Mapping[str, str]:
         """See Links."""

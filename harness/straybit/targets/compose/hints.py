@@ -4,8 +4,9 @@ from __future__ import annotations
 
 import json
 import re
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from pathlib import Path
+from typing import TypeVar
 
 import msgspec
 
@@ -17,39 +18,90 @@ from straybit_faults.names import suggest_alternatives
 
 KEY = "x-straybit"
 
+T = TypeVar("T")
+
+
+class S3Hint(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+    """A service that speaks S3. `port` is inside its container, and must be published."""
+
+    access_key: str = ""
+    secret_key: str = ""
+    port: int | None = None
+    region: str = "us-east-1"
+
 
 class Hints(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """Commands and patterns, by service.
+    """Commands and patterns, most of them by service.
 
     `reset` has commands that prepare each run of the test.
     `state` has commands that print the data stored by the test.
     `notices` has patterns for the lines of a log that report damage.
     `may_damage` names servers outside the application that may receive corrupted values.
-    `traffic` is the command that exercises the application in trials.
+    `traffic` exercises the application in trials: one command for this machine, or by service.
     `may_restart` names services that may be restarted although that empties their tmpfs.
+    `s3` describes the services that speak S3.
+    `checks` has, by the name of each check, the pattern of the line that it logs when it fails.
+    `healthy` has commands that succeed while their node works.
+    `groups` has the services of each group. In a file, a group can stand for its services.
     """
 
     reset: dict[str, str] = {}
     state: dict[str, str] = {}
     notices: dict[str, str] = {}
     may_damage: tuple[str, ...] = ()
-    traffic: str = ""
+    traffic: str | dict[str, str] = ""
     may_restart: tuple[str, ...] = ()
+    s3: dict[str, S3Hint] = {}
+    checks: dict[str, str] = {}
+    healthy: dict[str, str] = {}
+    groups: dict[str, tuple[str, ...]] = {}
+
+
+_EXAMPLES = {
+    "reset": "{db: COMMAND}",
+    "state": "{db: COMMAND}",
+    "notices": "{worker: PATTERN}",
+    "may_damage": "[HOST]",
+    "traffic": "COMMAND",
+    "may_restart": "[db]",
+    "s3": '{lb: {access_key: "KEY", secret_key: "SECRET"}}',
+    "checks": "{gossip-crc: PATTERN}",
+    "healthy": "{node-1: COMMAND}",
+    "groups": "{eu: [node-1, node-2]}",
+}
+"""The form of each key's value, for error messages."""
 
 
 def hints_in(model: Model, overrides: Hints) -> Hints:
     """Return the hints in a compose file, combined with `overrides`. Raises TargetError."""
     in_file = _read_hints(model)
+    groups = in_file.groups
+    _validate_groups(groups, model)
+    traffic = overrides.traffic or in_file.traffic
+    may_restart = dict.fromkeys(in_file.may_restart + overrides.may_restart)
     hints = Hints(
-        reset=in_file.reset | overrides.reset,
-        state=in_file.state | overrides.state,
-        notices=in_file.notices | overrides.notices,
+        reset=_by_service(in_file.reset, groups) | _by_service(overrides.reset, groups),
+        state=_by_service(in_file.state, groups) | _by_service(overrides.state, groups),
+        notices=_by_service(in_file.notices, groups) | _by_service(overrides.notices, groups),
         may_damage=in_file.may_damage + overrides.may_damage,
-        traffic=overrides.traffic or in_file.traffic,
-        may_restart=in_file.may_restart + overrides.may_restart,
+        traffic=traffic if isinstance(traffic, str) else _by_service(traffic, groups),
+        may_restart=tuple(_by_service(may_restart, groups)),
+        s3=_by_service(in_file.s3, groups),
+        checks=in_file.checks,
+        healthy=_by_service(in_file.healthy, groups),
+        groups=groups,
     )
     _validate(hints, model)
     return hints
+
+
+def _by_service(values: Mapping[str, T], groups: Mapping[str, Sequence[str]]) -> dict[str, T]:
+    """Replace each group by its services. A service's own entry takes precedence."""
+    expanded = {}
+    for name, value in values.items():
+        for service in groups.get(name, [name]):
+            expanded[service] = values.get(service, value)
+    return expanded
 
 
 def ignored_hints(files: Sequence[Path]) -> Iterator[str]:
@@ -73,21 +125,60 @@ def refuse_hosts(sources: Mapping[str, str]) -> None:
 def _read_hints(model: Model) -> Hints:
     # Compose escapes each dollar sign as `$$` in its output, so undo that.
     unescaped = json.dumps(model.get(KEY) or {}).replace("$$", "$")
-    try:
-        return msgspec.convert(json.loads(unescaped), Hints)
-    except msgspec.ValidationError as error:
-        keys = ", ".join(Hints.__struct_fields__)
-        raise TargetError(f"{KEY}: {error}. Its keys are {keys}.") from error
+    values = json.loads(unescaped)
+    if not isinstance(values, dict):
+        raise TargetError(f"{KEY} must be a mapping. Its keys are {', '.join(_EXAMPLES)}.")
+    _refuse_unknown_keys(KEY, values, Hints.__struct_fields__)
+    if isinstance(values.get("s3"), dict):
+        for service, settings in values["s3"].items():
+            if isinstance(settings, dict):
+                _refuse_unknown_keys(f"{KEY}.s3.{service}", settings, S3Hint.__struct_fields__)
+    for key, value in values.items():
+        try:
+            # Not strict, because compose turns `port: ${PORT}` into text.
+            msgspec.convert({key: value}, Hints, strict=False)
+        except msgspec.ValidationError as error:
+            raise TargetError(f"{KEY}: {error}. Write `{key}: {_EXAMPLES[key]}`.") from error
+    return msgspec.convert(values, Hints, strict=False)
+
+
+def _refuse_unknown_keys(place: str, keys: Iterable[str], known: Sequence[str]) -> None:
+    for key in keys:
+        if key not in known:
+            suggestion = suggest_alternatives(key, known, "its keys are")
+            raise TargetError(f"{place} has no key {key!r}; {suggestion}.")
+
+
+def _validate_groups(groups: Mapping[str, Sequence[str]], model: Model) -> None:
+    for group, members in groups.items():
+        if group in model["services"]:
+            raise TargetError(f"groups: {group!r} is the name of a service; choose another name.")
+        if not members:
+            raise TargetError(f"groups: {group!r} has no services.")
+        _require_known(members, list(model["services"]))
 
 
 def _validate(hints: Hints, model: Model) -> None:
-    for pattern in hints.notices.values():
-        try:
-            re.compile(pattern)
-        except re.error as error:
-            message = f"notices: {pattern!r} is not a regular expression: {error}"
-            raise TargetError(message) from error
-    for name in (*hints.reset, *hints.state, *hints.notices, *hints.may_restart):
-        if name not in model["services"]:
-            suggestion = suggest_alternatives(name, model["services"], "there are")
+    for key, patterns in (("notices", hints.notices), ("checks", hints.checks)):
+        for pattern in patterns.values():
+            try:
+                re.compile(pattern)
+            except re.error as error:
+                message = f"{key}: {pattern!r} is not a regular expression: {error}"
+                raise TargetError(message) from error
+    for check, pattern in hints.checks.items():
+        if re.search(pattern, ""):
+            raise TargetError(f"checks: the pattern of {check}, {pattern!r}, matches any line.")
+
+    names = [*hints.reset, *hints.state, *hints.notices, *hints.may_restart]
+    names += [*hints.s3, *hints.healthy]
+    if not isinstance(hints.traffic, str):
+        names += hints.traffic
+    _require_known(names, [*model["services"], *hints.groups])
+
+
+def _require_known(names: Iterable[str], known: Sequence[str]) -> None:
+    for name in names:
+        if name not in known:
+            suggestion = suggest_alternatives(name, known, "there are")
             raise TargetError(f"There is no service {name!r}; {suggestion}")

@@ -5,7 +5,7 @@ from __future__ import annotations
 import itertools
 from collections.abc import Callable, Collection, Mapping
 from contextlib import AbstractContextManager
-from typing import Any, NoReturn
+from typing import Any
 
 import msgspec
 
@@ -13,12 +13,14 @@ from straybit.backends.clock import LIVE
 from straybit.backends.containers.containers import service_of
 from straybit.backends.processes.host import STALL_S
 from straybit.backends.stalls import HostWatch
-from straybit.capture.messages import TrafficReader
+from straybit.capture.messages import CapturedMessage, TrafficReader
 from straybit.target import Exit
 from straybit.targets.compose.attach.attachment import Attachment
 from straybit.targets.compose.attach.cuts import cut_packets
 from straybit.targets.compose.services import ComposeServices
+from straybit.targets.compose.traffic import without_port
 from straybit.targets.compose.trial_links import ComposeLinks
+from straybit.workload.endpoints import S3Endpoints
 from straybit_faults.client import ProxyServer
 from straybit_faults.flip import FlipIdError
 from straybit_faults.names import suggest_alternatives
@@ -39,6 +41,9 @@ class ComposeHost:
         self.proxy = self.links.server
         self.seed = seed
         self.serials = itertools.count()
+        self.s3_endpoints = S3Endpoints()
+        self.upload_links: set[str] = set()
+        """The links that carried an HTTP request with a body in the baseline runs."""
         self._exits: list[Exit] = []
         self._next_event = 0
 
@@ -51,7 +56,9 @@ class ComposeHost:
 
     def recognise(self) -> None:
         """Detect each link's protocol from its traffic or its port, then stop recording."""
-        self.links.learn(TrafficReader().read(self.new_events()).messages)
+        messages = TrafficReader().read(self.new_events()).messages
+        self.links.learn(messages)
+        self.upload_links = {message.link for message in messages if _is_upload(message)}
         self.proxy.reset()
 
     def used_links(self) -> Mapping[str, str]:
@@ -79,7 +86,7 @@ class ComposeHost:
 
     def server(self, service: str) -> str:
         """See Backend."""
-        return service_of(service)
+        return service_of(without_port(service))
 
     def exits(self) -> tuple[Exit, ...]:
         """See Backend. Each exit includes the last line of the container's log."""
@@ -106,24 +113,24 @@ class ComposeHost:
 
     def kill(self, name: str) -> None:
         """See Host."""
-        for container in self._containers(name):
+        for container in self.containers_of(name):
             if self.services.ended(container) is not None:
                 raise FlipIdError(f"{container} cannot be killed: it has already exited")
             self.services.kill(container)
 
     def pause(self, name: str) -> None:
         """See Host."""
-        for container in self._containers(name):
+        for container in self.containers_of(name):
             self.services.pause(container)
 
     def unpause(self, name: str) -> None:
         """See Host."""
-        for container in self._containers(name):
+        for container in self.containers_of(name):
             self.services.unpause(container)
 
     def restart(self, name: str) -> None:
         """See Host."""
-        self.services.restart(self._containers(name))
+        self.services.restart(self.containers_of(name))
 
     def cut(self, pairs: Collection[tuple[str, str]]) -> AbstractContextManager[Callable[[], int]]:
         """Drop all packets from the first to the second service of each pair; see `cut_packets`."""
@@ -135,15 +142,16 @@ class ComposeHost:
             )
         return cut_packets(proxies.sidecars, pairs)
 
-    def control(self, name: str) -> NoReturn:
-        """Raise FlipIdError: only the reference cluster can simulate disk and clock faults."""
-        raise FlipIdError(
-            f"straybit cannot reach the disk or clock of {name}. Use Kill, Pause or Restart."
-        )
-
-    def _containers(self, service: str) -> list[str]:
+    def containers_of(self, service: str) -> list[str]:
+        """Return the containers of a service. Raises FlipIdError if there are none."""
         names = self.services.names
         if service not in names:
             suggestion = suggest_alternatives(service, names, "there are")
             raise FlipIdError(f"no service {service!r} is running; {suggestion}")
         return [name for name in names if service in (name, service_of(name))]
+
+
+def _is_upload(message: CapturedMessage) -> bool:
+    if (message.wire, message.kind) != ("http1", "request"):
+        return False
+    return any(field.name == "body" and field.length != 0 for field in message.fields)

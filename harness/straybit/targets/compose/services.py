@@ -19,6 +19,7 @@ from straybit.target import Exit
 from straybit.targets.compose.group import READY_S, ContainerGroup, Summary, container_name
 from straybit.targets.compose.hints import Hints
 from straybit.targets.compose.proxies import ApplicationProxies
+from straybit.targets.compose.shells import ContainerShells
 from straybit.targets.compose.stopping import StopRefusal, StopRules, find_stop_effects
 from straybit_faults.flip import FlipIdError
 from straybit_faults.names import suggest_alternatives
@@ -47,6 +48,7 @@ class ComposeServices(Containers):
         self.proxies = proxies
         self.baseline_states: dict[str, BaselineLines] = {}
         """The output of each service's `state` command after a baseline run."""
+        self._shells = ContainerShells(self)
         self._say = say
         self._signalled: set[str] = set()
         self.find()
@@ -232,6 +234,20 @@ class ComposeServices(Containers):
         self._restart(names)
         self.close_gaps()
 
+    def stop_together(self, names: Collection[str]) -> None:
+        """Do the first half of `restart`: stop containers, and those in their namespaces."""
+        to_stop = [name for name in self._with_guests(names) if self.ended(name) is None]
+        for name in to_stop:
+            self._require_stoppable(service_of(name), "restarted")
+        for name in reversed(to_stop):
+            self.terminate(name)
+
+    def start_together(self, names: Collection[str]) -> None:
+        """Start what `stop_together` has stopped, without waiting for health or proxies."""
+        for name in self._with_guests(names):
+            if self.ended(name) is not None:  # its restart policy may have been faster
+                self.start(name)
+
     def restart_services(self, services: Collection[str], reason: str) -> None:
         """Restart those of the services that may be restarted, and say so first."""
         self._restart_permitted(services, reason)
@@ -294,14 +310,17 @@ class ComposeServices(Containers):
 
     def complaints(self) -> Iterator[Complaint]:
         """Yield the errors logged since the last call, using each service's `notices` pattern."""
-        for name in self.names:
-            service = service_of(name)
+        for service, at, line in self.new_lines():
             detector = SERVICE_LOGS.with_pattern(self.hints.notices.get(service) or None)
+            if complaint := detector.detect(line, service, at=at):
+                yield complaint
+
+    def new_lines(self) -> Iterator[tuple[str, float, str]]:
+        """Yield the service, the Unix time and the text of each line since the last call."""
+        for name in self.names:
             for at, line in self.log(name, after=self._read_until[name]):
                 self._read_until[name] = max(at, self._read_until[name])
-                complaint = detector.detect(line, service, at=at)
-                if complaint is not None:
-                    yield complaint
+                yield service_of(name), at, line
 
     def _time_of_last_line(self, name: str) -> float:
         return max((at for at, _ in self.log(name, tail=1)), default=0.0)
@@ -336,6 +355,6 @@ class ComposeServices(Containers):
     def shell(self, service: str, command: str) -> str:
         """Run a command in a service and return its output."""
         try:
-            return self.execute(service, ["sh", "-c", command])
+            return self._shells.run(service, command)
         except EngineError as error:
             raise EngineError(gate.mask(str(error))) from None

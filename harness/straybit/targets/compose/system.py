@@ -12,28 +12,40 @@ The application has recovered when it is healthy and the traffic passes again.
 from __future__ import annotations
 
 import time
-from collections.abc import Callable, Iterable, Iterator, Sequence
-from contextlib import AbstractContextManager, suppress
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, field
+from functools import partial
 
 from straybit.backends import BackendError
+from straybit.backends.clock import LIVE
 from straybit.experiment.runner import BASELINE_RUNS
 from straybit.quoting import gate
-from straybit.quoting.complaints import KnownComplaints
-from straybit.target import Answer, Notice, State, Step, System
+from straybit.target import Answer, Late, Notice, State, Step, System
+from straybit.targets.announce import announce
 from straybit.targets.compose.errors import FailingTestError
+from straybit.targets.compose.health import MAX_COMMANDS_AT_ONCE, ContainerHealth
 from straybit.targets.compose.host import ComposeHost
+from straybit.targets.compose.log_notices import LogNotices
 from straybit.targets.compose.services import ComposeServices
-from straybit.targets.reference.host_faults import HostFault, HostReceipt, inject_host_fault
-from straybit.targets.reference.network_toxics import ListedToxic, network_toxic
 from straybit.trial.errors import TargetError
-from straybit_faults.client import STREAMS, ProxyError, Stream
+from straybit.trial.steady import await_no_problems
+from straybit_faults.client import STREAMS, ProxyError
 from straybit_faults.flip import Flip
 from straybit_faults.receipt import Receipt
 from straybit_faults.traffic import TrafficEvent
 
 STATE_CACHE_S = 0.35
 """How long the state is cached while there is no traffic: about three times the cost of a read."""
+START_TIMEOUT_S = 60.0
+"""How long nodes may take to become healthy, at the start and between tests."""
+SILENT_WAIT_S = 10.0
+"""After this part of that time, the user is told what is missing."""
+START_POLL_S = 0.3
+OWN_PACE_S = 30.0
+"""How long a trial waits for a message that the nodes of a cluster send by themselves."""
+BASELINE_UPLOADS = 4
+"""Number of uploads in each baseline run, so that a balancer uses all its servers."""
 
 
 @dataclass
@@ -46,6 +58,8 @@ class _TrafficStatus:
     """Whether the state comes from exactly one run that passed."""
     has_recovered: bool = True
     """Whether the traffic has passed since the last trial or fault of a service began."""
+    was_disturbed: bool = False
+    """Whether a fault other than a flip may have left a node behind."""
     wrong_answers: list[Answer] = field(default_factory=list)
     """The last wrong answers during the recovery."""
 
@@ -60,38 +74,47 @@ class _CachedState:
 
     def get(self, *, is_exact: bool) -> State:
         if time.monotonic() - self._read_at > STATE_CACHE_S:
-            self._state = {
-                service: self._differences(service, is_exact=is_exact)
-                for service in self._services.baseline_states
-            }
+            names = list(self._services.baseline_states)
+            reads = [partial(self._differences, name, is_exact=is_exact) for name in names]
+            results = LIVE.together(reads, at_once=MAX_COMMANDS_AT_ONCE)
+            self._state = dict(zip(names, results, strict=True))
             self._read_at = time.monotonic()
         return self._state
 
     def invalidate(self) -> None:
         self._read_at = 0.0
 
-    def _differences(self, service: str, *, is_exact: bool) -> dict[str, str] | None:
+    def _differences(self, service: str, *, is_exact: bool) -> Mapping[str, object] | None:
         try:
             lines = self._services.read_state(service)
         except BackendError:
             return None
-        wrong = self._services.baseline_states[service].compare(lines, is_exact=is_exact)
+        baseline = self._services.baseline_states[service]
+        wrong = baseline.compare(lines, is_exact=is_exact)
+        # Without a reset, nothing removes lines on purpose. So a node must get them back.
+        if not wrong and not self._services.hints.reset and baseline.lines - lines:
+            return Late()
         return {fact: gate.mask(line) for fact, line in wrong.items()}
 
 
 class ComposeSystem(System):
-    """The `cluster` fixture for a compose file. `send` runs the traffic once."""
+    """The system of a compose file. `send` runs its traffic once; None if it has none."""
 
     backend: ComposeHost
     steady_s = 0.0
-    application_replicas = ()
+    application_replicas: Collection[str] | None = ()
 
-    def __init__(self, host: ComposeHost, send: Callable[[], Iterable[Answer]]) -> None:
+    def __init__(self, host: ComposeHost, send: Callable[[], Iterable[Answer]] | None) -> None:
         self.backend = host
         self._services = host.services
-        self._send = send
-        self.checks = tuple(host.services.application.model["services"])
-        self._baseline_complaints = KnownComplaints()
+        self._send = send or list
+        hints = host.services.hints
+        self.checks = (*hints.checks, *host.services.application.model["services"])
+        self._talks_by_itself = send is None or bool(hints.healthy or hints.groups)
+        if self._talks_by_itself:
+            self.sent_within_s = OWN_PACE_S
+        self.health = ContainerHealth(host.services)
+        self._log_notices = LogNotices(host.services)
         self._observed_links: set[str] = set()
         self._events: list[TrafficEvent] = []
         self._state = _CachedState(host.services)
@@ -99,43 +122,56 @@ class ComposeSystem(System):
 
     def learn(self) -> None:
         """Send the traffic without a fault, as a baseline. Raises TargetError and BackendError."""
+        if problems := self._await_health():
+            raise TargetError(
+                f"The application did not work within {START_TIMEOUT_S:g} s, "
+                f"without any fault: {problems[0]}"
+            )
         states = []
-        for _ in range(BASELINE_RUNS):
+        for run in range(1, BASELINE_RUNS + 1):
+            began = time.monotonic()
             self._services.reset()
             if failure := describe_failure(self._run()):
                 raise FailingTestError(failure)
             states.append(self._services.print_state())
-            new_complaints = self._baseline_complaints.new_among(self._services.complaints())
-            self._baseline_complaints.add(new_complaints)
-        # If even the last run logs new errors, every flip would appear to be detected.
-        if new_complaints:
-            complaint = new_complaints[0]
-            raise TargetError(
-                f"{complaint.service} complains without any fault ({complaint.brief}). "
-                "Configure its `notices` in x-straybit."
-            )
+            self.first_probe_s = time.monotonic() - began
+            for _ in range(BASELINE_UPLOADS):
+                self._upload()
+            self._log_notices.learn(is_last_run=run == BASELINE_RUNS)
         self._services.learn_state(*states[-2:])
         self._services.forget_finished()
         self.backend.recognise()
 
-    def fault(self, fault: HostFault) -> AbstractContextManager[HostReceipt]:
-        """Return a context manager that applies `Kill`, `Pause` or `Restart` to a service.
+    def _await_health(self) -> tuple[str, ...]:
+        """Wait until all nodes are healthy and take uploads. Return what is still wrong."""
 
-        It yields the receipt.
-        """
+        def probe() -> list[str]:
+            return self._upload() or self.health.failures()
+
+        problems = await_no_problems(probe, LIVE, SILENT_WAIT_S, every_s=START_POLL_S)
+        if not problems:
+            return ()
+        announce(f"Waiting for the application: {problems[0]}")
+        return await_no_problems(probe, LIVE, START_TIMEOUT_S - SILENT_WAIT_S, every_s=START_POLL_S)
+
+    def _upload(self) -> list[str]:
+        endpoints = self.backend.s3_endpoints
+        return endpoints.probe(endpoints.automatic)
+
+    def note_disturbance(self) -> None:
+        """Forget that the traffic has passed, because a fault has begun or ended."""
         self._status.is_settled = False
         self._status.is_exact = False
+        self._status.was_disturbed = True
         self._status.has_recovered = False
-        return inject_host_fault(self.backend, fault)
+        self._state.invalidate()
 
-    def toxic(
-        self, kind: str, *links: str, stream: Stream = "upstream", **attributes: object
-    ) -> AbstractContextManager[tuple[ListedToxic, ...]]:
-        """Return a context manager that adds a toxic to links.
-
-        For example: `toxic("latency", "web:db", latency=200)`.
-        """
-        return network_toxic(self.backend.proxy, kind, attributes, links, stream=stream)
+    def symptoms(self) -> list[str]:
+        """Return what uploads, health commands and the traffic find wrong right now."""
+        if failures := self._upload() or self.health.failures():
+            return failures
+        failure = describe_failure(self.drive(""))
+        return [failure] if failure else []
 
     def renew(self) -> bool:
         """Start the services that have exited, reset the data, and return whether that worked.
@@ -147,11 +183,18 @@ class ComposeSystem(System):
             self._observed_links.clear()
             for restart in ((), self._services.proxies.callers()):
                 self._services.revive(restart)
+                self.backend.s3_endpoints.forget_bucket()
+                if self._talks_by_itself and self._await_health():
+                    continue
                 self._services.reset()
                 failure = describe_failure(self._run())
                 if not failure and not self._is_damaged():
                     self._status.has_recovered = True
                     return True
+                if self._talks_by_itself and not failure:
+                    # A node that restarts would only get the wrong value back from its peers.
+                    announce("An earlier test has left wrong values, and no `reset` removes them.")
+                    break
         return False
 
     def prepare(self, flips: Sequence[Flip]) -> Iterable[str]:
@@ -162,6 +205,10 @@ class ComposeSystem(System):
                     link, "observe", {"brief": True}, stream=stream, name=f"observe-{stream}"
                 )
             self._observed_links.add(link)
+        # A receiver without `state` only hands a value on to the service that stores it.
+        receivers = {self.backend.server(flip.receiver) for flip in flips}
+        has_own_state = not receivers.isdisjoint(self._services.baseline_states)
+        self.application_replicas = None if has_own_state else ()
         if self._services.close_gaps():
             self._status.has_recovered = False
         if self._is_damaged():
@@ -176,8 +223,7 @@ class ComposeSystem(System):
 
     def steady(self) -> Iterable[str]:
         """See System."""
-        all_troubles = [self._services.trouble(name) for name in self._services.names]
-        troubles = [trouble for trouble in all_troubles if trouble]
+        troubles = self.health.absent() or self.health.failures()
         if troubles or self._status.has_recovered or self._is_damaged():
             return troubles
         was_settled = self._status.is_settled
@@ -193,10 +239,12 @@ class ComposeSystem(System):
     def drive(self, link: str) -> Iterable[Answer]:
         """See System. The traffic is the same for all links."""
         # Before its first trial, a campaign cuts connections, which may make a service exit.
-        if not self._observed_links:
+        if link and not self._observed_links and not self.backend.away():
             self._services.revive()
         is_reset = False
-        if not self._is_damaged():
+        if not self._services.hints.reset:
+            is_reset = self._status.is_settled and not self._status.was_disturbed
+        elif not self._is_damaged():
             with suppress(BackendError):  # the fault may have stopped that service
                 self._services.reset()
                 is_reset = self._status.is_settled
@@ -217,23 +265,19 @@ class ComposeSystem(System):
         return self._state.get(is_exact=self._status.is_exact)
 
     def go_on(self) -> Iterator[Step]:
-        """See System. The traffic is synchronous, so checking the state once is enough."""
+        """See System. An application's traffic is synchronous, so one look is enough for it."""
         self._state.invalidate()
         yield None
+        if self._talks_by_itself:
+            yield from super().go_on()
 
     def notices(self) -> Iterable[Notice]:
-        """See System. Return newly logged errors, each attributed to its service."""
-        notices = []
-        for complaint in self._baseline_complaints.new_among(self._services.complaints()):
-            age_s = max(0.0, time.time() - complaint.at)
-            notice = Notice(
-                by=complaint.service,
-                service=complaint.service,
-                at=time.monotonic() - age_s,
-                about=complaint.brief,
-            )
-            notices.append(notice)
-        return notices
+        """See System."""
+        return self._log_notices.take()
+
+    def came(self, link: str) -> str:
+        """See System."""
+        return self.backend.came(link)
 
     def felt(self, receipt: Receipt) -> float | None:
         """Return when the receiver of a changed message next used or closed that connection."""

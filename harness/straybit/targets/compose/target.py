@@ -2,30 +2,32 @@
 
 from __future__ import annotations
 
-import logging
 import os
 import re
 import shlex
-from collections.abc import Callable, Iterable, Iterator
-from contextlib import closing, contextmanager
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from contextlib import closing, contextmanager, suppress
 from functools import partial
 from pathlib import Path
 
 import msgspec
 
+from straybit.backends import BackendError
 from straybit.backends.containers.engine import find_engine
 from straybit.experiment.command import CommandRunner
 from straybit.quoting import gate
 from straybit.target import Answer, System
+from straybit.targets.announce import LOG, announce
 from straybit.targets.compose.application import Application
 from straybit.targets.compose.attach.reconnection import RunTest
 from straybit.targets.compose.hints import Hints
 from straybit.targets.compose.host import ComposeHost
+from straybit.targets.compose.s3_endpoints import find_endpoints
+from straybit.targets.compose.services import ComposeServices
 from straybit.targets.compose.session import behind_proxies, command_as_test, read_hints
 from straybit.targets.compose.system import ComposeSystem, describe_failure
 from straybit.trial.errors import TargetError
-
-_LOG = logging.getLogger(__name__)
+from straybit_faults.client import ProxyError
 
 TRAFFIC_TIMEOUT_S = 15.0
 """Time limit for the command that sends the traffic. It is killed a few seconds later."""
@@ -58,54 +60,79 @@ def start_compose(target: Compose, seed: int) -> Iterator[System]:
         raise TargetError(f"there is no compose file {file} in {Path.cwd()}")
     with closing(find_engine()) as engine:
         application = Application(engine, [str(file)])
-        hints = read_hints(application, Hints(), _announce)
+        hints = read_hints(application, Hints(), announce)
         with behind_proxies(
-            application, hints, _as_test(target, hints), say=_announce, show_progress=_LOG.info
+            application, hints, _as_test(target, hints), say=announce, show_progress=LOG.info
         ) as session:
             host = ComposeHost(session.services, session.proxies.server, seed)
 
             def learn() -> ComposeSystem:
-                system = ComposeSystem(host, _sender(target, hints))
+                system = ComposeSystem(host, _sender(target, session.services))
                 system.learn()
                 return system
 
-            system = session.repeat_if_excused(learn)
-            system.found_as = "" if target.traffic else os.path.relpath(file)
-            session.proxies.check_outside()
-            yield system
+            with _own_bucket(host):
+                system = session.repeat_if_excused(learn)
+                if target.traffic is None:
+                    system.found_as = os.path.relpath(file)
+                else:
+                    system.checks = ()  # the function can report any name
+                session.proxies.check_outside()
+                yield system
 
 
-def _announce(text: str) -> None:
-    _LOG.warning("straybit: %s", gate.quote(text))
+@contextmanager
+def _own_bucket(host: ComposeHost) -> Iterator[None]:
+    """Add the application's S3 endpoints to `host`, and remove straybit's bucket afterwards."""
+    with closing(host.s3_endpoints) as endpoints:
+        for endpoint in find_endpoints(host.services):
+            endpoints.add(endpoint)
+        try:
+            yield
+        finally:
+            if endpoints.by_service and host.away():  # the last test has left a service down
+                with suppress(BackendError, ProxyError):
+                    host.services.revive()
+            announce(endpoints.remove_bucket())
 
 
 def _as_test(target: Compose, hints: Hints) -> RunTest:
-    """Return a function that runs the traffic once, without comparing its output."""
-    if target.traffic is not None:
-        send = _sender(target, hints)
-        return lambda _: describe_failure(send())
-    run = command_as_test(_traffic_command(target, hints))
+    """Return a function that runs this machine's traffic once, without comparing its output."""
+    if (function := target.traffic) is not None:
+        return lambda _: describe_failure(_call_function(function))
+    if not hints.traffic or not isinstance(hints.traffic, str):
+        return lambda _: ""
+    run = command_as_test(_traffic_command(target, hints.traffic))
     return lambda _: run(TRAFFIC_TIMEOUT_S)
 
 
-def _sender(target: Compose, hints: Hints) -> Callable[[], list[Answer]]:
-    """Return a function that runs the traffic once."""
+def _sender(target: Compose, services: ComposeServices) -> Callable[[], list[Answer]] | None:
+    """Return a function that runs the traffic once, or None if there is no traffic."""
     if target.traffic is not None:
         return partial(_call_function, target.traffic)
-    words = _traffic_command(target, hints)
+    traffic = services.hints.traffic
+    if not traffic:
+        return None
+    if not isinstance(traffic, str):
+        return partial(_run_in_containers, services, traffic)
+    words = _traffic_command(target, traffic)
     runner = CommandRunner(words, ignore=[_DURATION], limit_s=TRAFFIC_TIMEOUT_S)
     return partial(_run_command, runner)
 
 
-def _traffic_command(target: Compose, hints: Hints) -> list[str]:
-    """Return the command in `x-straybit`. Raises TargetError if there is none."""
-    if not hints.traffic:
-        raise TargetError(
-            f"{target.file} does not say how to use the application. "
-            "Add x-straybit: {traffic: COMMAND}"
-        )
+def _traffic_command(target: Compose, command: str) -> list[str]:
     folder = Path(target.file).resolve().parent
-    return ["sh", "-c", f"cd {shlex.quote(str(folder))} && {hints.traffic}"]
+    return ["sh", "-c", f"cd {shlex.quote(str(folder))} && {command}"]
+
+
+def _run_in_containers(services: ComposeServices, commands: Mapping[str, str]) -> list[Answer]:
+    """Run each service's command in turn, and return an answer for the first that fails."""
+    for service, command in commands.items():
+        try:
+            services.shell(service, command)
+        except BackendError as error:
+            return [Answer(request=f"the traffic ({error})", lost=True)]
+    return []
 
 
 def _call_function(traffic: Callable[[], Iterable[Answer] | None]) -> list[Answer]:

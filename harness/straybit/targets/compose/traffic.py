@@ -35,7 +35,12 @@ def link_name(caller: str, callee: str, port: int | None = None) -> str:
 def link_ends(link: str) -> tuple[str, str]:
     """Return the caller and the callee of a link."""
     caller, _, callee = link.partition(":")
-    return caller, callee.partition(_PORT_SEPARATOR)[0]
+    return caller, without_port(callee)
+
+
+def without_port(end: str) -> str:
+    """Return the service at one end of a link, such as `broker` for `broker..15672`."""
+    return end.partition(_PORT_SEPARATOR)[0]
 
 
 def ends_of(message: CapturedMessage) -> tuple[str, str]:

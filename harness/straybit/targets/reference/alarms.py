@@ -9,7 +9,7 @@ from contextlib import contextmanager
 from typing import Self
 
 from straybit.journal.records import Alarm
-from straybit.targets.reference.cluster import Cluster
+from straybit.targets.reference.cluster import ReferenceCluster
 from straybit.targets.reference.control import Control
 from straybit.targets.reference.inspector import without_errors
 from straybit.targets.reference.service_names import names_of_kind
@@ -35,7 +35,7 @@ class BadDigestMonitor:
     Exceptions during a comparison are collected in `errors` instead of being raised.
     """
 
-    def __init__(self, cluster: Cluster, *, clock: Callable[[], float]) -> None:
+    def __init__(self, cluster: ReferenceCluster, *, clock: Callable[[], float]) -> None:
         self._cluster = cluster
         self._clock = clock
         self._balancers = names_of_kind(cluster.topology, ServiceKind.BALANCER)
@@ -107,7 +107,7 @@ def _read_counts(control: Control) -> tuple[int, int]:
     return requests, rejected
 
 
-def gossip_alarms(cluster: Cluster, *, start: float) -> tuple[Alarm, ...]:
+def gossip_alarms(cluster: ReferenceCluster, *, start: float) -> tuple[Alarm, ...]:
     """Return the alarms that members raised, with times since `start`."""
     return tuple(
         Alarm(

@@ -12,7 +12,7 @@ from typing import Any, Self
 from straybit.backends import BackendError
 from straybit.backends.clock import LIVE, Clock
 from straybit.backends.threads import DeferredSignals
-from straybit.targets.reference.cluster import Cluster, Spec
+from straybit.targets.reference.cluster import ReferenceCluster, Spec
 from straybit.targets.reference.control import ControlError
 from straybit.targets.reference.system import ClusterSystem
 from straybit_faults.client import ProxyError
@@ -41,7 +41,7 @@ class ClusterBackend(ABC):
     """Whether this machine is too small to run a heavy scenario at full speed."""
 
     def __init__(self) -> None:
-        self._clusters: list[Cluster] = []
+        self._clusters: list[ReferenceCluster] = []
 
     def __enter__(self) -> Self:
         return self
@@ -56,11 +56,11 @@ class ClusterBackend(ABC):
         defences: Iterable[str] = (),
         folder: Path | None = None,
         **options: Any,  # noqa: ANN401 - passed on to Spec
-    ) -> Cluster:
+    ) -> ReferenceCluster:
         """Launch a cluster with this topology; `options` are the other fields of `Spec`."""
         return self.launch(Spec(topology=topology, defences=frozenset(defences), **options), folder)
 
-    def launch(self, spec: Spec, folder: Path | None = None) -> Cluster:
+    def launch(self, spec: Spec, folder: Path | None = None) -> ReferenceCluster:
         """Start every service.
 
         Return when all control ports answer and every view lists all members.
@@ -89,7 +89,7 @@ class ClusterBackend(ABC):
                 stack.callback(cluster.close)
 
     @abstractmethod
-    def _launch(self, spec: Spec, folder: Path | None) -> Cluster:
+    def _launch(self, spec: Spec, folder: Path | None) -> ReferenceCluster:
         """See `launch`."""
 
     @abstractmethod

@@ -5,14 +5,14 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from functools import partial
 
+from straybit.chaos.host_faults import BitRot, HostReceipt
 from straybit.target import Answer
-from straybit.targets.reference.cluster import Cluster
-from straybit.targets.reference.host_faults import BitRot, HostReceipt
+from straybit.targets.reference.cluster import ReferenceCluster
 from straybit_faults.flip import Link
 from straybit_nodes.topology import CLIENT
 
 
-def read_rotten_objects(cluster: Cluster, *, since: int) -> Iterator[Answer]:
+def read_rotten_objects(cluster: ReferenceCluster, *, since: int) -> Iterator[Answer]:
     """Read each object that was hit by bit rot, through every balancer.
 
     Host faults before index `since` are ignored.

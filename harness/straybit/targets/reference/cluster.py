@@ -6,9 +6,8 @@ import itertools
 import threading
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
-from contextlib import AbstractContextManager, contextmanager
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, Protocol, Self, TypeVar
+from typing import Any, Protocol, Self, TypeVar
 
 import msgspec
 
@@ -18,6 +17,9 @@ from straybit.backends.observers import Follower, Observers
 from straybit.backends.services import PROXY, Services
 from straybit.backends.stalls import MAX_STALL_FRACTION, HostWatch
 from straybit.backends.threads import DeferredSignals
+from straybit.chaos.cluster import Cluster
+from straybit.chaos.faulty_balancer import FaultyBalancer
+from straybit.chaos.network import ProxyPerLink, ResettingNetwork
 from straybit.compat.clusters import ClusterMethods, compares_versions
 from straybit.target import Exit, System
 from straybit.targets.reference.beliefs import (
@@ -25,34 +27,22 @@ from straybit.targets.reference.beliefs import (
     WrongValue,
 )
 from straybit.targets.reference.control import Control, ControlError, View
-from straybit.targets.reference.host_faults import (
-    HostFault,
-    HostReceipt,
-    StorageFault,
-    inject_host_fault,
-)
 from straybit.targets.reference.inspector import (
     ViewInspector,
     error_messages,
     find_not_running,
     without_errors,
 )
-from straybit.targets.reference.network_toxics import ListedToxic, network_toxic
-from straybit.targets.reference.partition import Partition, cut_links
+from straybit.targets.reference.machines import ReferenceMachines
 from straybit.targets.reference.service_names import names_of_kind, service_names
-from straybit.targets.reference.with_blocks import WithBlocks
-from straybit.workload.s3_clients import CHECKSUMS, DEFAULT_CHECKSUM, MODES, S3, checksum_name
-from straybit_faults.client import ProxyError, ProxyServer, Stream
-from straybit_faults.flip import FlipIdError
-from straybit_faults.names import suggest_alternatives
+from straybit.trial.recovery import Probes
+from straybit.trial.trials import Trials
+from straybit.workload.s3_clients import S3, Mode
+from straybit_faults.client import ProxyError, ProxyServer
+from straybit_faults.flip import Flip
 from straybit_nodes.gossip.messages import UP
 from straybit_nodes.gossip.rules import Rules
 from straybit_nodes.topology import Service, ServiceKind, Topology
-
-if TYPE_CHECKING:
-    from straybit.targets.reference.faulty_balancer import FaultyBalancer
-    from straybit.trial.trial import Trial
-    from straybit_faults.flip import Flip
 
 MAX_CONTROL_CALLS = 8
 """Maximum number of concurrent control calls. More would not be faster on a few cores."""
@@ -93,32 +83,23 @@ C = TypeVar("C", bound=Closeable)
 class OperatedSystem(System, ABC):
     """The part of a cluster's interface that needs probes, traffic or budgets."""
 
-    with_blocks: WithBlocks
-    """The context managers that the cluster returned to the current test."""
+    trials: Trials
 
     @abstractmethod
-    def trial(
-        self,
-        *flips: Flip | FaultyBalancer,
-        title: str = "",
-        aftershock: bool = False,
-        checksum: str | None = DEFAULT_CHECKSUM,
-    ) -> Trial:
-        """See `Cluster.trial`."""
+    def with_checksum(self, checksum: str) -> System:
+        """Return a copy whose default traffic sends this checksum."""
+
+    @abstractmethod
+    def recovery_problems(self) -> Iterable[str]:
+        """Return the reasons why the cluster has not recovered yet."""
 
     @abstractmethod
     def restore(self, *, batch: int, within_s: float | str) -> None:
-        """See `Cluster.restore`."""
-
-    @abstractmethod
-    def expect_recovery(
-        self, *, within_s: float | str | None, budget: str
-    ) -> AbstractContextManager[None]:
-        """See `Cluster.expect_recovery`."""
+        """See `ReferenceCluster.restore`."""
 
 
-class Cluster(ClusterMethods):
-    """A running cluster. Every link passes through `proxy`, and every service has a control port.
+class ReferenceCluster(Cluster, ClusterMethods):
+    """The model of S3. Every link passes through `proxy`, and every service has a control port.
 
     A cluster is thread-safe. Close it, or use it as a context manager.
 
@@ -164,7 +145,6 @@ class Cluster(ClusterMethods):
         self.observers = observers or Observers(Follower(log_files), clock)
         self.clock = clock
         self.serials = itertools.count()
-        self.struck: list[HostReceipt] = []
 
         self._member_of = {service.name: service.member for service in spec.topology.services()}
         self._services = services
@@ -177,43 +157,56 @@ class Cluster(ClusterMethods):
         self._lock = threading.Lock()
         self._closed = False
 
+        regions: dict[str, list[str]] = {}
+        for service in spec.topology.services():
+            regions.setdefault(service.region, []).append(service.name)
+        network_type = ResettingNetwork if backend == "sim" else ProxyPerLink
+        super().__init__(
+            ReferenceMachines(spec.topology, services, self._controls, self._inspector),
+            network_type(self.network, spec.topology),
+            groups=regions,
+            clock=clock,
+        )
+        self.struck = self._hosts.receipts
+
     def __enter__(self) -> Self:
         return self
 
     def __exit__(self, *_: object) -> None:
         self.close()
 
-    # Faults and recovery
+    def use_system(self, system: OperatedSystem) -> None:
+        """Begin a new test, whose trials run on `system`."""
+        self.system = system
+        self._timeline.clear()
 
-    def trial(
-        self,
-        *flips: Flip | FaultyBalancer,
-        title: str = "",
-        aftershock: bool = False,
-        checksum: str | None = DEFAULT_CHECKSUM,
-    ) -> Trial:
-        """Return a trial of these faults, for use in a `with` block.
+    # What `Cluster` needs
 
-        `checksum` is what the trial's own S3 clients send with their uploads, as for `s3`.
-        If `aftershock` is true, the trial ends by restarting every service to reveal latent damage.
-        Raises FlipIdError for an impossible fault, and ValueError for an unknown checksum.
-        """
-        return self.system.trial(*flips, title=title, aftershock=aftershock, checksum=checksum)
+    @property
+    def _trials(self) -> Trials:
+        return self.system.trials
 
-    def expect_recovery(
-        self, *, within_s: float | str | None = None, budget: str = "recovered"
-    ) -> AbstractContextManager[None]:
-        """Return a context manager that times the repair in its block.
+    def _system_for(self, checksum: str) -> System:
+        return self.system.with_checksum(checksum)
 
-        On entry, it waits until something is wrong with the cluster,
-        and raises InvalidTrial if the cluster stays healthy.
-        On exit, it waits until requests succeed, all views agree and no server is marked as failed.
-        It raises TrialFailed if that took longer than `within_s`,
-        which defaults to the budget called `budget`.
-        A time is a number of seconds, or text such as `"10ms"`.
-        """
-        manager = self.system.expect_recovery(within_s=within_s, budget=budget)
-        return self.system.with_blocks.track("expect_recovery", manager)
+    def _probes(self) -> Probes:
+        # The probe asks every node, so it sees each of them return.
+        probe = self.system.recovery_problems
+        return Probes(problems=probe, symptoms=probe)
+
+    def _flips_of(self, balancer: FaultyBalancer) -> tuple[Flip, ...]:
+        return balancer.flips(self.topology)
+
+    def _connect(self, service: str, mode: Mode) -> S3:
+        return S3(
+            self.endpoint(service),
+            mode,
+            deadline_s=self.spec.rules.deadline_s,
+            keys=self.spec.keys,
+            answer=self.s3_network,
+        )
+
+    # Repairs
 
     def restore(self, *, batch: int = 2, within_s: float | str = 60.0) -> None:
         """Stop all services, clear their gossip state, and resume `batch` servers at a time.
@@ -221,6 +214,7 @@ class Cluster(ClusterMethods):
         Objects are kept. Raises TrialFailed if a stage fails,
         or if all stages take longer than `within_s` seconds.
         """
+        self._timeline.settle()
         self.system.restore(batch=batch, within_s=within_s)
 
     def take_out(self, balancer: str) -> None:
@@ -238,49 +232,6 @@ class Cluster(ClusterMethods):
                 "so it cannot be taken out"
             )
         self._taken_out.add(balancer)
-
-    def fault(self, fault: HostFault) -> AbstractContextManager[HostReceipt]:
-        """Return a context manager that applies a fault to a host, such as `Pause("gossip-3")`.
-
-        On entry, it raises FlipIdError if the host cannot have this fault:
-        only storage nodes have a disk and a clock.
-        """
-        return self.system.with_blocks.track("fault", self._inject(fault))
-
-    @contextmanager
-    def _inject(self, fault: HostFault) -> Iterator[HostReceipt]:
-        storage_nodes = names_of_kind(self.topology, ServiceKind.STORAGE)
-        if isinstance(fault, StorageFault) and fault.host not in storage_nodes:
-            hint = suggest_alternatives(fault.host, storage_nodes, "there are")
-            raise FlipIdError(f"{type(fault).__name__} needs a storage node; {hint}")
-        with inject_host_fault(self, fault) as receipt:
-            self.struck.append(receipt)
-            yield receipt
-
-    def toxic(
-        self, kind: str, *links: str, stream: Stream = "upstream", **attributes: object
-    ) -> AbstractContextManager[tuple[ListedToxic, ...]]:
-        """Return a context manager that adds a toxic to links.
-
-        For example: `toxic("latency", "lb-1:storage-1", latency=200)`.
-        """
-        manager = network_toxic(self.network, kind, attributes, links, stream=stream)
-        return self.system.with_blocks.track("toxic", manager)
-
-    def partition(self, *links: str) -> AbstractContextManager[Partition]:
-        """Return a context manager that cuts links.
-
-        For example: `partition("gossip-1:gossip-2", "gossip-2:gossip-1")`.
-        The links' proxies on `network` are disabled on entry, which closes their connections,
-        and enabled again on exit.
-        The simulator resets each connection instead.
-        A link is directed: cut both to separate two services.
-        The name of a region, such as `eu`, stands for all links between that region and the others.
-        The context manager returns an object whose `heal()` ends the partition early.
-        Raises ValueError for an unknown link, before anything is cut.
-        """
-        manager = cut_links(self.network, self.topology, links, is_simulated=self.backend == "sim")
-        return self.system.with_blocks.track("partition", manager)
 
     # Properties and clients
 
@@ -332,29 +283,6 @@ class Cluster(ClusterMethods):
             names = ", ".join(self._endpoints) or "none"
             raise ValueError(f"{balancer!r} is not a balancer of this cluster; it has {names}")
         return self._endpoints[balancer]
-
-    def s3(
-        self, balancer: str, mode: str = "today-default", *, checksum: str | None = DEFAULT_CHECKSUM
-    ) -> S3:
-        """Return a new boto3 client for a balancer, with the timeout of the cluster's rules.
-
-        `checksum` is the only checksum that it sends with uploads:
-        `md5`, `crc32`, `crc32c`, `sha256`, or None.
-        By default, it sends what boto3 does today: a CRC32 and a signed SHA-256.
-        Alternatively, `mode` can name one of the clients of the scenario `june-2008`.
-        Raises ValueError for an unknown balancer, checksum or mode.
-        """
-        name = checksum_name(checksum)
-        if mode not in MODES:
-            raise ValueError(f"unknown mode {mode!r}; pass a checksum such as checksum='md5'")
-        client_mode = MODES[mode] if name == DEFAULT_CHECKSUM else CHECKSUMS[name]
-        return S3(
-            self.endpoint(balancer),
-            client_mode,
-            deadline_s=self.spec.rules.deadline_s,
-            keys=self.spec.keys,
-            answer=self.s3_network,
-        )
 
     def watch_host(self) -> HostWatch:
         """Return a context manager that detects machine stalls long enough to cause timeouts."""
@@ -497,33 +425,9 @@ class Cluster(ClusterMethods):
 
     # Starting and stopping
 
-    def kill(self, name: str) -> None:
-        """Kill a service immediately, as SIGKILL does, and wait until it has exited."""
-        self._inspector.before_stop(self._checked_name(name))
-        self._services.kill(name)
-
-    def pause(self, name: str) -> None:
-        """Suspend a service; its connections stay open, but it does not answer."""
-        self._inspector.before_pause(self._checked_name(name))
-        self._services.pause(name)
-
-    def unpause(self, name: str) -> None:
-        """Resume a paused service."""
-        self._services.unpause(self._checked_name(name))
-        self._inspector.after_unpause(name)
-
     def terminate(self, name: str) -> None:
         """Stop a service with SIGTERM and wait for it. Kill it if that takes too long."""
-        self._inspector.before_stop(self._checked_name(name))
-        self._services.terminate(name)
-
-    def restart(self, name: str) -> None:
-        """Stop a service, whatever its state, and start it again with the same ports and data.
-
-        Returns when its control port reports that it is running. Raises BackendError.
-        """
-        self.terminate(name)
-        self._services.start(name)
+        self._hosts.stop(name)
 
     def pid(self, name: str) -> int:
         """Return the process id of a service, or of the proxy server if `name` is `proxy`."""

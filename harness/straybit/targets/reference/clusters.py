@@ -6,7 +6,7 @@ from contextlib import ExitStack
 
 from straybit.targets.pool import Pool
 from straybit.targets.reference.backends import ClusterBackend, open_backend
-from straybit.targets.reference.cluster import Cluster, Spec
+from straybit.targets.reference.cluster import ReferenceCluster, Spec
 from straybit_nodes.defences import parse_defences
 from straybit_nodes.topology import Topology
 
@@ -36,14 +36,14 @@ class Clusters(Pool):
             self._backends.clear()
             super().close()
 
-    def cluster(self, config: ClusterConfig) -> Cluster:
+    def cluster(self, config: ClusterConfig) -> ReferenceCluster:
         """Return the running cluster with this configuration if it is clean, or start a new one.
 
         Raises BackendError.
         """
         return self.get(config, lambda: self.launch(config))
 
-    def launch(self, config: ClusterConfig) -> Cluster:
+    def launch(self, config: ClusterConfig) -> ReferenceCluster:
         """Start a cluster that the caller closes. Raises BackendError."""
         name, spec = config
         key = config if name == "sim" else name  # each simulated backend has only one cluster

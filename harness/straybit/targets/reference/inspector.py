@@ -27,19 +27,19 @@ ViewReplies = Mapping[str, View | ControlError]
 
 
 class InspectedCluster(Protocol):
-    """The parts of a `Cluster` that an inspector uses."""
+    """The parts of a `ReferenceCluster` that an inspector uses."""
 
     topology: Topology
     observers: Observers
     clock: Clock
 
     def in_service(self, name: str) -> bool:
-        """See `Cluster.in_service`."""
+        """See `ReferenceCluster.in_service`."""
 
     def each(
         self, call: Callable[[Control], T], names: Iterable[str] | None = None
     ) -> dict[str, T | ControlError]:
-        """See `Cluster.each`."""
+        """See `ReferenceCluster.each`."""
 
 
 def without_errors(replies: Mapping[str, T | ControlError]) -> dict[str, T]:
@@ -66,7 +66,7 @@ class ViewInspector:
         return self._oracle.said
 
     def fetch_views(self, names: Iterable[str] | None = None) -> dict[str, View | ControlError]:
-        """See `Cluster.views`."""
+        """See `ReferenceCluster.views`."""
         replies = self._cluster.each(self._fetch_view, names)
         for view in without_errors(replies).values():
             if view.originated is not None:
@@ -96,7 +96,7 @@ class ViewInspector:
         self._paused_views.pop(name, None)
 
     def find_wrong_values(self, replies: ViewReplies) -> tuple[WrongValue, ...]:
-        """See `Cluster.wrong`."""
+        """See `ReferenceCluster.wrong`."""
         views = self._paused_views | without_errors(replies)
         entries = {name: view.entries for name, view in views.items()}
         return tuple(self._compare_twice(lambda announced: wrong_values(entries, announced)))
@@ -104,7 +104,7 @@ class ViewInspector:
     def find_disagreements(
         self, replies: ViewReplies, names: Collection[str] | None, *, tolerate_away: bool
     ) -> tuple[str, ...]:
-        """See `Cluster.disagreements`."""
+        """See `ReferenceCluster.disagreements`."""
         expected = member_names(self._cluster.topology)
         if names is not None:
             expected = [name for name in expected if name in names]

@@ -23,7 +23,7 @@ from straybit.backends.folders import cluster_folder
 from straybit.backends.readiness import await_proxy
 from straybit.backends.services import Services
 from straybit.targets.reference.backends import ClusterBackend
-from straybit.targets.reference.cluster import Cluster, Spec
+from straybit.targets.reference.cluster import ReferenceCluster, Spec
 from straybit.targets.reference.compose_file import compose_yaml
 from straybit.targets.reference.containers import ClusterContainers
 from straybit.targets.reference.control import Control
@@ -70,7 +70,7 @@ class DockerBackend(ClusterBackend):
                 self._engine = engine
             return self._engine
 
-    def _launch(self, spec: Spec, folder: Path | None) -> Cluster:
+    def _launch(self, spec: Spec, folder: Path | None) -> ReferenceCluster:
         engine = self.engine
         token = secrets.token_hex(16)
         try:
@@ -113,7 +113,7 @@ def _environment(spec: Spec, token: str) -> dict[str, str]:
     }
 
 
-def _connect(spec: Spec, containers: ClusterContainers, token: str) -> Cluster:
+def _connect(spec: Spec, containers: ClusterContainers, token: str) -> ReferenceCluster:
     """Connect to started containers, and follow their logs and events."""
     containers.controls = {
         name: Control(name, (HOST, containers.port(name, CONTROL)), token)
@@ -138,13 +138,13 @@ def connect_cluster(
     services: Services,
     controls: Mapping[str, Control],
     port: Callable[[str, int], int],
-) -> Cluster:
+) -> ReferenceCluster:
     """Return a cluster that runs in containers.
 
     `port(name, container_port)` returns the host port on which a container's port is published.
     """
     link_ports = Layout(spec.topology).ports
-    cluster = Cluster(
+    cluster = ReferenceCluster(
         spec,
         folder,
         backend=DockerBackend.name,

@@ -11,7 +11,7 @@ from straybit.backends.processes.fork_server import LazyForkServer
 from straybit.backends.processes.host import ProcessHost
 from straybit.backends.processes.processes import HOST
 from straybit.targets.reference.backends import ClusterBackend
-from straybit.targets.reference.cluster import Cluster, Spec
+from straybit.targets.reference.cluster import ReferenceCluster, Spec
 from straybit.targets.reference.control import Control
 from straybit.targets.reference.readiness import make_ready, resume_restarted
 from straybit.targets.reference.wiring import assign_ports, configs, ports_needed
@@ -34,7 +34,7 @@ class ProcessBackend(ClusterBackend):
         super().__init__()
         self._fork_server = LazyForkServer(PROGRAMS)
 
-    def _launch(self, spec: Spec, folder: Path | None) -> Cluster:
+    def _launch(self, spec: Spec, folder: Path | None) -> ReferenceCluster:
         host = ProcessHost(
             self._fork_server.get(), folder, ports=1 + ports_needed(spec.topology), keep=spec.keep
         )
@@ -44,7 +44,7 @@ class ProcessBackend(ClusterBackend):
             name: Control(name, (HOST, ports.control), token)
             for name, ports in wiring.services.items()
         }
-        cluster = Cluster(
+        cluster = ReferenceCluster(
             spec,
             host.home,
             backend=self.name,

@@ -5,21 +5,17 @@ A cluster is steady if requests succeed and every view matches what the members 
 
 from __future__ import annotations
 
-import itertools
-import threading
 from collections.abc import Collection
 
-from straybit.targets.reference.cluster import Cluster
+from straybit.targets.reference.cluster import ReferenceCluster
 from straybit.trial.steady import EVERY_S, PROBES, Steady, await_steady
-from straybit.workload.ledger import payload
-from straybit.workload.s3_clients import S3, Reply
+from straybit.workload.uploads import UploadProbe
 
 BUCKET = "straybit-steady"
-BODY_BYTES = 64
 
 
 def wait_steady(
-    cluster: Cluster,
+    cluster: ReferenceCluster,
     *,
     budget_s: float = 5.0,
     probes: int = PROBES,
@@ -41,7 +37,7 @@ def wait_steady(
 
 
 def probe_steady(
-    cluster: Cluster, names: Collection[str] | None = None, *, tolerate_away: bool = False
+    cluster: ReferenceCluster, names: Collection[str] | None = None, *, tolerate_away: bool = False
 ) -> tuple[str, ...]:
     """Probe the cluster once, and return a line for each problem found.
 
@@ -55,45 +51,8 @@ def probe_steady(
     return (*failures, *cluster.disagreements(names, tolerate_away=tolerate_away))
 
 
-class _Prober:
-    """Writes a new value through one balancer and reads it back."""
-
-    def __init__(self, balancer: str, s3: S3) -> None:
-        self._balancer = balancer
-        self._s3 = s3
-        self._numbers = itertools.count()
-        self._has_bucket = False
-        self._lock = threading.Lock()
-
-    def probe(self) -> str:
-        """Return what went wrong, or an empty string."""
-        with self._lock:
-            body = payload(next(self._numbers), self._balancer, BODY_BYTES)
-            if not self._has_bucket:
-                created = self._s3.create_bucket(BUCKET)
-                if not created.ok:
-                    return self._describe_failure("create bucket", created)
-                self._has_bucket = True
-            put = self._s3.put(BUCKET, self._balancer, body)
-            if not put.ok:
-                return self._describe_failure("put", put)
-            fetched = self._s3.get(BUCKET, self._balancer)
-            if not fetched.ok:
-                return self._describe_failure("get", fetched)
-            if fetched.body != body:
-                return f"a get through {self._balancer} returned a different body than was written"
-            return ""
-
-    def close(self) -> None:
-        self._s3.close()
-
-    def _describe_failure(self, operation: str, reply: Reply) -> str:
-        return (
-            f"{operation} through {self._balancer} failed: "
-            f"{reply.status or 'no reply'} {reply.code or reply.noticed_by}"
-        )
-
-
-def _put_and_get(cluster: Cluster, balancer: str) -> str:
-    prober = cluster.keep(f"steady:{balancer}", lambda: _Prober(balancer, cluster.s3(balancer)))
+def _put_and_get(cluster: ReferenceCluster, balancer: str) -> str:
+    prober = cluster.keep(
+        f"steady:{balancer}", lambda: UploadProbe(balancer, cluster.s3(balancer), BUCKET)
+    )
     return prober.probe()

@@ -6,7 +6,7 @@ from collections.abc import Sequence
 
 from straybit.backends import BackendError
 from straybit.backends.readiness import POLL_S, Watched, await_call
-from straybit.targets.reference.cluster import Cluster
+from straybit.targets.reference.cluster import ReferenceCluster
 from straybit.targets.reference.control import Control, ControlError, NodeSilentError
 from straybit.targets.reference.service_names import member_names, service_names
 from straybit.targets.reference.stepped.script import introductions
@@ -40,7 +40,7 @@ def resume_restarted(control: Control, watched: Watched, *, budget_s: float) -> 
     control.resume()
 
 
-def await_agreement(cluster: Cluster, *, budget_s: float) -> None:
+def await_agreement(cluster: ReferenceCluster, *, budget_s: float) -> None:
     """Wait until every view matches what the members announce about themselves.
 
     Raises BackendError.
@@ -66,7 +66,7 @@ def await_agreement(cluster: Cluster, *, budget_s: float) -> None:
 
 
 def _agreement_error(
-    cluster: Cluster, disagreements: Sequence[str], budget_s: float
+    cluster: ReferenceCluster, disagreements: Sequence[str], budget_s: float
 ) -> BackendError:
     crashes = [f"{exit.service} exited with status {exit.status}" for exit in cluster.exits()]
     problems = [*crashes, *disagreements]
@@ -85,7 +85,7 @@ def _agreement_error(
 
 
 def make_ready(
-    cluster: Cluster, watched: Watched, *, budget_s: float, every_s: float = POLL_S
+    cluster: ReferenceCluster, watched: Watched, *, budget_s: float, every_s: float = POLL_S
 ) -> None:
     """Wait for all services to start, then resume them. Raises BackendError and ControlError."""
 
@@ -96,7 +96,7 @@ def make_ready(
     resume_all(cluster, budget_s=budget_s)
 
 
-def resume_all(cluster: Cluster, *, budget_s: float) -> None:
+def resume_all(cluster: ReferenceCluster, *, budget_s: float) -> None:
     """Resume all services, and wait until their views agree.
 
     Raises BackendError and ControlError.

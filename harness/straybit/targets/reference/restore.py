@@ -28,7 +28,7 @@ import msgspec
 from straybit.backends import BackendError
 from straybit.target import Time
 from straybit.targets.reference.beliefs import disagreements
-from straybit.targets.reference.cluster import Cluster
+from straybit.targets.reference.cluster import ReferenceCluster
 from straybit.targets.reference.control import Control, ControlError, View
 from straybit.targets.reference.inspector import error_messages
 from straybit.targets.reference.probe import wait_steady
@@ -75,7 +75,7 @@ class RestoreError(RuntimeError):
 
 
 def restore(
-    cluster: Cluster,
+    cluster: ReferenceCluster,
     recovery: Recovery,
     *,
     budget_s: float = 15.0,
@@ -153,7 +153,7 @@ class _StageRunner:
             raise RestoreError(f"{failure}: {details}", tuple(problems))
 
 
-def _restart_in_turn(cluster: Cluster, runner: _StageRunner) -> None:
+def _restart_in_turn(cluster: ReferenceCluster, runner: _StageRunner) -> None:
     """Restart one server after another, until the budget runs out.
 
     A server's storage node and gossip node restart together, as on a real server.
@@ -165,7 +165,7 @@ def _restart_in_turn(cluster: Cluster, runner: _StageRunner) -> None:
         runner.stage(f"restart {' and '.join(names)}", partial(_restart, cluster, names))
 
 
-def _restart(cluster: Cluster, names: list[str]) -> str:
+def _restart(cluster: ReferenceCluster, names: list[str]) -> str:
     failed: dict[str, str] = {}
 
     def restart_service(name: str) -> None:
@@ -181,7 +181,7 @@ def _restart(cluster: Cluster, names: list[str]) -> str:
 
 
 def _restore_in_stages(
-    cluster: Cluster, runner: _StageRunner, batch: int, keep_state: Collection[str]
+    cluster: ReferenceCluster, runner: _StageRunner, batch: int, keep_state: Collection[str]
 ) -> None:
     resumed: list[str] = []
 
@@ -207,7 +207,7 @@ def _restore_in_stages(
         runner.stage(step.name, partial(run_step, step))
 
 
-def _stop(cluster: Cluster, names: list[str]) -> str:
+def _stop(cluster: ReferenceCluster, names: list[str]) -> str:
     """Stop all services.
 
     Exited or paused services are restarted first, so that their state on disk can be cleared.
@@ -218,14 +218,14 @@ def _stop(cluster: Cluster, names: list[str]) -> str:
     return f"restarted first: {', '.join(out_of_service)}" if out_of_service else ""
 
 
-def _call_all(cluster: Cluster, call: Callable[[Control], None], names: list[str]) -> str:
+def _call_all(cluster: ReferenceCluster, call: Callable[[Control], None], names: list[str]) -> str:
     failed = error_messages(cluster.each(call, names))
     if failed:
         raise RestoreError("; ".join(failed.values()), tuple(failed))
     return f"{len(names)} services"
 
 
-def _wait_idle(cluster: Cluster, runner: _StageRunner, names: list[str]) -> str:
+def _wait_idle(cluster: ReferenceCluster, runner: _StageRunner, names: list[str]) -> str:
     """Wait until all services are stopped and idle, and their frame counts no longer change."""
     frame_counts: dict[str, float] = {}
 
@@ -250,7 +250,7 @@ def _wait_idle(cluster: Cluster, runner: _StageRunner, names: list[str]) -> str:
     return f"no new messages after {sum(frame_counts.values()):.0f}"
 
 
-def _check_cleared(cluster: Cluster, names: list[str]) -> str:
+def _check_cleared(cluster: ReferenceCluster, names: list[str]) -> str:
     """Check once that no service remembers other members, or wrong values of its own."""
     problems: dict[str, str] = {}
     for name, view in cluster.views(names).items():
@@ -263,7 +263,7 @@ def _check_cleared(cluster: Cluster, names: list[str]) -> str:
     return f"{len(names)} services know only themselves"
 
 
-def _describe_leftover_state(cluster: Cluster, name: str, view: View) -> str:
+def _describe_leftover_state(cluster: ReferenceCluster, name: str, view: View) -> str:
     """Describe any state that remains in a service's view. Return "" if the view is clear."""
     if not view.entries:
         return ""
@@ -280,7 +280,7 @@ def _describe_leftover_state(cluster: Cluster, name: str, view: View) -> str:
 
 
 def _resume(
-    cluster: Cluster, runner: _StageRunner, group: list[str], resumed: tuple[str, ...]
+    cluster: ReferenceCluster, runner: _StageRunner, group: list[str], resumed: tuple[str, ...]
 ) -> str:
     """Resume `group`, and wait until the views of all `resumed` services agree.
 
@@ -301,7 +301,7 @@ def _resume(
     return f"{len(contacts)} members agree"
 
 
-def _wait_healthy(cluster: Cluster, runner: _StageRunner, resumed: tuple[str, ...]) -> str:
+def _wait_healthy(cluster: ReferenceCluster, runner: _StageRunner, resumed: tuple[str, ...]) -> str:
     """Wait until requests succeed through every resumed balancer, five probes in a row."""
     try:
         wait_steady(cluster, budget_s=runner.remaining_s, names=resumed)

@@ -3,33 +3,31 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from contextlib import AbstractContextManager, suppress
+from contextlib import suppress
 from copy import copy
 
+from straybit.chaos.cluster import CHECKSUM_WITH_WORKLOAD
+from straybit.chaos.faulty_balancer import is_faulty_balancer
 from straybit.compat.traffic import today
-from straybit.journal.records import Recovery
 from straybit.outcome import LUCK
 from straybit.target import Answer, Notice, State, Step
 from straybit.targets.reference.alarms import BadDigestMonitor
 from straybit.targets.reference.beliefs import wrong_state
 from straybit.targets.reference.bit_rot import read_rotten_objects
-from straybit.targets.reference.cluster import Cluster, OperatedSystem
+from straybit.targets.reference.cluster import OperatedSystem, ReferenceCluster
 from straybit.targets.reference.control import ControlError, NodeSilentError
-from straybit.targets.reference.faulty_balancer import FaultyBalancer, expand, is_faulty_balancer
 from straybit.targets.reference.inspector import without_errors
 from straybit.targets.reference.probe import probe_steady
 from straybit.targets.reference.restore import RestoreError, restore
 from straybit.targets.reference.service_names import service_names
 from straybit.targets.reference.settings import Settings
-from straybit.targets.reference.traffic import CustomerTraffic, Traffic, traffic_for
+from straybit.targets.reference.traffic import CustomerTraffic, traffic_for
 from straybit.targets.reference.trial_logs import TrialLogs
-from straybit.targets.reference.with_blocks import WithBlocks
-from straybit.trial.budgets import budgets_with
-from straybit.trial.errors import TrialFailed
-from straybit.trial.recovery import expect_recovery, find_budget, to_seconds
-from straybit.trial.trial import Trial
+from straybit.trial.errors import TrialFailed, UnsupportedError
+from straybit.trial.recovery import to_seconds
 from straybit.trial.trials import Trials
-from straybit.workload.s3_clients import CHECKSUMS, DEFAULT_CHECKSUM, checksum_name
+from straybit.workload.s3_clients import CHECKSUMS, DEFAULT_CHECKSUM, explain_unsent
+from straybit.workload.uploads import Traffic
 from straybit_faults.flip import Flip
 from straybit_faults.receipt import Receipt
 from straybit_nodes.defences import DEFENCES
@@ -47,24 +45,22 @@ class ClusterSystem(OperatedSystem):
     An object's key determines which nodes store it.
     """
 
-    trials: Trials
     is_own = True
     steady_s = 0.0  # a probe compares what all servers hold, so a few in a row are enough
 
     def __init__(
         self,
-        cluster: Cluster,
+        cluster: ReferenceCluster,
         *,
         traffic: Traffic | None = None,
         checksum: str = DEFAULT_CHECKSUM,
-        steady: Callable[[Cluster], Iterable[str]] | None = None,
+        steady: Callable[[ReferenceCluster], Iterable[str]] | None = None,
         keys: str = "",
     ) -> None:
         self.backend = cluster
         # Custom traffic can report checks of any name, so leave the list empty in that case.
         self.checks = () if traffic else (*DEFENCES, *LUCK, "client:checksum", "md5", *ALGORITHMS)
         self.trials = Trials(self)
-        self.with_blocks = WithBlocks()
 
         self._cluster = cluster
         self._wires = cluster.topology.wires()
@@ -80,26 +76,16 @@ class ClusterSystem(OperatedSystem):
         self._logs = TrialLogs(cluster)
         self._first_host_fault = 0
 
-    def trial(
-        self,
-        *flips: Flip | FaultyBalancer,
-        title: str = "",
-        aftershock: bool = False,
-        checksum: str | None = DEFAULT_CHECKSUM,
-    ) -> Trial:
-        """See `Cluster.trial`."""
+    def with_checksum(self, checksum: str) -> ClusterSystem:
+        """See OperatedSystem. Raises ValueError if the test has its own traffic."""
+        if self._custom_traffic and checksum != DEFAULT_CHECKSUM:
+            raise UnsupportedError(CHECKSUM_WITH_WORKLOAD)
         variant = copy(self)
-        variant._checksum = checksum_name(checksum)
-        if self._custom_traffic and variant._checksum != DEFAULT_CHECKSUM:
-            raise ValueError(
-                "checksum= applies only to the default traffic; "
-                "in straybit_workload, pass it to cluster.s3"
-            )
-        expanded = expand(flips, self._cluster.topology)
-        return self.trials(*expanded, title=title, aftershock=aftershock, on=variant)
+        variant._checksum = checksum
+        return variant
 
     def restore(self, *, batch: int, within_s: float | str) -> None:
-        """See `Cluster.restore`."""
+        """See `ReferenceCluster.restore`."""
         try:
             restore(self._cluster, "staged", budget_s=to_seconds(within_s), batch=batch)
         except RestoreError as error:
@@ -107,26 +93,7 @@ class ClusterSystem(OperatedSystem):
                 f"the restore failed at the stage {error.stages[-1].name!r}: {error}"
             ) from None
 
-    def expect_recovery(
-        self, *, within_s: float | str | None, budget: str
-    ) -> AbstractContextManager[None]:
-        """See `Cluster.expect_recovery`."""
-        budget_s = find_budget(budget, budgets_with(self.trials.budgets or {}))
-        if within_s is not None:
-            budget_s = to_seconds(within_s)
-
-        def record(recovery: Recovery) -> None:
-            self.trials.recoveries += (recovery,)
-
-        return expect_recovery(
-            self._cluster,
-            self._find_recovery_problems,
-            test=self.trials.id,
-            budget_s=budget_s,
-            on_measured=record,
-        )
-
-    def _find_recovery_problems(self) -> tuple[str, ...]:
+    def recovery_problems(self) -> tuple[str, ...]:
         """Return the reasons why the cluster has not recovered yet.
 
         Unlike `steady`, this also reports services that are paused or stopped.
@@ -166,7 +133,7 @@ class ClusterSystem(OperatedSystem):
         if targets_http and not obstacles:
             obstacles = self._find_avoided_nodes()
 
-        if self._custom_traffic is None and not obstacles:
+        if flips and self._custom_traffic is None and not obstacles:
             self._traffic = self._default_traffic(flips)
         if targets_http:
             self._monitor = BadDigestMonitor(self._cluster, clock=self._cluster.clock.now)
@@ -226,12 +193,7 @@ class ClusterSystem(OperatedSystem):
             return ""
         if "content-checksum" not in defences:
             return "The defence content-checksum is off, so storage nodes ignore checksums."
-        in_use = ("crc32", "sha256") if self._checksum == DEFAULT_CHECKSUM else (self._checksum,)
-        if self._custom_traffic or check in in_use:
-            return ""
-        return (
-            f'The clients of this trial send no {check}: pass checksum="{check}" to cluster.trial.'
-        )
+        return "" if self._custom_traffic else explain_unsent(check, self._checksum)
 
     def steady(self) -> Iterable[str]:
         """Return the cluster's problems, ignoring services that a test paused or stopped."""

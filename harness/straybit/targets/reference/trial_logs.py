@@ -9,7 +9,7 @@ from collections.abc import Iterable, Iterator, Sequence
 
 from straybit.backends.observers import Observation
 from straybit.target import Notice
-from straybit.targets.reference.cluster import Cluster
+from straybit.targets.reference.cluster import ReferenceCluster
 from straybit.targets.reference.control import ControlError, Frame
 from straybit.targets.reference.inspector import without_errors
 from straybit.targets.reference.receivers import frame_read_at, notices_in, request_read_at
@@ -20,7 +20,7 @@ from straybit_faults.receipt import Receipt
 class TrialLogs:
     """The nodes' log lines and received gossip frames, since the last call to `skip_past`."""
 
-    def __init__(self, cluster: Cluster) -> None:
+    def __init__(self, cluster: ReferenceCluster) -> None:
         self._cluster = cluster
         self._first_line = 0
         self._first_unread_line = 0

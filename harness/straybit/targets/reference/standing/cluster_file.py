@@ -11,7 +11,7 @@ from pathlib import Path
 import msgspec
 
 from straybit.backends import BackendError
-from straybit.targets.reference.cluster import Cluster
+from straybit.targets.reference.cluster import ReferenceCluster
 from straybit.targets.reference.settings import Settings
 
 FOLDER = Path("straybit-out/cluster")
@@ -44,7 +44,7 @@ class ClusterFile(msgspec.Struct, frozen=True, kw_only=True):
     proxy: tuple[str, int]
     network: tuple[str, int] | None = None
     run: str = ""
-    restart_s: float = Cluster.restart_s
+    restart_s: float = ReferenceCluster.restart_s
     endpoints: dict[str, str]
     access_key: str = KEYS[0]
     secret_key: str = KEYS[1]
@@ -59,7 +59,7 @@ _CARD = msgspec.json.Decoder(ClusterFile)
 
 
 def make_card(
-    cluster: Cluster, settings: Settings, keeper: tuple[str, int], token: str
+    cluster: ReferenceCluster, settings: Settings, keeper: tuple[str, int], token: str
 ) -> ClusterFile:
     """Return the contents of `cluster.json` for a running cluster."""
     return ClusterFile(

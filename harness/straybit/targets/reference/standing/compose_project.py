@@ -22,7 +22,7 @@ from straybit.backends.containers.engine import (
 )
 from straybit.backends.containers.owner import RUN
 from straybit.backends.readiness import await_call
-from straybit.targets.reference.cluster import Cluster, Spec
+from straybit.targets.reference.cluster import ReferenceCluster, Spec
 from straybit.targets.reference.containers import RESTART_TIMEOUT_S
 from straybit.targets.reference.control import Control, NodeSilentError
 from straybit.targets.reference.on_containers import HOST, POLL_INTERVAL_S, connect_cluster
@@ -44,7 +44,7 @@ def project_name() -> str:
 
 
 @contextmanager
-def attach_project(project: str) -> Iterator[Cluster]:
+def attach_project(project: str) -> Iterator[ReferenceCluster]:
     """Connect to the cluster of a compose project for the duration of the block.
 
     The cluster keeps running afterwards.
@@ -144,7 +144,7 @@ class ProjectContainers(Containers):
         """Do nothing: the user owns the cluster."""
 
 
-def _connect(containers: ProjectContainers, folder: Path) -> Cluster:
+def _connect(containers: ProjectContainers, folder: Path) -> ReferenceCluster:
     environment = containers.environment()
     spec = _read_spec(environment)
     names = service_names(spec.topology)

@@ -27,7 +27,7 @@ import msgspec
 
 from straybit.backends import BackendError
 from straybit.targets.reference.backends import open_backend
-from straybit.targets.reference.cluster import Cluster
+from straybit.targets.reference.cluster import ReferenceCluster
 from straybit.targets.reference.service_names import service_names
 from straybit.targets.reference.settings import Settings
 from straybit.targets.reference.standing.cluster_file import (
@@ -154,7 +154,7 @@ def keep(settings: Settings, folder: Path, report: Callable[[str], None]) -> Non
             server.stopped.set()
 
 
-def _dispatch(cluster: Cluster, request: KeeperCall) -> object:
+def _dispatch(cluster: ReferenceCluster, request: KeeperCall) -> object:
     match request.call:
         case "controls":
             names = service_names(cluster.topology)

@@ -6,13 +6,13 @@ from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager
 from pathlib import Path
 
-from straybit.targets.reference.cluster import Cluster
+from straybit.targets.reference.cluster import ReferenceCluster
 from straybit.targets.reference.standing.cluster_file import FOLDER, NoClusterError
 from straybit.targets.reference.standing.remote import attach
 
 
 @contextmanager
-def find_cluster(folder: Path, say: Callable[[str], None]) -> Iterator[Cluster]:
+def find_cluster(folder: Path, say: Callable[[str], None]) -> Iterator[ReferenceCluster]:
     """Connect to the cluster in `folder` for the duration of the block.
 
     If `folder` is the default and has no cluster, connect to the compose project instead,

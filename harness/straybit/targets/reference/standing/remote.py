@@ -20,7 +20,7 @@ import msgspec
 from straybit.backends import BackendError
 from straybit.backends.observers import Follower, Observers
 from straybit.target import Exit
-from straybit.targets.reference.cluster import Cluster, Spec
+from straybit.targets.reference.cluster import ReferenceCluster, Spec
 from straybit.targets.reference.control import Control
 from straybit.targets.reference.settings import Settings
 from straybit.targets.reference.standing.cluster_file import (
@@ -158,7 +158,7 @@ def end(folder: Path) -> ClusterFile:
     return card
 
 
-def attach(folder: Path) -> Cluster:
+def attach(folder: Path) -> ReferenceCluster:
     """Connect to the cluster in `folder`.
 
     Closing the result does not stop the cluster. Raises NoClusterError.
@@ -172,7 +172,7 @@ def attach(folder: Path) -> Cluster:
     }
     logs = {name: folder / "logs" / f"{name}.ndjson" for name in controls}
     keys = card.access_key, card.secret_key
-    cluster = Cluster(
+    cluster = ReferenceCluster(
         Spec(topology=settings.topology, defences=settings.defences, seed=settings.seed, keys=keys),
         folder,
         backend=settings.backend,

@@ -12,7 +12,7 @@ import msgspec
 
 from straybit.backends.observers import Follower, Observers
 from straybit.targets.reference.alarms import BadDigestMonitor
-from straybit.targets.reference.cluster import Cluster
+from straybit.targets.reference.cluster import ReferenceCluster
 from straybit.targets.reference.control import ControlError, View
 from straybit.targets.reference.service_names import service_names
 from straybit_nodes.topology import Service
@@ -63,7 +63,7 @@ class Status(msgspec.Struct, frozen=True, kw_only=True):
     alarms: tuple[RaisedAlarm, ...]
 
 
-def read_status(cluster: Cluster) -> Status:
+def read_status(cluster: ReferenceCluster) -> Status:
     """Return the current status, from every node's view and the end of its log."""
     views = cluster.views()
     wrong_counts = Counter(wrong.holder for wrong in cluster.wrong())
@@ -108,7 +108,7 @@ def read_alarms(logs: Path, services: Iterable[str], now: float) -> tuple[Raised
     return tuple(alarms)
 
 
-def _balancer_alarms(cluster: Cluster) -> tuple[RaisedAlarm, ...]:
+def _balancer_alarms(cluster: ReferenceCluster) -> tuple[RaisedAlarm, ...]:
     monitor = BadDigestMonitor(cluster, clock=time.monotonic)
     monitor.look()
     return tuple(

@@ -13,7 +13,7 @@ from contextlib import suppress
 from straybit.backends import BackendError
 from straybit.target import Notice
 from straybit.targets.reference.beliefs import Beliefs
-from straybit.targets.reference.cluster import Cluster
+from straybit.targets.reference.cluster import ReferenceCluster
 from straybit.targets.reference.control import Control, ControlError, Frame, NodeSilentError, View
 from straybit.targets.reference.inspector import without_errors
 from straybit.targets.reference.receivers import frame_read_at, notices_in
@@ -38,7 +38,7 @@ class ClusterMembers:
     Raises BackendError if they cannot be cleared.
     """
 
-    def __init__(self, cluster: Cluster) -> None:
+    def __init__(self, cluster: ReferenceCluster) -> None:
         self.backend = cluster
         self.topology = cluster.topology
         self._names = tuple(member.name for member in cluster.topology.members())

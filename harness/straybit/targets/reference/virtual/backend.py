@@ -15,7 +15,7 @@ from straybit.backends import BackendError, clean_up_on_error
 from straybit.backends.folders import cluster_folder, data_folder
 from straybit.backends.virtual.network import FAIR, Noise, VirtualNetwork
 from straybit.targets.reference.backends import ClusterBackend
-from straybit.targets.reference.cluster import Cluster, Spec
+from straybit.targets.reference.cluster import ReferenceCluster, Spec
 from straybit.targets.reference.readiness import resume_all
 from straybit.targets.reference.virtual.clock import SimClock
 from straybit.targets.reference.virtual.services import SimControl, SimServices
@@ -50,7 +50,7 @@ class SimBackend(ClusterBackend):
         self._noise = noise
         self._agree_s = agree_s
 
-    def _launch(self, spec: Spec, folder: Path | None) -> Cluster:
+    def _launch(self, spec: Spec, folder: Path | None) -> ReferenceCluster:
         if any(not cluster.closed for cluster in self._clusters):
             raise BackendError("a simulated cluster is already running; close it first")
         gc.freeze()  # otherwise, scanning imported modules for garbage takes a tenth of the time
@@ -71,7 +71,7 @@ class SimBackend(ClusterBackend):
             configs=configs(spec_without_keys, wiring, token=TOKEN, data=data, logs=home / "logs"),
             temporary=[data] if folder is not None else [home, data],
         )
-        cluster = Cluster(
+        cluster = ReferenceCluster(
             spec,
             home,
             backend=self.name,

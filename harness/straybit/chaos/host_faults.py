@@ -8,19 +8,30 @@ so they also end with that process.
 from __future__ import annotations
 
 import time
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from typing import Any, Protocol
 
 import msgspec
 
-from straybit.targets.reference.control import Control
+
+class StorageControl(Protocol):
+    """The disk and the clock of a storage node. Each method returns `before` and `after`."""
+
+    def rot(self, bucket: str, key: str, offset: int, bit: int) -> Mapping[str, Any]:
+        """Flip one bit of a stored object."""
+
+    def disk(self, *, delay_ms: int = 0, free: int = -1) -> Mapping[str, Any]:
+        """Make the disk slow or full; without arguments, make it work again."""
+
+    def clock(self, offset_s: int) -> Mapping[str, Any]:
+        """Set the clock ahead."""
 
 
 class Hosts(Protocol):
     """The methods of a cluster that faults need."""
 
-    def control(self, name: str) -> Control:
+    def control(self, name: str) -> StorageControl:
         """Return the control port of a service."""
 
     def kill(self, name: str) -> None:

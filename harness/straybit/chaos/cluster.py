@@ -1,0 +1,250 @@
+"""The class of the fixture `cluster`, which is the same for every target."""
+
+from __future__ import annotations
+
+from abc import ABC, abstractmethod
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from contextlib import AbstractContextManager, ExitStack, contextmanager
+
+from straybit.chaos.faulty_balancer import FaultyBalancer
+from straybit.chaos.host_faults import HostFault, HostReceipt
+from straybit.chaos.hosts import ClusterHosts, Machines
+from straybit.chaos.network import ClusterNetwork
+from straybit.chaos.network_toxics import ListedToxic
+from straybit.chaos.partition import LinkChooser, Partition
+from straybit.chaos.timeline import FaultTimeline
+from straybit.chaos.trial_faults import TrialFaults
+from straybit.target import System, Time
+from straybit.trial.budgets import budgets_with
+from straybit.trial.errors import UnsupportedError
+from straybit.trial.recovery import Probes, expect_recovery, find_budget, to_seconds
+from straybit.trial.trial import Trial
+from straybit.trial.trials import Trials
+from straybit.workload.s3_clients import CHECKSUMS, DEFAULT_CHECKSUM, MODES, S3, Mode, checksum_name
+from straybit_faults.client import Stream
+from straybit_faults.flip import Flip
+
+CHECKSUM_WITH_WORKLOAD = (
+    "checksum= applies only to the default traffic; in straybit_workload, pass it to cluster.s3"
+)
+
+
+class Cluster(ABC):
+    """A running system: the model of S3, the services of a compose file, or a written target.
+
+    Tests get it from the fixture `cluster`.
+    A method raises ValueError for an unknown name, and for what its target cannot do.
+    A time is a number of seconds, or text such as `"10ms"`.
+    """
+
+    def __init__(
+        self,
+        machines: Machines,
+        network: ClusterNetwork,
+        *,
+        groups: Mapping[str, Collection[str]],
+        clock: Time,
+    ) -> None:
+        self._machines = machines
+        self._network = network
+        self._groups = groups
+        self._clock = clock
+        self._timeline = FaultTimeline(clock, self._note_disturbance)
+        self._hosts = ClusterHosts(machines, self._timeline)
+
+    # -- trials and recovery -----------------------------------------------------------------------
+
+    def trial(
+        self,
+        *flips: Flip | FaultyBalancer | HostFault,
+        title: str = "",
+        aftershock: bool = False,
+        checksum: str | None = DEFAULT_CHECKSUM,
+    ) -> Trial:
+        """Return a trial of these faults, for use in a `with` block.
+
+        A fault is a `BitFlip`, a `Toxic`, a `FaultyBalancer`, or a host fault such as `Kill`.
+        `checksum` is what the trial's own S3 clients send with their uploads, as for `s3`.
+        With `aftershock`, the trial ends with an ordinary event that reveals latent damage,
+        such as a restart.
+        """
+        on_links: list[Flip] = []
+        on_hosts: list[HostFault] = []
+        for fault in flips:
+            if isinstance(fault, FaultyBalancer):
+                on_links += self._flips_of(fault)
+            elif isinstance(fault, HostFault):
+                on_hosts.append(fault)
+            else:
+                on_links.append(fault)
+        others = TrialFaults(
+            on_hosts, self._hosts, timeline=self._timeline, probes=self._probes(), clock=self._clock
+        )
+        system = self._system_for(checksum_name(checksum))
+        trial = self._trials(
+            *on_links, title=title, aftershock=aftershock, on=system, other_faults=others
+        )
+        self._announce_limits(on_links, aftershock=aftershock)
+        return trial
+
+    def expect_recovery(
+        self, *, within_s: float | str | None = None, budget: str = "recovered"
+    ) -> AbstractContextManager[None]:
+        """Return a context manager that times the repair in its block.
+
+        On entry, it waits until something is wrong, and raises InvalidTrial if nothing is.
+        On exit, it waits until the cluster works steadily.
+        It raises TrialFailed if that took longer than `within_s`,
+        which defaults to the budget called `budget`.
+        If the last fault has ended before the block, the time counts from that end.
+        """
+        budget_s = find_budget(budget, budgets_with(self._trials.budgets or {}))
+        if within_s is not None:
+            budget_s = to_seconds(within_s)
+        return self._trials.with_blocks.track("expect_recovery", self._time_recovery(budget_s))
+
+    @contextmanager
+    def _time_recovery(self, budget_s: float) -> Iterator[None]:
+        measurement = expect_recovery(
+            self._trials.system.backend,
+            self._probes(),
+            test=self._trials.id,
+            budget_s=budget_s,
+            fault_ended=self._timeline.recovering_since,
+            on_measured=self._trials.add_recovery,
+        )
+        with measurement, self._hosts.timed():
+            yield
+        self._timeline.settle()
+
+    # -- faults of the network ---------------------------------------------------------------------
+
+    def partition(self, *links: str) -> AbstractContextManager[Partition]:
+        """Return a context manager that cuts the network, until its result's `heal` is called.
+
+        The name of a service or a group, such as `eu`, cuts it off from all other services,
+        in both directions. Clients still reach it.
+        `a:b` cuts only the link from `a` to `b`; each of them may be a group.
+        """
+        return self._trials.with_blocks.track("partition", self._cut(links))
+
+    @contextmanager
+    def _cut(self, names: Sequence[str]) -> Iterator[Partition]:
+        chooser = LinkChooser(self._network.links(), self._machines.names(), self._groups)
+        links = chooser.choose(names)
+        with ExitStack() as undo:
+            count_drops = undo.enter_context(self._network.cut(links))
+            undo.enter_context(self._timeline.lasting(f"the partition of {', '.join(names)}"))
+            partition = Partition(links, count_drops, undo)
+            yield partition
+            partition.heal()
+
+    def toxic(
+        self, kind: str, *links: str, stream: Stream = "upstream", **attributes: object
+    ) -> AbstractContextManager[tuple[ListedToxic, ...]]:
+        """Return a context manager that adds a toxic to links.
+
+        For example: `toxic("latency", "lb-1:storage-1", latency=200)`.
+        """
+
+        @contextmanager
+        def applied() -> Iterator[tuple[ListedToxic, ...]]:
+            with (
+                self._network.toxic(kind, attributes, links, stream) as listed,
+                self._timeline.lasting(f"the toxic {kind}"),
+            ):
+                yield listed
+
+        return self._trials.with_blocks.track("toxic", applied())
+
+    # -- faults of hosts ---------------------------------------------------------------------------
+
+    def fault(self, fault: HostFault) -> AbstractContextManager[HostReceipt]:
+        """Return a context manager that applies a fault to a host, such as `Pause("gossip-3")`."""
+        return self._trials.with_blocks.track("fault", self._hosts.inject(fault))
+
+    def kill(self, name: str) -> None:
+        """Kill a service immediately, as SIGKILL does, and wait until it has exited."""
+        self._hosts.kill(name)
+
+    def pause(self, name: str) -> None:
+        """Suspend a service; its connections stay open, but it does not answer."""
+        self._hosts.pause(name)
+
+    def unpause(self, name: str) -> None:
+        """Resume a paused service."""
+        self._hosts.unpause(name)
+
+    def restart(self, name: str) -> None:
+        """Stop a service, whatever its state, and start it again with the same data."""
+        self._hosts.restart(name)
+
+    # -- S3 ----------------------------------------------------------------------------------------
+
+    def s3(
+        self, balancer: str, mode: str = "today-default", *, checksum: str | None = DEFAULT_CHECKSUM
+    ) -> S3:
+        """Return a new boto3 client for a service that speaks S3.
+
+        `checksum` is the only checksum that it sends with uploads:
+        `md5`, `crc32`, `crc32c`, `sha256`, or None.
+        By default, it sends what boto3 does today: a CRC32 and a signed SHA-256.
+        Alternatively, `mode` can name one of the clients of the scenario `june-2008`.
+        """
+        name = checksum_name(checksum)
+        if mode not in MODES:
+            raise ValueError(f"unknown mode {mode!r}; pass a checksum such as checksum='md5'")
+        return self._connect(balancer, MODES[mode] if name == DEFAULT_CHECKSUM else CHECKSUMS[name])
+
+    @abstractmethod
+    def endpoint(self, balancer: str) -> str:
+        """Return the URL at which your own S3 client reaches a service through the proxy."""
+
+    @abstractmethod
+    def endpoints(self) -> dict[str, str]:
+        """Return the URL of every service that speaks S3."""
+
+    # -- only the model of S3 ----------------------------------------------------------------------
+
+    def restore(self, *, batch: int = 2, within_s: float | str = 60.0) -> None:
+        """Run the staged restore of the model of S3."""
+        raise UnsupportedError(
+            "only the model of S3 has a staged restore; run your own repair, "
+            "such as cluster.restart(NAME), inside `with cluster.expect_recovery():`"
+        )
+
+    def take_out(self, balancer: str) -> None:
+        """Stop sending uploads to a load balancer of the model of S3."""
+        raise UnsupportedError(
+            "only the model of S3 can take a balancer out; "
+            "do that with your own tools, inside `with cluster.expect_recovery():`"
+        )
+
+    # -- what each kind of target supplies ---------------------------------------------------------
+
+    @property
+    @abstractmethod
+    def _trials(self) -> Trials:
+        """The trials of the current test."""
+
+    @abstractmethod
+    def _system_for(self, checksum: str) -> System:
+        """Return the system for one trial, whose uploads carry `checksum`."""
+
+    @abstractmethod
+    def _probes(self) -> Probes:
+        """Return the probes that time a recovery."""
+
+    @abstractmethod
+    def _flips_of(self, balancer: FaultyBalancer) -> tuple[Flip, ...]:
+        """Return the toxics of a faulty balancer."""
+
+    @abstractmethod
+    def _connect(self, service: str, mode: Mode) -> S3:
+        """Return a new S3 client."""
+
+    def _announce_limits(self, flips: Sequence[Flip], *, aftershock: bool) -> None:  # noqa: B027 - optional
+        """Tell the user if a new trial will do less than it was asked to."""
+
+    def _note_disturbance(self) -> None:  # noqa: B027 - optional
+        """React to the beginning or the end of a fault."""

@@ -1,0 +1,74 @@
+"""The links of a cluster, and the network on which each of them has a proxy."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from contextlib import AbstractContextManager, ExitStack, contextmanager
+from typing import Any, Protocol
+
+from straybit.chaos.network_toxics import ListedToxic, network_toxic
+from straybit.target import Links
+from straybit_faults.client import STREAMS, ProxyServer, Stream
+
+DropCounter = Callable[[], int | None]
+"""Returns how many packets a cut has dropped, or None if it closes connections instead."""
+
+
+class ClusterNetwork(Protocol):
+    """What a kind of target can do to its links."""
+
+    def links(self) -> Collection[str]:
+        """Return the names of all links that can be cut."""
+
+    def cut(self, links: Sequence[str]) -> AbstractContextManager[DropCounter]:
+        """Let nothing pass on these links during a block."""
+
+    def toxic(
+        self, kind: str, attributes: Mapping[str, Any], links: Sequence[str], stream: Stream
+    ) -> AbstractContextManager[tuple[ListedToxic, ...]]:
+        """Keep a toxic on these links during a block."""
+
+
+class ProxyPerLink:
+    """A network whose links are the proxies of `server`: Toxiproxy, or straybit's own."""
+
+    def __init__(self, server: ProxyServer, links: Links) -> None:
+        self._server = server
+        self._links = links
+
+    def links(self) -> Collection[str]:
+        """See ClusterNetwork."""
+        return self._links.wires().keys()
+
+    @contextmanager
+    def cut(self, links: Sequence[str]) -> Iterator[DropCounter]:
+        """Disable the proxies of `links`, which closes their connections.
+
+        A proxy that is already disabled stays disabled afterwards, so that cuts can be nested.
+        """
+        proxies = self._server.proxies()
+        with ExitStack() as stack:
+            for link in links:
+                if proxies[link].enabled:
+                    # Register the undo first, because a call that times out may still take effect.
+                    stack.callback(self._server.enable, link)
+                    self._server.enable(link, False)
+            yield lambda: None
+
+    def toxic(
+        self, kind: str, attributes: Mapping[str, Any], links: Sequence[str], stream: Stream
+    ) -> AbstractContextManager[tuple[ListedToxic, ...]]:
+        """See ClusterNetwork."""
+        return network_toxic(self._server, kind, attributes, links, stream=stream)
+
+
+class ResettingNetwork(ProxyPerLink):
+    """The simulator's network, whose proxies have no listener to close."""
+
+    @contextmanager
+    def cut(self, links: Sequence[str]) -> Iterator[DropCounter]:
+        """Reset every connection of `links` at its next byte."""
+        with ExitStack() as stack:
+            for stream in STREAMS.values():
+                stack.enter_context(self.toxic("reset_peer", {"timeout": 0}, links, stream))
+            yield lambda: None

@@ -1,0 +1,37 @@
+"""Until 0.4, the fixture `cluster` returned a user's `System` itself."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from straybit.environment import Managed
+
+_get = object.__getattribute__
+
+
+class SystemAttributes:
+    """Makes a cluster stand in for its `_target_system`, with all its attributes and its class.
+
+    A system may have its own `restart` or `s3`, and its tests must still get that one.
+    """
+
+    def __getattribute__(self, name: str) -> Any:
+        system = _get(self, "__dict__").get("_target_system")
+        if system is None:
+            return _get(self, name)
+        if name == "__class__":
+            return type(system)
+        is_default_trial = name == "trial" and type(system).trial is Managed.trial
+        if not name.startswith("_") and not is_default_trial and name in dir(system):
+            return getattr(system, name)
+        return _get(self, name)
+
+    def __getattr__(self, name: str) -> Any:
+        return getattr(_get(self, "_target_system"), name)
+
+    def __setattr__(self, name: str, value: object) -> None:
+        own = _get(self, "__dict__")
+        if "_target_system" in own:
+            setattr(own["_target_system"], name, value)
+        else:
+            own[name] = value

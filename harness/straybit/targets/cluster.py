@@ -1,0 +1,175 @@
+"""The fixture `cluster` for a user's own system."""
+
+from __future__ import annotations
+
+from abc import abstractmethod
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
+from dataclasses import dataclass
+from functools import partial
+from typing import ClassVar, NoReturn
+
+from straybit.chaos.cluster import CHECKSUM_WITH_WORKLOAD, Cluster
+from straybit.chaos.faulty_balancer import S3_UPLOAD, FaultyBalancer
+from straybit.chaos.host_faults import StorageFault
+from straybit.chaos.hosts import Machines
+from straybit.chaos.network import ClusterNetwork
+from straybit.compat.systems import SystemAttributes
+from straybit.compat.traffic import today
+from straybit.target import System
+from straybit.targets.announce import announce
+from straybit.trial.errors import UnsupportedError
+from straybit.trial.recovery import Probes
+from straybit.trial.spread import Spread
+from straybit.trial.target_view import TargetView
+from straybit.trial.trials import Trials
+from straybit.workload.endpoints import S3Endpoint, S3Endpoints
+from straybit.workload.s3_clients import DEFAULT_CHECKSUM, S3, Mode
+from straybit.workload.uploads import Traffic
+from straybit_faults.flip import Flip, FlipIdError
+from straybit_faults.names import suggest_alternatives
+
+
+@dataclass(frozen=True, kw_only=True)
+class Overrides:
+    """The values of the fixtures `straybit_workload` and `straybit_steady`."""
+
+    workload: Traffic | None = None
+    steady: Callable[[Cluster], Iterable[str]] | None = None
+
+
+@dataclass(frozen=True)
+class _HttpCallers:
+    """In a user's system, any service that forwards HTTP requests can be the faulty balancer."""
+
+    links: Iterable[str]
+    services: Collection[str]
+
+    def balancer_links(self) -> dict[str, list[str]]:
+        by_caller: dict[str, list[str]] = {}
+        for link in sorted(self.links):
+            caller = link.partition(":")[0]
+            if caller in self.services:
+                by_caller.setdefault(caller, []).append(link)
+        return by_caller
+
+
+class TargetCluster(Cluster, SystemAttributes):
+    """One test's view of a compose application or a written target.
+
+    It also has all attributes of the `System`, such as `sent_within_s`.
+    """
+
+    _HOW_TO_DECLARE_S3: ClassVar[str]
+    _HOW_TO_SEE_FAULTS: ClassVar[str]
+
+    def __init__(
+        self,
+        system: System,
+        overrides: Overrides,
+        *,
+        machines: Machines,
+        network: ClusterNetwork,
+        groups: Mapping[str, Collection[str]],
+        endpoints: S3Endpoints,
+    ) -> None:
+        super().__init__(machines, network, groups=groups, clock=system.backend.clock)
+        self._s3_endpoints = endpoints
+        self._custom_traffic: Traffic | None = today(overrides.workload)
+        self._custom_probe = overrides.steady and partial(overrides.steady, self)
+        self._baseline_state = TargetView(system).golden()
+        self._target_system = system  # last, because later attributes are set on the system
+
+    def endpoint(self, balancer: str) -> str:
+        """See Cluster."""
+        return self._find_endpoint(balancer).url
+
+    def endpoints(self) -> dict[str, str]:
+        """See Cluster."""
+        return {name: endpoint.url for name, endpoint in self._s3_endpoints.by_service.items()}
+
+    def _find_endpoint(self, service: str) -> S3Endpoint:
+        endpoints = self._s3_endpoints.by_service
+        if not endpoints:
+            raise UnsupportedError(f"no service is known to speak S3; {self._HOW_TO_DECLARE_S3}")
+        if service not in endpoints:
+            suggestion = suggest_alternatives(service, endpoints, "there are")
+            raise FlipIdError(f"there is no S3 endpoint {service!r}; {suggestion}")
+        return endpoints[service]
+
+    def _connect(self, service: str, mode: Mode) -> S3:
+        return self._s3_endpoints.connect(self._find_endpoint(service).service, mode)
+
+    @property
+    def _trials(self) -> Trials:
+        trials = self._target_system.trials
+        assert isinstance(trials, Trials), "straybit has started the system"
+        return trials
+
+    def _system_for(self, checksum: str) -> TargetView:
+        if checksum != DEFAULT_CHECKSUM:
+            if self._custom_traffic is not None:
+                raise UnsupportedError(CHECKSUM_WITH_WORKLOAD)
+            if not self._s3_endpoints.by_service:
+                raise UnsupportedError(
+                    "checksum= is for straybit's own uploads, which need an S3 endpoint; "
+                    f"{self._HOW_TO_DECLARE_S3}"
+                )
+        return TargetView(
+            self._target_system,
+            checksum=checksum,
+            workload=self._custom_traffic,
+            steady=self._custom_probe,
+        )
+
+    def _flips_of(self, balancer: FaultyBalancer) -> tuple[Flip, ...]:
+        callers = _HttpCallers(self._upload_links(), self._machines.names())
+        identity = S3_UPLOAD if self._s3_endpoints.by_service else "*"
+        return balancer.flips(callers, identity=identity)
+
+    def _probes(self) -> Probes:
+        steady_s = self._target_system.steady_s
+        if self._custom_probe is not None:
+            probe = self._custom_probe
+            return Probes(problems=probe, symptoms=probe, steady_s=steady_s)
+        return Probes(
+            problems=lambda: self._absent_services() or self._symptoms(),
+            symptoms=self._symptoms,
+            damage=self._state_problems,
+            steady_s=steady_s,
+            advice=self._HOW_TO_SEE_FAULTS,
+        )
+
+    def _state_problems(self) -> list[str]:
+        """Return a line for each node whose state is not what it was when the test began."""
+        spread = Spread(self._baseline_state, ())
+        problems = list(map(str, spread.look(TargetView(self._target_system).state())))
+        for service in spread.silent:
+            problem = "is behind" if service in spread.lagging else "does not tell its state"
+            problems.append(f"{service} {problem}")
+        return problems
+
+    def _announce_limits(self, flips: Sequence[Flip], *, aftershock: bool) -> None:
+        if aftershock and type(self._target_system).aftershock is System.aftershock:
+            announce(
+                "aftershock=True restarts nothing, because this target defines no aftershock. "
+                "Add Restart(NAME) to the faults of the trial."
+            )
+
+    @abstractmethod
+    def _upload_links(self) -> Iterable[str]:
+        """Return the links that carry HTTP requests with a body."""
+
+    @abstractmethod
+    def _symptoms(self) -> Iterable[str]:
+        """See `Probes.symptoms`."""
+
+    @abstractmethod
+    def _absent_services(self) -> Sequence[str]:
+        """Return a line for each service that is not running."""
+
+
+def refuse_storage_fault(fault: StorageFault) -> NoReturn:
+    """Raise UnsupportedError: only the model of S3 can simulate faults of disks and clocks."""
+    raise UnsupportedError(
+        f"straybit cannot reach the disk or clock of {fault.host}. Use Kill, Pause or Restart."
+    )

@@ -1,0 +1,134 @@
+"""The fixture `cluster` for a compose file."""
+
+from __future__ import annotations
+
+import itertools
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from contextlib import contextmanager
+from dataclasses import dataclass
+from typing import Any, NoReturn
+
+from straybit.backends.containers.containers import service_of
+from straybit.chaos.host_faults import StorageFault
+from straybit.chaos.network import DropCounter
+from straybit.chaos.network_toxics import ListedToxic, network_toxic
+from straybit.targets.announce import announce
+from straybit.targets.cluster import Overrides, TargetCluster, refuse_storage_fault
+from straybit.targets.compose.errors import LeakyCutError
+from straybit.targets.compose.host import ComposeHost
+from straybit.targets.compose.system import ComposeSystem
+from straybit.targets.compose.traffic import TEST, link_ends, link_name
+from straybit.trial.errors import InvalidTrial
+from straybit.trial.flips import toxic_of
+from straybit_faults.client import Stream
+from straybit_faults.flip import Flip
+from straybit_faults.wire import Direction
+
+
+class ComposeCluster(TargetCluster):
+    """The containers of a compose application, with attached proxies."""
+
+    _HOW_TO_DECLARE_S3 = "add `s3: {SERVICE: {access_key: KEY, secret_key: SECRET}}` to x-straybit"
+    _HOW_TO_SEE_FAULTS = "A `healthy` command in x-straybit, or the traffic, must notice the fault."
+    _target_system: ComposeSystem
+
+    def __init__(self, system: ComposeSystem, overrides: Overrides) -> None:
+        host = system.backend
+        super().__init__(
+            system,
+            overrides,
+            machines=_ContainerMachines(host),
+            network=_ContainerNetwork(host),
+            groups=host.services.hints.groups,
+            endpoints=host.s3_endpoints,
+        )
+
+    def _upload_links(self) -> Iterable[str]:
+        return self._target_system.backend.upload_links
+
+    def _symptoms(self) -> Iterable[str]:
+        return self._target_system.symptoms()
+
+    def _absent_services(self) -> Sequence[str]:
+        return self._target_system.health.absent()
+
+    def _note_disturbance(self) -> None:
+        self._target_system.note_disturbance()
+
+    def _announce_limits(self, flips: Sequence[Flip], *, aftershock: bool) -> None:
+        super()._announce_limits(flips, aftershock=aftershock)
+        host = self._target_system.backend
+        for flip in flips:
+            toxic = toxic_of(flip, host.links)
+            untouched = host.untouched(
+                toxic.link, toxic.kind, direction=toxic.direction, attributes=toxic.attributes
+            )
+            announce(untouched)
+
+
+@dataclass(frozen=True)
+class _ContainerNetwork:
+    """See `ClusterNetwork`. A cut drops packets, so any two services have a link."""
+
+    host: ComposeHost
+
+    def links(self) -> list[str]:
+        with_network = filter(self._has_own_network, self.host.services.names)
+        services = dict.fromkeys(map(service_of, with_network))
+        return [link_name(*ends) for ends in itertools.permutations([*services, TEST], 2)]
+
+    def _has_own_network(self, name: str) -> bool:
+        mode = self.host.services.inspect(name)["HostConfig"]["NetworkMode"]
+        return bool(mode != "none" and not mode.startswith("container:"))
+
+    @contextmanager
+    def cut(self, links: Sequence[str]) -> Iterator[DropCounter]:
+        try:
+            with self.host.cut([link_ends(link) for link in links]) as count_drops:
+                yield count_drops
+        except LeakyCutError as error:
+            raise InvalidTrial(f"INVALID: {error}") from None
+
+    @contextmanager
+    def toxic(
+        self, kind: str, attributes: Mapping[str, Any], links: Sequence[str], stream: Stream
+    ) -> Iterator[tuple[ListedToxic, ...]]:
+        self.host.services.close_gaps()  # a restart may have left connections without a proxy
+        direction = Direction.UP if stream == "upstream" else Direction.DOWN
+        with network_toxic(self.host.proxy, kind, attributes, links, stream=stream) as listed:
+            for link in links:
+                announce(
+                    self.host.untouched(link, kind, direction=direction, attributes=attributes)
+                )
+            yield listed
+
+
+@dataclass(frozen=True)
+class _ContainerMachines:
+    """See `Machines`. A fault of a service affects all of its containers."""
+
+    host: ComposeHost
+
+    def names(self) -> list[str]:
+        return self.host.services.names
+
+    def storage_control(self, fault: StorageFault) -> NoReturn:
+        refuse_storage_fault(fault)
+
+    def kill(self, name: str) -> None:
+        self.host.kill(name)
+
+    def stop(self, name: str) -> None:
+        self.host.services.stop_together(self.host.containers_of(name))
+
+    def start(self, name: str, *, wait: bool) -> None:
+        if wait:
+            self.host.restart(name)
+        else:
+            self.host.services.start_together(self.host.containers_of(name))
+
+    def pause(self, name: str) -> None:
+        self.host.pause(name)
+
+    def unpause(self, name: str) -> None:
+        self.host.unpause(name)

@@ -1,0 +1,44 @@
+"""Find the addresses of the services that `x-straybit` says speak S3."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from straybit.targets.compose.hints import KEY, S3Hint
+from straybit.targets.compose.links import published_ports
+from straybit.targets.compose.services import ComposeServices
+from straybit.targets.compose.traffic import TEST, link_name
+from straybit.trial.errors import TargetError
+from straybit.workload.endpoints import S3Endpoint
+from straybit_faults.proxy.address import format_address
+
+
+def find_endpoints(services: ComposeServices) -> Iterator[S3Endpoint]:
+    """Yield the endpoint of each such service. Raises TargetError and BackendError."""
+    for service, hint in services.hints.s3.items():
+        ports = published_ports(services.application.model["services"][service])
+        port = _choose_port(service, hint, list(dict.fromkeys(ports)))
+        is_main_port = not ports or port == ports[0]
+        yield S3Endpoint(
+            service=service,
+            link=link_name(TEST, service, None if is_main_port else port),
+            url=f"http://{format_address(*services.published(service, port))}",
+            keys=(hint.access_key, hint.secret_key),
+            region=hint.region,
+        )
+
+
+def _choose_port(service: str, hint: S3Hint, ports: list[int]) -> int:
+    if hint.port is not None:
+        return hint.port
+    if not ports:
+        raise TargetError(
+            f"{service} publishes no port, so straybit cannot upload to it. "
+            'Add `ports: ["127.0.0.1::PORT"]` to the service.'
+        )
+    if len(ports) > 1:
+        raise TargetError(
+            f"{service} publishes the ports {', '.join(map(str, ports))}. "
+            f"Name the one for S3 with `port` in {KEY}.s3.{service}."
+        )
+    return ports[0]

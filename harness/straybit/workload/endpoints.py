@@ -1,0 +1,178 @@
+"""The S3 endpoints of a user's system, and the bucket that straybit keeps in them."""
+
+from __future__ import annotations
+
+import secrets
+import time
+from collections import deque
+from collections.abc import Callable, Iterator
+
+import msgspec
+import tenacity
+
+from straybit.quoting import gate
+from straybit.target import Notice
+from straybit.workload.s3_clients import (
+    BAD_SIGNED_HASH,
+    CHECKSUMS,
+    DEFAULT_CHECKSUM,
+    S3,
+    Mode,
+    Reply,
+)
+from straybit.workload.uploads import UploadProbe, Uploads
+
+CONTENT_CHECKSUM = "content-checksum"
+"""The name of a server's check of an upload, whatever its algorithm."""
+S3_CHECKS = (CONTENT_CHECKSUM, "md5", "crc32", "crc32c", "sha256", "client:checksum")
+"""The names by which a test can ask for the checks of an S3 server and its clients."""
+
+REQUEST_TIMEOUT_S = 5.0
+PROBE_TIMEOUT_S = 2.0
+"""Time limit for a probe's request. One that hangs delays the next, and so the measured time."""
+REMOVAL_TIMEOUT_S = 15.0
+"""How long to try to remove the bucket. The server may still be recovering from the last test."""
+REMOVAL_INTERVAL_S = 0.2
+MAX_REJECTIONS = 10_000
+"""Number of rejections that are kept until a trial asks for them."""
+
+
+class S3Endpoint(msgspec.Struct, frozen=True, kw_only=True):
+    """A service that speaks S3 at `url`, which leads through the proxy of `link`.
+
+    If `uploads` is false, straybit only uses it when a test asks for that.
+    """
+
+    service: str
+    link: str
+    url: str
+    keys: tuple[str, str]
+    region: str
+    uploads: bool = True
+
+
+class _ReportingS3(S3):
+    """A client that reports each upload that the server refuses for its checksum."""
+
+    def __init__(
+        self, endpoint: S3Endpoint, mode: Mode, timeout_s: float, report: Callable[[Notice], None]
+    ) -> None:
+        super().__init__(
+            endpoint.url, mode, deadline_s=timeout_s, keys=endpoint.keys, region=endpoint.region
+        )
+        self._service = endpoint.service
+        self._report = report
+
+    def put(self, bucket: str, key: str, body: bytes | str) -> Reply:
+        """See S3."""
+        reply = super().put(bucket, key, body)
+        if reply.is_bad_checksum:
+            notice = Notice(
+                by=CONTENT_CHECKSUM,
+                algorithm=_failed_algorithm(self.mode, reply),
+                service=self._service,
+                at=time.monotonic(),
+                about=f"/{bucket}/{key}",
+                is_single=True,
+            )
+            self._report(notice)
+        return reply
+
+
+def _failed_algorithm(mode: Mode, reply: Reply) -> str:
+    """Return the algorithm that did not match, or "" if that cannot be told.
+
+    Servers differ in their codes, so it is only certain if the client has sent a single checksum.
+    """
+    if reply.code == BAD_SIGNED_HASH and mode.signed:
+        return "sha256"
+    for name, only_checksum in CHECKSUMS.items():
+        if mode == only_checksum and name not in (DEFAULT_CHECKSUM, "none"):
+            return name
+    return ""
+
+
+class S3Endpoints:
+    """All endpoints of one system, by service. They need not lead to the same store."""
+
+    def __init__(self) -> None:
+        self.by_service: dict[str, S3Endpoint] = {}
+        self.bucket = f"straybit-{secrets.token_hex(6)}"
+        self._rejections: deque[Notice] = deque(maxlen=MAX_REJECTIONS)
+        self._probes: dict[str, UploadProbe] = {}
+        self._shared_clients: dict[tuple[str, str], S3] = {}
+        self._used: set[str] = set()
+
+    def add(self, endpoint: S3Endpoint) -> None:
+        """Add an endpoint, and keep its secret key out of reports."""
+        gate.learn("secret_key", endpoint.keys[1])
+        self.by_service[endpoint.service] = endpoint
+
+    @property
+    def automatic(self) -> list[str]:
+        """The services that get uploads in every trial and every probe."""
+        return [name for name, endpoint in self.by_service.items() if endpoint.uploads]
+
+    def connect(self, service: str, mode: Mode, timeout_s: float = REQUEST_TIMEOUT_S) -> S3:
+        """Return a new client, whose rejected uploads appear in `take_rejections`."""
+        return _ReportingS3(self.by_service[service], mode, timeout_s, self._rejections.append)
+
+    def take_rejections(self) -> Iterator[Notice]:
+        """Yield the uploads that were refused for their checksum since the last call."""
+        while self._rejections:
+            yield self._rejections.popleft()
+
+    def probe(self, services: list[str]) -> list[str]:
+        """Write and read an object through each service, and return a line for each failure."""
+        failures = []
+        for service in services:
+            if service not in self._probes:
+                s3 = self.connect(service, CHECKSUMS["md5"], PROBE_TIMEOUT_S)
+                self._probes[service] = UploadProbe(service, s3, self.bucket)
+            if failure := self._probes[service].probe():
+                failures.append(failure)
+            if self._probes[service].has_bucket:
+                self._used.add(service)
+        return failures
+
+    def forget_bucket(self) -> None:
+        """Let the next probe create the bucket again, in case an earlier test has lost it."""
+        for probe in self._probes.values():
+            probe.close()
+        self._probes.clear()
+
+    def uploads(self, service: str, checksum: str, *, prefix: str, seed: int) -> Uploads:
+        """Return new uploads through a service. A probe must have created the bucket."""
+        clients = {self.by_service[service].link: self._shared_client(service, checksum)}
+        return Uploads(clients, self.bucket, prefix=f"{prefix}-{service}", seed=seed)
+
+    def remove_bucket(self) -> str:
+        """Remove the bucket from every store. Return what was left behind, or an empty string."""
+        retrying = tenacity.Retrying(
+            retry=tenacity.retry_if_result(bool),
+            wait=tenacity.wait_fixed(REMOVAL_INTERVAL_S),
+            stop=tenacity.stop_after_delay(REMOVAL_TIMEOUT_S),
+            retry_error_callback=lambda _: self._try_removal(),
+        )
+        return retrying(self._try_removal)
+
+    def _try_removal(self) -> str:
+        failure = ""
+        for service in sorted(self._used):
+            reply = self._shared_client(service, "none").remove_bucket(self.bucket)
+            if reply.ok or reply.code == "NoSuchBucket":
+                self._used.remove(service)
+            else:
+                failure = f"The bucket {self.bucket} may be left in {service}: {reply.code}."
+        return failure
+
+    def close(self) -> None:
+        """Close the connections of straybit's own clients."""
+        self.forget_bucket()
+        for client in self._shared_clients.values():
+            client.close()
+
+    def _shared_client(self, service: str, checksum: str) -> S3:
+        if (service, checksum) not in self._shared_clients:
+            self._shared_clients[service, checksum] = self.connect(service, CHECKSUMS[checksum])
+        return self._shared_clients[service, checksum]
