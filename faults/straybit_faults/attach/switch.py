@@ -101,4 +101,4 @@ def _kinds_in(payload: bytes, wire_name: str) -> Iterator[str]:
     with suppress(UnreadableError):
         for _, message in reader.feed(memoryview(payload)):
             if isinstance(message, Message):
-                yield message.kind
+                yield from (part.kind for part in (message, *message.passengers))

@@ -27,7 +27,7 @@ MAX_UNREAD = 256
 """Number of unread datagrams that are watched. Further ones are never marked as felt."""
 
 _READ_BYTES = 2 * MAX_LOGGED
-_ROUNDS = 64  # reads before other descriptors get their turn
+_ROUNDS = 16  # reads before other descriptors get their turn
 
 
 @dataclass(eq=False)
@@ -40,9 +40,8 @@ class _Injected:
     unread_at: float
     is_delivered: bool = False
 
-    def check(self, tables: str) -> bool:
+    def check(self, current: Mapping[str, ReceiveQueue]) -> bool:
         """Update the receipts, and return whether the datagram is still unread."""
-        current = queues_for(self.envelope, tables)
         queues = {inode: queue for inode, queue in current.items() if inode in self.before}
         if not self.is_delivered:
             if any(queue.drops != self.before[inode].drops for inode, queue in queues.items()):
@@ -84,7 +83,8 @@ class DatagramTap:
             self._sockets[name].setblocking(False)
         self._unread: list[_Injected] = []
         self._is_closed = False
-        loop.add(fds["log"], lambda _: self._receive())
+        self._is_scheduled = False
+        loop.add(fds["log"], lambda _: self._schedule())
 
     def close(self) -> None:
         """Close all descriptors. Datagrams that are still delayed are lost."""
@@ -125,7 +125,9 @@ class DatagramTap:
         if self._is_closed:
             return
         tables = self._read("udp")
-        self._unread = [datagram for datagram in self._unread if datagram.check(tables)]
+        envelopes = {datagram.envelope for datagram in self._unread}
+        queues = {envelope: queues_for(envelope, tables) for envelope in envelopes}
+        self._unread = [sent for sent in self._unread if sent.check(queues[sent.envelope])]
         del self._unread[MAX_UNREAD:]
         if self._unread:
             self._loop.at(time.monotonic() + POLL_S, self._poll)
@@ -139,7 +141,14 @@ class DatagramTap:
                 content += block
         return content.decode()
 
+    def _schedule(self) -> None:
+        """Read once in the loop's next turn, so that a flood does not starve other links."""
+        if not self._is_scheduled:
+            self._is_scheduled = True
+            self._loop.soon.append(self._receive)
+
     def _receive(self) -> None:
+        self._is_scheduled = False
         for _ in range(_ROUNDS):
             if self._is_closed:
                 return
@@ -156,4 +165,4 @@ class DatagramTap:
                 except struct.error:
                     continue  # the kernel would discard it, too
                 self._on_datagram(self, Treatment(packet.prefix), envelope, payload)
-        self._loop.soon.append(self._receive)
+        self._schedule()

@@ -6,7 +6,8 @@ It may also have `recognises_datagram(data) -> bool`.
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
+from functools import lru_cache
 from typing import Any
 
 from straybit_faults.toxics import Content, Toxic
@@ -16,7 +17,7 @@ from straybit_faults.toxics.latency import Latency
 from straybit_faults.toxics.reorder import Reorder
 from straybit_faults.toxics.timeout import Timeout
 from straybit_faults.wire import Conversation, Wire
-from straybit_faults.wires.registry import find_wire, load_wires
+from straybit_faults.wires.registry import added_wires, find_wire, load_wires
 
 DATAGRAM = "datagram"
 """The wire for datagrams of any protocol, and its only kind of message."""
@@ -37,10 +38,20 @@ def open_datagram(wire: Wire) -> Conversation:
 
 def recognise_datagram(data: bytes) -> str:
     """Return the name of the wire that reads a datagram; `datagram` for an unknown protocol."""
-    for name, wire in load_wires():
-        if hasattr(wire, "recognises_datagram") and wire.recognises_datagram(data):
+    for name, recognises in _recognisers(added_wires()).items():
+        if recognises(data):
             return name
     return DATAGRAM
+
+
+@lru_cache(1)
+def _recognisers(_added: tuple[str, ...]) -> dict[str, Callable[[bytes], bool]]:
+    """Return the wires that recognise datagrams. The argument renews the cache for a new wire."""
+    return {
+        name: wire.recognises_datagram
+        for name, wire in load_wires()
+        if hasattr(wire, "recognises_datagram")
+    }
 
 
 def acts_on_datagrams(toxic: Toxic) -> bool:

@@ -3,6 +3,7 @@
 import itertools
 import time
 
+import msgpack
 import pytest
 
 from straybit import BitFlip, Toxic
@@ -61,6 +62,20 @@ def test_a_reply_to_a_connected_socket_belongs_to_the_opposite_link(trio, arm):
         arm(Toxic("loss", "a:b", direction="down"))
     arm(BitFlip("b:a", message="datagram", field="payload", bit=0))
     assert trio.tell("a", "ask", "b", "4711") == "5711"
+
+
+def test_a_wire_for_datagrams_is_recognised_and_aims_at_fields(trio, arm, until):
+    def ping(sequence):
+        return (b"\0" + msgpack.packb({"SeqNo": sequence, "Node": "c"})).decode("latin-1")
+
+    trio.tell("a", "send", trio.address("c"), ping(4))
+    assert trio.texts("c") == [ping(4)]
+    until(lambda: trio.host.came("a:c") == "ping over UDP")
+    assert trio.host.links.wires("b")["b:c"] == "memberlist"
+    arm(BitFlip("b:c", message="ping", field="sequence", bit=0))
+    arm(Toxic("duplicate", "b:c", message="ping"))
+    trio.tell("b", "send", trio.address("c"), ping(4))
+    assert trio.texts("c", 2) == [ping(5)] * 2
 
 
 def test_a_datagram_that_no_socket_takes_is_not_delivered(trio, arm, until):

@@ -34,6 +34,7 @@ def test_an_unused_link_has_the_wire_that_others_use_with_its_callee():
     [
         ("a:b", "request", "http1"),
         ("a:b", "datagram", "datagram"),
+        ("a:b", "encrypted", "memberlist"),
         ("a:c", "request", "resp"),
         ("a:d", "request", "http1"),
     ],
@@ -49,6 +50,7 @@ def test_the_kind_of_message_chooses_among_the_wires_that_a_link_may_carry(link,
         ("a:b", "bitflip", "up", {"text": "4711"}, ""),
         ("a:b", "reset_peer", "up", {}, "its UDP datagrams"),
         ("a:b", "bitflip", "up", {"offset": 0}, "its UDP datagrams"),
+        ("a:b", "loss", "up", {"message": "request"}, "its UDP datagrams"),
         ("a:b", "loss", "up", {"rate": 0.5}, "its TCP connections"),
         ("a:b", "timeout", "down", {}, "the UDP datagrams from b to a (they travel up b:a)"),
         ("b:a", "loss", "up", {}, "multicast and broadcast datagrams"),
@@ -58,6 +60,15 @@ def test_the_kind_of_message_chooses_among_the_wires_that_a_link_may_carry(link,
 def test_traffic_that_a_toxic_cannot_reach_is_named(link, kind, direction, attributes, part):
     sentence = SURVEY.describe_untouched(link, kind, Direction(direction), attributes)
     assert sentence == (part and f"{kind} on {link} does not reach {part}.")
+
+
+def test_two_gossip_nodes_that_have_not_talked_yet_are_expected_to():
+    pings = {"memberlist": {"ping"}}
+    seen = [SeenDatagrams("a", "c", {7946}, pings), SeenDatagrams("c", "b", {7946}, pings)]
+    survey = LinkSurvey(ports={"a:b": 0}, datagrams=seen)
+    assert survey.wire("a:b") == "memberlist"
+    assert "UDP" in survey.describe_untouched("a:b", "bandwidth", Direction.UP, {})
+    assert "TCP" in survey.describe_untouched("a:b", "loss", Direction.UP, {})
 
 
 def test_an_address_belongs_to_the_last_container_that_had_it():

@@ -60,8 +60,9 @@ class LinkSurvey:
         """Return the most likely wire with this kind of message, or else the link's main wire."""
         seen = [*self._own_wires(link), *self._callee_wires(link)]
         possible = [DATAGRAM]
-        if not seen:
+        if DATAGRAM in seen or not seen:  # encrypted datagrams cannot be recognised
             possible += [name for name, wire in load_wires() if reads_datagrams(wire)]
+        if not seen:
             possible.append("http1")
         for wire in [*seen, *possible]:
             if kind in find_wire(wire).kinds:
@@ -108,9 +109,13 @@ class LinkSurvey:
         self, link: str, kind: str, direction: Direction, attributes: Mapping[str, Any]
     ) -> str:
         """Return a sentence on the traffic that a toxic cannot reach, or an empty string."""
+        if "message" in attributes:
+            attributes = {"wire": self.wire_for(link, attributes["message"]), **attributes}
         toxic = _outline(kind, attributes)
         parts = list(self._untouched_datagrams(link, toxic, direction))
-        if link in self.connections and not acts_on_connections(toxic):
+        # Gossip may open its first connection only when its datagrams get lost.
+        may_connect = link in self.connections or self.wire(link) != DATAGRAM
+        if may_connect and not acts_on_connections(toxic):
             parts.append("its TCP connections")
         for other in sorted(self.connections):
             if other != link and link_ends(other) == link_ends(link):
@@ -125,11 +130,14 @@ class LinkSurvey:
             sender, receiver = receiver, sender
         carrier = link_name(sender, receiver)
         datagrams = self._datagrams_on(carrier)
+        # Gossip picks its peers at random, so this pair may just not have talked yet.
+        sends = any(seen.sender == sender for seen in self.datagrams)
+        has_udp = sends and any(seen.receiver == receiver for seen in self.datagrams)
         if receiver in self.unreachable:
             yield f"UDP datagrams ({self.unreachable[receiver]})"
-        elif datagrams and (carrier != link or direction == Direction.DOWN):
+        elif has_udp and (carrier != link or direction == Direction.DOWN):
             yield f"the UDP datagrams from {sender} to {receiver} (they travel up {carrier})"
-        elif datagrams and not acts_on_datagrams(toxic):
+        elif has_udp and not acts_on_datagrams(toxic):
             yield "its UDP datagrams"
         else:
             yield from sorted({_PASSED_BY[sort] for seen in datagrams for sort in seen.passed_by})
