@@ -43,3 +43,17 @@ services:
 networks:
   cluster: {internal: true} # a flipped address leads nowhere
   public: {}
+
+x-straybit:
+  s3:
+    lb: {access_key: chaos, secret_key: chaos-secret}
+  groups:
+    gossip: [gossip-1, gossip-2, gossip-3]
+  checks:
+    gossip-crc: invalid checksum for UDP packet
+  healthy:
+    gossip: serf members -status alive | wc -l | grep -x 3
+  state:
+    gossip: serf members | awk '{print $$1, $$4}' # names and tags
+  traffic:
+    gossip-1: serf event price 19.99 # an idle agent sends nothing that has a CRC
