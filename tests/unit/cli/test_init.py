@@ -50,3 +50,15 @@ def test_nothing_is_overwritten(tmp_path, is_link):
     assert f"already has {taken.name}; nothing was written" in done.output
     assert list(tmp_path.iterdir()) == [taken]
     assert is_link or taken.read_text() == "mine"
+
+
+def test_a_suite_for_a_compose_file_overwrites_nothing(tmp_path):
+    """It is refused before any container is touched."""
+    for name in ("compose.yaml", "pytest.ini"):
+        (tmp_path / name).write_text("mine")
+    done = CliRunner().invoke(
+        cli, ["init", "--file", str(tmp_path / "compose.yaml"), str(tmp_path)]
+    )
+    assert done.exit_code == 2
+    assert "already has pytest.ini; nothing was written" in done.output
+    assert set(read_files(tmp_path).values()) == {b"mine"}

@@ -1,0 +1,59 @@
+"""Watch the running containers of an application, without any fault."""
+
+from __future__ import annotations
+
+import http.client
+import re
+from contextlib import closing
+
+from straybit.backends import BackendError
+from straybit.backends.clock import LIVE
+from straybit.backends.containers.containers import service_of
+from straybit.targets.compose.application import Application
+from straybit.targets.compose.hints import Hints
+from straybit.targets.compose.host import ComposeHost
+from straybit.targets.compose.links import published_ports
+from straybit.targets.compose.scaffold.draft import Sighting
+from straybit.targets.compose.services import ComposeServices
+from straybit.targets.compose.session import Say, behind_proxies, read_hints
+
+WATCH_S = 5.0
+REQUEST_TIMEOUT_S = 2.0
+MAX_REPLY_BYTES = 4_096
+_S3_DOCUMENT = re.compile(rb"<Error[ >].*<Code>|<ListAllMyBucketsResult", re.DOTALL)
+"""The reply of S3 to `GET /` without keys: an error, or the list of buckets."""
+
+
+def watch_application(application: Application, say: Say) -> Sighting:
+    """Attach to an application for a few seconds. Raises BackendError, ProxyError, TargetError."""
+    hints = read_hints(application, Hints(), say)
+    # Attaching would run the `reset` commands, and looking must not change any data.
+    harmless = Hints(may_restart=hints.may_restart, may_damage=hints.may_damage)
+    with behind_proxies(application, harmless, lambda _: "", say=say, show_progress=say) as session:
+        services = session.services
+        host = ComposeHost(services, session.proxies.server, seed=0)
+        say(f"Watching for {WATCH_S:g} s, then sending `GET /` to each published port.")
+        LIVE.pause(WATCH_S)
+        names = list(dict.fromkeys(map(service_of, services.names)))
+        s3_ports = {name: port for name in names if (port := _find_s3_port(services, name))}
+        host.recognise()
+        return Sighting(
+            images={name: services.inspect(name)["Image"] for name in names},
+            links=dict(host.used_links()),
+            s3_ports=s3_ports,
+            hints=hints,
+        )
+
+
+def _find_s3_port(services: ComposeServices, service: str) -> int | None:
+    for port in published_ports(services.application.model["services"][service]):
+        try:
+            address = services.published(service, port)
+            with closing(http.client.HTTPConnection(*address, REQUEST_TIMEOUT_S)) as connection:
+                connection.request("GET", "/")
+                reply = connection.getresponse().read(MAX_REPLY_BYTES)
+        except (OSError, http.client.HTTPException, BackendError):
+            continue
+        if _S3_DOCUMENT.search(reply):
+            return port
+    return None

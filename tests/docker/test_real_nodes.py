@@ -1,0 +1,102 @@
+"""The chaos suite on SeaweedFS, nginx and Serf: each test can fail, and `init` writes them all."""
+
+import os
+import re
+import shutil
+import subprocess
+import sys
+from contextlib import closing
+from pathlib import Path
+
+import boto3
+import pytest
+from botocore.config import Config
+
+from straybit import BitFlip, FaultyBalancer, InvalidTrial, TrialFailed
+from straybit.targets.reference.clusters import Clusters
+
+pytestmark = [pytest.mark.docker, pytest.mark.timeout(400)]
+
+EXAMPLE = Path(__file__).parents[2] / "examples" / "real-cluster"
+NOT_PASSED = (TrialFailed, InvalidTrial)
+"""On a busy machine, a missed time limit has no verdict."""
+
+
+def compose(folder, *words):
+    return subprocess.check_output(["docker", "compose", *words], cwd=folder, text=True)
+
+
+@pytest.fixture(scope="module")
+def folder(docker_engine, tmp_path_factory):
+    """A running copy of the example."""
+    folder = tmp_path_factory.mktemp("real") / "cluster"
+    shutil.copytree(EXAMPLE, folder, ignore=shutil.ignore_patterns("*.py", "*.ini"))
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setenv("COMPOSE_PROJECT_NAME", f"straybit-real-{os.getpid()}")
+        try:
+            compose(folder, "up", "--wait")
+            yield folder
+        finally:
+            compose(folder, "down", "--volumes", "--timeout=0")
+
+
+class TestEachTestCanFail:
+    @pytest.fixture(scope="class")
+    @classmethod
+    def straybit_systems(cls, folder):
+        with closing(Clusters()) as systems:
+            yield systems
+
+    @pytest.fixture
+    def straybit_target(self, folder):
+        return folder / "compose.yaml"
+
+    def test_without_content_md5(self, cluster):
+        """The changed upload is stored."""
+        with cluster.trial(FaultyBalancer("lb"), checksum=None) as trial:
+            trial.expect_outcome("SILENT")
+        with pytest.raises(TrialFailed, match="md5 did not notice"):
+            trial.expect_detected(by="md5")
+
+    def test_with_a_message_that_has_no_crc(self, cluster):
+        """Serf warns of a ping for another node, but that is not its CRC."""
+        ping = {"message": "ping", "identity": "no-crc udp plain*", "field": "node", "bit": 0}
+        with pytest.raises(NOT_PASSED, match="gossip-crc did not notice"):
+            with cluster.trial(BitFlip("gossip-1:gossip-2", **ping)) as trial:
+                trial.expect_detected(by="gossip-crc")
+
+    def test_with_a_budget_of_10_ms(self, cluster):
+        """The partition has a receipt."""
+        with pytest.raises(NOT_PASSED, match="the budget is 10 ms"):
+            with cluster.partition("gossip-3") as partition, cluster.expect_recovery(budget="10ms"):
+                partition.heal()
+        assert partition.dropped > 0
+
+
+def test_init_writes_a_suite_that_passes(folder, straybit, tmp_path):
+    """The user only fills in keys and commands. Afterwards, straybit's bucket is gone."""
+    file = folder / "compose.yaml"
+    services, _, _ = file.read_text().partition("x-straybit:")
+    file.write_text(services)
+    done = straybit("init", "--file", file, tmp_path / "suite")
+    assert done.returncode == 0, done.stderr
+    assert file.read_text() == services
+
+    hints = re.search(r"^x-straybit:\n(  .*\n)+", done.stdout, re.MULTILINE)[0]
+    for word, value in [
+        ("KEY", "chaos"),
+        ("SECRET", "chaos-secret"),
+        ("COMMAND", "serf members -status alive | wc -l | grep -x 3"),
+        ("COMMAND", "serf members | cut -d' ' -f1"),
+        ("COMMAND", "serf event price 19.99"),
+    ]:
+        hints = hints.replace(word, value, 1)
+    file.write_text(services + hints)
+    words = [sys.executable, "-m", "pytest", "suite", "--reruns=2", "--only-rerun=InvalidTrial"]
+    done = subprocess.run(words, cwd=tmp_path, capture_output=True, text=True, check=False)
+    assert " 3 passed" in done.stdout, done.stdout
+
+    url = f"http://{compose(folder, 'port', 'lb', '80').strip()}"
+    session = boto3.Session("chaos", "chaos-secret", region_name="us-east-1")
+    with closing(session.client("s3", endpoint_url=url, config=Config(proxies={}))) as s3:
+        assert s3.list_buckets()["Buckets"] == []
