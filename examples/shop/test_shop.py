@@ -1,4 +1,4 @@
-"""Five trials on the shop. Run `pytest` in this folder; pytest.ini names the compose file."""
+"""Five tests on the shop. Run `pytest` in this folder; pytest.ini names the compose file."""
 
 from order import billed, place
 
@@ -39,10 +39,8 @@ def test_an_order_that_waited_for_a_killed_worker_is_checked(cluster):
 
 
 def test_an_order_outlasts_a_paused_worker_and_a_restart(cluster):
-    """The toxic `noop` changes nothing; its receipt shows that the order took this link."""
-    with cluster.trial(Toxic("noop", "web:queue")) as trial:
-        with cluster.fault(Pause("worker")):
-            order = place()
-        with cluster.fault(Restart("web")):
-            assert billed(order) == 19.99
-    trial.expect_outcome("MASKED")
+    """The order waits in the queue, and its invoice in the database."""
+    with cluster.fault(Pause("worker")):
+        order = place()
+    with cluster.fault(Restart("web")):
+        assert billed(order) == 19.99

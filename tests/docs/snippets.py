@@ -7,6 +7,7 @@
   Blocks of tests that follow each other share one run of pytest.
   A test of the reference cluster runs in the simulator, where a busy machine does not matter.
 - `toml`: parsed and saved, by the same first line. `json`: parsed.
+- `yaml`: has to be part of a compose file in `examples`, which CI runs.
 - `text`: what the last command printed, line by line; it may print more.
   Any number stands for any other, and `...` for any text.
 - `<!-- not run: REASON -->` before a block leaves it out.

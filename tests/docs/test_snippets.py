@@ -133,3 +133,9 @@ def test_the_chaos_tests_on_a_page_are_those_of_the_suite(page):
     tests = re.findall(r"^def test_.*\n(?: .*\n)+", code, re.MULTILINE)
     assert len(tests) >= 2
     assert [test for test in tests if test not in suite] == []
+
+
+def test_the_tests_on_real_nodes_are_those_of_the_example():
+    """CI runs that example with `make chaos-real`."""
+    shown = sections(ROOT / "docs" / "own-nodes.md")["Try it"][0].code
+    assert shown in (ROOT / "examples" / "real-cluster" / "test_real_cluster.py").read_text()

@@ -17,7 +17,7 @@ may_restart_option = click.option(
     "--may-restart",
     multiple=True,
     metavar="SERVICE",
-    help="Allow restarts of this service, although they empty its tmpfs.",
+    help="Allow restarts of this service, although they empty its tmpfs or lose a port.",
 )
 
 

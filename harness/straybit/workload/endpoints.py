@@ -30,7 +30,7 @@ S3_CHECKS = (CONTENT_CHECKSUM, "md5", "crc32", "crc32c", "sha256", "client:check
 REQUEST_TIMEOUT_S = 5.0
 PROBE_TIMEOUT_S = 2.0
 """Time limit for a probe's request. One that hangs delays the next, and so the measured time."""
-REMOVAL_TIMEOUT_S = 15.0
+REMOVAL_TIMEOUT_S = 30.0
 """How long to try to remove the bucket. The server may still be recovering from the last test."""
 REMOVAL_INTERVAL_S = 0.2
 MAX_REJECTIONS = 10_000

@@ -38,7 +38,7 @@ class Hints(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     `notices` has patterns for the lines of a log that report damage.
     `may_damage` names servers outside the application that may receive corrupted values.
     `traffic` exercises the application in trials: one command for this machine, or by service.
-    `may_restart` names services that may be restarted although that empties their tmpfs.
+    `may_restart` names services that may be restarted although that loses a tmpfs or a port.
     `s3` describes the services that speak S3.
     `checks` has, by the name of each check, the pattern of the line that it logs when it fails.
     `healthy` has commands that succeed while their node works.

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from straybit.targets.compose.attach.attachment import Attachment
 from straybit.targets.compose.hints import KEY, S3Hint
 from straybit.targets.compose.links import published_ports
 from straybit.targets.compose.services import ComposeServices
@@ -15,6 +16,11 @@ from straybit_faults.proxy.address import format_address
 
 def find_endpoints(services: ComposeServices) -> Iterator[S3Endpoint]:
     """Yield the endpoint of each such service. Raises TargetError and BackendError."""
+    if services.hints.s3 and not isinstance(services.proxies, Attachment):
+        raise TargetError(
+            f"`s3` in {KEY} needs proxies that are attached to the containers, "
+            "and straybit cannot attach on this engine. See `straybit doctor`."
+        )
     for service, hint in services.hints.s3.items():
         ports = published_ports(services.application.model["services"][service])
         port = _choose_port(service, hint, list(dict.fromkeys(ports)))

@@ -214,16 +214,14 @@ class Reconnection:
         return set()
 
     def _error_for(self, failure: str) -> FailingTestError:
-        spared = [name for name in _callers(self._closed) if not self._services.may_restart(name)]
-        if not spared:
-            return FailingTestError(failure)
-        options = " ".join(f"--may-restart {name}" for name in sorted(spared))
-        advice = (
-            f"It passed until straybit closed the connections of {min(spared)}. "
-            f"A restart may help, but would empty its tmpfs. Allow it with {options}, "
-            "or with `may_restart` in x-straybit."
-        )
-        return FailingTestError(failure, advice)
+        for name in sorted(_callers(self._closed)):
+            if refusal := self._services.stop_refusal(name):
+                advice = (
+                    f"It passed until straybit closed the connections of {name}. "
+                    f"A restart may help, but {refusal.reason}. {refusal.advice}."
+                )
+                return FailingTestError(failure, advice)
+        return FailingTestError(failure)
 
     def _try_test(self) -> str:
         try:
