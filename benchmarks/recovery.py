@@ -33,7 +33,7 @@ Probe = Callable[[], bool]
 
 
 def s3_probe(url: str) -> Probe:
-    config = Config(read_timeout=0.3, retries={"total_max_attempts": 1}, proxies={})
+    config = Config(read_timeout=0.5, retries={"total_max_attempts": 1}, proxies={})
     session = boto3.Session("chaos", "chaos-secret", region_name="us-east-1")
     s3 = session.client("s3", endpoint_url=url, config=config)
     s3.create_bucket(Bucket="independent")
@@ -88,6 +88,19 @@ def compare(cluster: Cluster, fault: AbstractContextManager[object], probe: Prob
     return [cluster.trials.recoveries[-1].took_s, independent.result() - ended]
 
 
+def compare_in_trial(cluster: Cluster, fault: Kill | Pause, probe: Probe) -> list[float]:
+    """Do the same for a trial. Only the trial knows when it ended the fault."""
+    stop = threading.Event()
+    with ThreadPoolExecutor(1) as pool:
+        try:
+            with cluster.trial(fault) as trial:
+                trial.budgets["recovered"] = BUDGET_S
+                independent = pool.submit(working_since, probe, stop)
+        finally:
+            stop.set()
+    return [trial.record.phases.recovered_s, independent.result() - trial._state.reverted]
+
+
 def main() -> int:
     worst_s = 0.0
     with start_target(Compose(FILE)) as system, gossip_probe() as gossip:
@@ -101,8 +114,11 @@ def main() -> int:
             ("partition storage", cluster.partition("storage"), s3),
             ("pause gossip-3", cluster.fault(Pause("gossip-3")), gossip),
             ("partition gossip-3", cluster.partition("gossip-3"), gossip),
+            ("trial: kill lb", Kill("lb"), s3),
+            ("trial: pause storage", Pause("storage"), s3),
         ]:
-            ours_s, theirs_s = compare(cluster, fault, probe)
+            measure = compare_in_trial if isinstance(fault, Kill | Pause) else compare
+            ours_s, theirs_s = measure(cluster, fault, probe)
             worst_s = max(worst_s, abs(ours_s - theirs_s))
             print(f"{name:<22} {ours_s:6.2f} s {theirs_s:10.2f} s", flush=True)
     print(f"The largest difference is {worst_s:.2f} s.")

@@ -29,7 +29,7 @@ from dataclasses import dataclass
 from itertools import zip_longest
 from pathlib import Path
 
-from pages import tokens
+from pages import ROOT, tokens
 from warm_pytest import WarmPytest
 
 COMMENT = re.compile(r"<!-- (not run: (?P<why>.{10,})|exit code (?P<code>\d+)) -->")
@@ -124,6 +124,9 @@ def run(
             output = call("python snippet.py", folder, exit_code=block.exit_code)
         elif block.language == "json":
             json.loads(code)
+        elif block.language == "yaml":
+            examples = (ROOT / "examples").glob("*/compose.yaml")
+            assert any(code in file.read_text() for file in examples), f"no example has:\n{code}"
         elif block.language == "text":
             _compare(code, output)
         else:

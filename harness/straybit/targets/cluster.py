@@ -18,7 +18,7 @@ from straybit.compat.traffic import today
 from straybit.target import System
 from straybit.targets.announce import announce
 from straybit.trial.errors import UnsupportedError
-from straybit.trial.recovery import Probes
+from straybit.trial.recovery import HealthCheck, Probes
 from straybit.trial.spread import Spread
 from straybit.trial.target_view import TargetView
 from straybit.trial.trials import Trials
@@ -129,12 +129,11 @@ class TargetCluster(Cluster, SystemAttributes):
     def _probes(self) -> Probes:
         steady_s = self._target_system.steady_s
         if self._custom_probe is not None:
-            probe = self._custom_probe
-            return Probes(problems=probe, symptoms=probe, steady_s=steady_s)
+            return Probes(self._custom_probe, steady_s=steady_s)
         return Probes(
-            problems=lambda: self._absent_services() or self._symptoms(),
-            symptoms=self._symptoms,
-            damage=self._state_problems,
+            *self._health_checks(),
+            self._state_problems,
+            absent=self._absent_services,
             steady_s=steady_s,
             advice=self._HOW_TO_SEE_FAULTS,
         )
@@ -160,8 +159,8 @@ class TargetCluster(Cluster, SystemAttributes):
         """Return the links that carry HTTP requests with a body."""
 
     @abstractmethod
-    def _symptoms(self) -> Iterable[str]:
-        """See `Probes.symptoms`."""
+    def _health_checks(self) -> Sequence[HealthCheck]:
+        """Return the checks that tell whether the system works, the quickest first."""
 
     @abstractmethod
     def _absent_services(self) -> Sequence[str]:

@@ -11,6 +11,7 @@ from straybit.chaos.host_faults import StorageFault
 from straybit.chaos.network import ProxyPerLink
 from straybit.target import System
 from straybit.targets.cluster import Overrides, TargetCluster, refuse_storage_fault
+from straybit.trial.recovery import HealthCheck
 from straybit.trial.target_view import TargetView
 
 
@@ -34,8 +35,8 @@ class WrittenCluster(TargetCluster):
         wires = self._target_system.backend.links.wires()
         return [link for link, wire in wires.items() if wire == "http1"]
 
-    def _symptoms(self) -> Iterable[str]:
-        return TargetView(self._target_system).steady()
+    def _health_checks(self) -> Sequence[HealthCheck]:
+        return [TargetView(self._target_system).steady]
 
     def _absent_services(self) -> Sequence[str]:
         return self._target_system.backend.away()

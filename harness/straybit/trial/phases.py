@@ -287,6 +287,7 @@ class Phases:
         self._others.settle()
         if not self.flips:
             # Nodes rightly see a peer differently while it is down. Only what stays is damage.
+            self.look()
             spread.forget_repaired()
 
         # `away` describes the services that the test itself has paused, stopped or killed.
@@ -345,7 +346,10 @@ class Phases:
 
     def _recovery_problems(self) -> Iterator[str]:
         """Yield a line for each reason why the system has not recovered yet."""
-        yield from self._system.steady()
+        problems = list(self._system.steady())
+        yield from problems
+        if problems and not self.flips:
+            return  # only the final state matters, and reading it would delay the next probe
         yield from map(str, self.look())
         for service in self._unresponsive_services():
             if service in self._collector.spread.lagging:

@@ -5,8 +5,6 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import contextmanager
 
-import msgspec
-
 from straybit.environment import Backend, Time, Watch
 from straybit.inputs.units import is_duration, parse_duration
 from straybit.journal.records import Recovery
@@ -27,20 +25,49 @@ MAX_SLOWDOWN = 4
 """The largest factor by which a busy machine is assumed to slow down a recovery."""
 
 
-class Probes(msgspec.Struct, frozen=True, kw_only=True):
-    """The checks that time a recovery.
+class Probes:
+    """The checks that time one recovery, such as an upload and the nodes' health commands.
 
-    `problems` tells whether the system works, and `damage` whether its nodes hold wrong values.
-    `symptoms` is like `problems`, but leaves out what straybit knows only because it stopped a
-    service itself. That knowledge ends with the fault, so it would make any recovery look instant.
+    Running all of them can take a second, which must not count as part of the recovery.
+    So the clock follows the check that failed last, and the others only confirm it.
+
+    `absent` names the services that are not running. That is never the symptom of a fault:
+    it ends when straybit starts them, and would make any recovery look instant.
     `steady_s` is how long nothing may be wrong. `advice` says how to make a fault visible.
     """
 
-    problems: HealthCheck
-    symptoms: HealthCheck
-    damage: HealthCheck = tuple
-    steady_s: float = 0.0
-    advice: str = ""
+    def __init__(
+        self,
+        *checks: HealthCheck,
+        absent: HealthCheck = tuple,
+        steady_s: float = 0.0,
+        advice: str = "",
+    ) -> None:
+        self._checks = checks
+        self._suspect = checks[0]
+        self._absent = absent
+        self.steady_s = steady_s
+        self.advice = advice
+
+    def symptoms(self) -> tuple[str, ...]:
+        """Return the problems of the first check that finds any."""
+        return self._run(self._checks)
+
+    def repeat_failed(self) -> Iterable[str]:
+        """Return the problems of the check that failed last."""
+        return self._suspect()
+
+    def confirm(self) -> tuple[str, ...]:
+        """Return any other problems."""
+        others = [check for check in self._checks if check is not self._suspect]
+        return self._run([*others, self._absent])
+
+    def _run(self, checks: Iterable[HealthCheck]) -> tuple[str, ...]:
+        for check in checks:
+            if problems := tuple(check()):
+                self._suspect = check
+                return problems
+        return ()
 
 
 def to_seconds(within_s: float | str) -> float:
@@ -113,11 +140,11 @@ def expect_recovery(
         wait_s = 2 * max(budget_s, BUDGETS["recovered"])
         try:
             steady = await_steady(
-                probes.problems,
+                probes.repeat_failed,
                 backend.clock,
                 budget_s=wait_s,
                 for_s=probes.steady_s,
-                confirm=probes.damage,
+                confirm=probes.confirm,
             )
         except NotSteadyError as error:
             took_s = None
@@ -126,7 +153,7 @@ def expect_recovery(
                 f"{error.missing[0]}"
             )
         else:
-            took_s = round(steady.first_ended - began, 6)
+            took_s = round(steady.proven_at - began, 6)
             failure = f"recovery took {format_duration(took_s)}; the budget is {budget}"
     recovery = Recovery(test=test, problem=problem, took_s=took_s, budget_s=budget_s)
     if excuse := _blame_host(recovery, host):
@@ -141,7 +168,7 @@ def await_symptom(probes: Probes, clock: Time, budget_s: float) -> str:
     symptoms: list[str] = []
 
     def is_broken() -> bool:
-        symptoms.extend(tuple(probes.symptoms()) or probes.damage())
+        symptoms.extend(probes.symptoms())
         return bool(symptoms)
 
     clock.wait_until(is_broken, max(PROBLEM_TIMEOUT_S, budget_s), every_s=EVERY_S)

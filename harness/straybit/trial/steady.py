@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Sequence
+from typing import NamedTuple
 
 import msgspec
 
@@ -19,24 +20,52 @@ class Steady(msgspec.Struct, frozen=True):
     """A series of good probes, with times on the monotonic clock.
 
     The first probe began at `since` and ended at `first_ended`. The last one ended at `at`.
-    `usual_s` is the longest time that one of the others took.
+    A probe may wait for a service and then succeed, so it matters whether the first one was slow:
+    `slower_s` is how much longer it took than any other, and `confirm_slower_s` is the same
+    for its confirmation.
     """
 
     since: float
     at: float
     probes: int
     first_ended: float = 0.0
-    usual_s: float = 0.0
+    slower_s: float = 0.0
+    confirm_slower_s: float = 0.0
 
     def working_since(self, extra_s: float = 0.0) -> float:
-        """Return when the system began to work.
+        """Return when the system began to work, which is `since` if it was never disturbed.
 
-        A probe may wait for a service and then succeed. So if the first one took clearly longer
-        than usual, the system was still broken for the difference.
         `extra_s` is the usual time of work that only the first probe does.
         """
-        waited_s = self.first_ended - self.since - self.usual_s - extra_s
-        return self.since + waited_s if waited_s > EVERY_S else self.since
+        return self.since + _beyond_noise(self.slower_s - extra_s)
+
+    @property
+    def proven_at(self) -> float:
+        """When a system that was broken was first known to work."""
+        return self.first_ended + _beyond_noise(self.confirm_slower_s)
+
+
+def _beyond_noise(waited_s: float) -> float:
+    return waited_s if waited_s > EVERY_S else 0.0
+
+
+class _GoodProbe(NamedTuple):
+    began: float
+    ended: float
+    confirmed: float
+
+
+def _summarise(series: Sequence[_GoodProbe]) -> Steady:
+    probe_s = [probe.ended - probe.began for probe in series]
+    confirm_s = [probe.confirmed - probe.ended for probe in series]
+    return Steady(
+        since=series[0].began,
+        at=series[-1].confirmed,
+        probes=len(series),
+        first_ended=series[0].ended,
+        slower_s=probe_s[0] - max(probe_s[1:], default=0.0),
+        confirm_slower_s=confirm_s[0] - max(confirm_s[1:], default=0.0),
+    )
 
 
 class NotSteadyError(RuntimeError):
@@ -70,16 +99,13 @@ def await_steady(
     """Wait for a series of at least `probes` good probes that lasts at least `for_s` seconds.
 
     The probes start `every_s` seconds apart.
-    `confirm` looks for more problems after each good probe; its time does not count.
+    `confirm` looks for more problems after each good probe.
     Raises NotSteadyError if a probe reports a problem after `budget_s` seconds have passed.
     A series of good probes that began in time is completed,
     so slow probes do not make a healthy system look broken.
     """
     deadline = clock.now() + budget_s
-    since = 0.0
-    first_ended = 0.0
-    usual_s = 0.0
-    good_in_a_row = 0
+    series: list[_GoodProbe] = []
     came_back = False
     while True:
         began = clock.now()
@@ -90,18 +116,12 @@ def await_steady(
         if problems:
             if now >= deadline:
                 raise NotSteadyError(budget_s, problems, came_back=came_back)
-            good_in_a_row = 0
+            series = []
         else:
-            if good_in_a_row == 0:
-                since = began
-                first_ended = ended
-                usual_s = 0.0
-            else:
-                usual_s = max(usual_s, ended - began)
-            good_in_a_row += 1
+            series.append(_GoodProbe(began, ended, confirmed=now))
             came_back = True
-            if good_in_a_row >= probes and now - since >= for_s:
-                return Steady(since, now, good_in_a_row, first_ended, usual_s)
+            if len(series) >= probes and now - series[0].began >= for_s:
+                return _summarise(series)
         clock.pause(max(0.0, began + every_s - now))
 
 

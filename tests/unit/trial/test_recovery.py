@@ -32,7 +32,7 @@ def measure(cluster):
             return problems
 
         options = {"test": "t", "budget_s": budget_s, "on_measured": _measure.recorded.append}
-        probes = Probes(problems=probe, symptoms=probe, damage=damage)
+        probes = Probes(probe, damage)
         with expect_recovery(backend, probes, fault_ended=lambda: ended, **options):
             repair()
         return _measure.recorded
@@ -121,3 +121,16 @@ def test_a_probe_that_waits_for_a_service_does_not_hide_its_absence(
 
     steady = await_steady(probe, clock, budget_s=1)
     assert steady.working_since(extra_s) - began == pytest.approx(broken_s)
+
+
+@pytest.mark.parametrize(("first_s", "took_s"), [(2, PROBE_S), (5, 3 + PROBE_S)])
+def test_a_slow_check_counts_only_while_it_waits(measure, cluster, first_s, took_s):
+    """This one never fails, and usually takes two seconds."""
+    durations = iter([first_s])
+
+    def slow_check():
+        cluster.clock.pause(next(durations, 2))
+        return []
+
+    (recovery,) = measure(PROBE_S / 2, budget_s=10, damage=slow_check)
+    assert recovery.took_s == pytest.approx(took_s)

@@ -20,6 +20,7 @@ from straybit.targets.compose.system import ComposeSystem
 from straybit.targets.compose.traffic import TEST, link_ends, link_name
 from straybit.trial.errors import InvalidTrial
 from straybit.trial.flips import toxic_of
+from straybit.trial.recovery import HealthCheck
 from straybit_faults.client import Stream
 from straybit_faults.flip import Flip
 from straybit_faults.wire import Direction
@@ -46,8 +47,9 @@ class ComposeCluster(TargetCluster):
     def _upload_links(self) -> Iterable[str]:
         return self._target_system.backend.upload_links
 
-    def _symptoms(self) -> Iterable[str]:
-        return self._target_system.symptoms()
+    def _health_checks(self) -> Sequence[HealthCheck]:
+        system = self._target_system
+        return [system.try_uploads, system.health.failures, system.try_traffic]
 
     def _absent_services(self) -> Sequence[str]:
         return self._target_system.health.absent()

@@ -136,7 +136,7 @@ class ComposeSystem(System):
             states.append(self._services.print_state())
             self.first_probe_s = time.monotonic() - began
             for _ in range(BASELINE_UPLOADS):
-                self._upload()
+                self.try_uploads()
             self._log_notices.learn(is_last_run=run == BASELINE_RUNS)
         self._services.learn_state(*states[-2:])
         self._services.forget_finished()
@@ -146,7 +146,7 @@ class ComposeSystem(System):
         """Wait until all nodes are healthy and take uploads. Return what is still wrong."""
 
         def probe() -> list[str]:
-            return self._upload() or self.health.failures()
+            return self.try_uploads() or self.health.failures()
 
         problems = await_no_problems(probe, LIVE, SILENT_WAIT_S, every_s=START_POLL_S)
         if not problems:
@@ -154,7 +154,8 @@ class ComposeSystem(System):
         announce(f"Waiting for the application: {problems[0]}")
         return await_no_problems(probe, LIVE, START_TIMEOUT_S - SILENT_WAIT_S, every_s=START_POLL_S)
 
-    def _upload(self) -> list[str]:
+    def try_uploads(self) -> list[str]:
+        """Upload and read one object through each S3 endpoint, and return the failures."""
         endpoints = self.backend.s3_endpoints
         return endpoints.probe(endpoints.automatic)
 
@@ -166,10 +167,8 @@ class ComposeSystem(System):
         self._status.has_recovered = False
         self._state.invalidate()
 
-    def symptoms(self) -> list[str]:
-        """Return what uploads, health commands and the traffic find wrong right now."""
-        if failures := self._upload() or self.health.failures():
-            return failures
+    def try_traffic(self) -> list[str]:
+        """Run the traffic once, and return its failure, if any."""
         failure = describe_failure(self.drive(""))
         return [failure] if failure else []
 

@@ -190,9 +190,7 @@ class ReferenceCluster(Cluster, ClusterMethods):
         return self.system.with_checksum(checksum)
 
     def _probes(self) -> Probes:
-        # The probe asks every node, so it sees each of them return.
-        probe = self.system.recovery_problems
-        return Probes(problems=probe, symptoms=probe)
+        return Probes(self.system.recovery_problems)
 
     def _flips_of(self, balancer: FaultyBalancer) -> tuple[Flip, ...]:
         return balancer.flips(self.topology)
