@@ -33,15 +33,16 @@ Probe = Callable[[], bool]
 
 
 def s3_probe(url: str) -> Probe:
-    config = Config(read_timeout=0.5, retries={"total_max_attempts": 1}, proxies={})
+    config = Config(read_timeout=2, retries={"total_max_attempts": 1}, proxies={})
     session = boto3.Session("chaos", "chaos-secret", region_name="us-east-1")
     s3 = session.client("s3", endpoint_url=url, config=config)
     s3.create_bucket(Bucket="independent")
 
     def works() -> bool:
+        key = str(time.monotonic_ns())
         with suppress(BotoCoreError, ClientError):
-            s3.put_object(Bucket="independent", Key="price", Body=b"19.99")
-            return s3.get_object(Bucket="independent", Key="price")["Body"].read() == b"19.99"
+            s3.put_object(Bucket="independent", Key=key, Body=b"19.99")
+            return s3.get_object(Bucket="independent", Key=key)["Body"].read() == b"19.99"
         return False
 
     return works
@@ -81,8 +82,9 @@ def compare(cluster: Cluster, fault: AbstractContextManager[object], probe: Prob
         try:
             with cluster.expect_recovery(within_s=BUDGET_S):
                 ended = time.monotonic()
-                independent = pool.submit(working_since, probe, stop)
                 undo.close()
+                # Not earlier: a packet that is still dropped would cost this probe a whole second.
+                independent = pool.submit(working_since, probe, stop)
         finally:
             stop.set()
     return [cluster.trials.recoveries[-1].took_s, independent.result() - ended]

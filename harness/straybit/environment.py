@@ -212,6 +212,8 @@ class Managed:
 
     User-defined systems are called through a `Guard`, one trial at a time.
     """
+    check_advice: Mapping[str, str] = {}
+    """What to look into if a check seems to have missed a flip, by the name of the check."""
     first_probe_s = 0.0
     """How much longer than later ones the first good `steady` after a fault usually takes."""
     trials: Callable[..., Any] | None = None

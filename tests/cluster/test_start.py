@@ -160,7 +160,7 @@ def test_start_that_takes_too_long_is_an_error(backend, monkeypatch):
 def test_unknown_names_are_refused(gossip):
     """An unknown name is refused with a list of the valid names."""
     for call in (gossip.control, gossip.kill, gossip.pid, gossip.restart):
-        with pytest.raises(ValueError, match="this cluster has gossip-1, gossip-2, gossip-3"):
+        with pytest.raises(ValueError, match="gossip-1, gossip-2, gossip-3"):
             call("gossip-9")
     with pytest.raises(ValueError, match="it has none"):
         gossip.endpoint("lb-1")

@@ -20,6 +20,7 @@ from straybit import (
 )
 from straybit.target import Answer
 from straybit.targets.reference.clusters import Clusters
+from straybit.trial.budgets import BUDGETS
 from straybit_nodes.topology import Topology
 
 from .written import SmallCluster
@@ -175,6 +176,8 @@ class Contract:
             trial.expect_outcome("SPREAD")
         with pytest.raises(TrialFailed, match="spread to .*gossip-3"):
             trial.expect_contained()
+        with pytest.raises(TrialFailed, match="gossip-crc did not notice"):
+            trial.expect_detected(by="gossip-crc")
 
 
 class ModelContract(Contract):
@@ -214,6 +217,17 @@ class OwnContract(Contract):
             with cluster.expect_recovery(within_s=0.1):
                 pass
 
+    def test_a_partition_that_lasts_is_no_recovery(self, cluster, monkeypatch):
+        """That holds even if every probe passes without the service."""
+        monkeypatch.setitem(BUDGETS, "recovered", 2.0)
+        with pytest.raises((TrialFailed, InvalidTrial), match="did not recover"):
+            with (
+                cluster.partition("bystander:storage-1"),
+                cluster.partition("lb-1") as partition,
+                cluster.expect_recovery(within_s=2),
+            ):
+                partition.heal()
+
     def test_what_only_the_model_can_do_is_refused(self, cluster):
         """Each refusal is a sentence."""
         for call in (cluster.restore, lambda: cluster.take_out("lb-1")):
@@ -224,10 +238,6 @@ class OwnContract(Contract):
         with cluster.trial(self.covered) as trial:
             with pytest.raises(ValueError, match="only the model of S3"):
                 trial.expect_alarm()
-
-    def test_a_wrong_value_in_a_third_node_has_spread(self, cluster):
-        """`expect_contained` names that node."""
-        self.check_spread(cluster, BitFlip(LINK, value="1234"))
 
 
 class TestSimulator(ModelContract):
@@ -243,6 +253,10 @@ class TestProcesses(ModelContract):
 class TestWrittenTarget(OwnContract):
     target = SmallCluster()
     client = "client"
+
+    def test_a_wrong_value_in_a_third_node_has_spread(self, cluster):
+        """`expect_contained` names that node."""
+        self.check_spread(cluster, BitFlip(LINK, value="1234"))
 
 
 @pytest.mark.docker
@@ -267,3 +281,7 @@ class TestComposeFile(OwnContract):
             trial.budgets["detected"] = 0.5
         with pytest.raises((TrialFailed, InvalidTrial), match="missed 1 of 2"):
             trial.expect_detected(by="gossip-crc")
+
+    def test_a_wrong_value_in_a_third_node_has_spread(self, cluster):
+        """`expect_contained` names that node. This test is last, since nothing repairs its damage."""
+        self.check_spread(cluster, BitFlip(LINK, value="1234"))

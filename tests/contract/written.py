@@ -13,7 +13,7 @@ GOSSIP = ("gossip-1", "gossip-2", "gossip-3")
 class SmallCluster:
     def start(self, backend):
         peers = {name: [peer for peer in GOSSIP if peer != name] for name in GOSSIP}
-        peers |= {"lb-1": ["storage-1"], "storage-1": [], "bystander": []}
+        peers |= {"lb-1": ["storage-1"], "storage-1": [], "bystander": ["storage-1"]}
         listen = {name: ("127.0.0.1", backend.port()) for name in peers}
         for name, callees in peers.items():
             wire = "turns" if name in GOSSIP else "http1"

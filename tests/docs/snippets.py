@@ -122,17 +122,22 @@ def run(
         elif block.language == "python":
             (folder / "snippet.py").write_text(code)
             output = call("python snippet.py", folder, exit_code=block.exit_code)
-        elif block.language == "json":
-            json.loads(code)
-        elif block.language == "yaml":
-            examples = (ROOT / "examples").glob("*/compose.yaml")
-            assert any(code in file.read_text() for file in examples), f"no example has:\n{code}"
         elif block.language == "text":
             _compare(code, output)
         else:
-            raise AssertionError(
-                f"a block of {block.language or 'no language'} is neither run nor saved:\n{code}"
-            )
+            _check_data(block.language, code)
+
+
+def _check_data(language: str, code: str) -> None:
+    if language == "json":
+        json.loads(code)
+    elif language == "yaml":
+        examples = (ROOT / "examples").glob("*/compose.yaml")
+        assert any(code in file.read_text() for file in examples), f"no example has:\n{code}"
+    else:
+        raise AssertionError(
+            f"a block of {language or 'no language'} is neither run nor saved:\n{code}"
+        )
 
 
 def _save_tests(files: Mapping[str, str], folder: Path) -> str:

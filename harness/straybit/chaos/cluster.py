@@ -50,6 +50,8 @@ class Cluster(ABC):
         self._groups = groups
         self._clock = clock
         self._timeline = FaultTimeline(clock, self._note_disturbance)
+        self._partitions: list[str] = []
+        """A description of each partition that has not healed."""
         self._hosts = ClusterHosts(machines, self._timeline)
 
     # -- trials and recovery -----------------------------------------------------------------------
@@ -134,7 +136,10 @@ class Cluster(ABC):
         links = chooser.choose(names)
         with ExitStack() as undo:
             count_drops = undo.enter_context(self._network.cut(links))
-            undo.enter_context(self._timeline.lasting(f"the partition of {', '.join(names)}"))
+            description = f"the partition of {', '.join(names)}"
+            self._partitions.append(description)
+            undo.callback(self._partitions.remove, description)
+            undo.enter_context(self._timeline.lasting(description))
             partition = Partition(links, count_drops, undo)
             yield partition
             partition.heal()

@@ -19,8 +19,8 @@ class SystemAttributes:
         system = _get(self, "__dict__").get("_target_system")
         if system is None:
             return _get(self, name)
-        if name == "__class__":
-            return type(system)
+        if name in ("__class__", "__dict__"):  # for `isinstance` and `monkeypatch`
+            return getattr(system, name)
         is_default_trial = name == "trial" and type(system).trial is Managed.trial
         if not name.startswith("_") and not is_default_trial and name in dir(system):
             return getattr(system, name)
@@ -35,3 +35,6 @@ class SystemAttributes:
             setattr(own["_target_system"], name, value)
         else:
             own[name] = value
+
+    def __delattr__(self, name: str) -> None:
+        delattr(_get(self, "_target_system"), name)

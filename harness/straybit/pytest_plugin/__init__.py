@@ -354,7 +354,8 @@ def cluster(
 
     `with cluster.trial(flip) as trial:` flips a bit in it.
     """
-    from straybit.targets.reference import Topology  # noqa: PLC0415 - imported only if the fixture is used
+    from straybit.report.pytest_run import OWN_DEFENCES  # noqa: PLC0415 - imported only if the fixture is used
+    from straybit.targets.reference import Topology  # noqa: PLC0415 - as above
     from straybit.targets.reference.settings import describe_cluster  # noqa: PLC0415 - as above
     from straybit.targets.reference.system import ClusterSystem  # noqa: PLC0415 - as above
     from straybit.trial.budgets import format_budgets  # noqa: PLC0415 - as above
@@ -391,7 +392,7 @@ def cluster(
         system = _get_system(straybit_systems, straybit_target, name, straybit_seed)
         running = _own_cluster(system, straybit_workload, straybit_steady)
         test.folder = getattr(system.backend, "home", None)
-        test.about = {"backend": getattr(system.backend, "name", "")}
+        test.about = {"backend": getattr(system.backend, "name", ""), "defended": OWN_DEFENCES}
 
     def remember_replay(replay: str) -> None:
         test.replay = replay

@@ -7,6 +7,7 @@ Every pytest run imports this module, so it imports as little as possible.
 from __future__ import annotations
 
 import ast
+import os
 import shlex
 from collections.abc import Generator
 from contextlib import suppress
@@ -40,6 +41,16 @@ class ClusterTest:
     about: dict[str, Any] = field(default_factory=dict)
     failure: str = ""
     unproven: bool = False
+
+    @property
+    def needs_whole_test(self) -> bool:
+        """Whether replaying the last trial on a user's system would pass, since it did no harm."""
+        from straybit.outcome import DANGEROUS  # noqa: PLC0415 - only for tests with a cluster
+
+        if self.trials is None or self.trials.system.is_own or not self.trials.made:
+            return False
+        record = self.trials.made[-1].record
+        return record is None or record.outcome not in DANGEROUS
 
 
 CLUSTER_TEST: pytest.StashKey[ClusterTest] = pytest.StashKey()
@@ -118,6 +129,8 @@ def _explain_failure(
     whole_test = _pytest_command(item)
     if is_wrong_usage:
         replay = ""
+    elif is_failed_expectation and test.needs_whole_test:
+        replay = whole_test
     elif is_failed_expectation:
         # A failed recovery is not a trial, so only the whole test repeats it.
         replay = _replay_from_error(error) or whole_test
@@ -245,4 +258,7 @@ def _pytest_command(item: pytest.Item) -> str:
     if CLUSTER_TEST in item.stash:
         values |= item.stash[CLUSTER_TEST].options
     options = [f"--straybit-{name}={value}" for name, value in values.items() if value]
-    return shlex.join(["pytest", item.nodeid, *options])
+    # A node id begins at the folder of the configuration file, not where pytest was started.
+    path = os.path.relpath(item.path, item.config.invocation_params.dir)
+    _, separator, name = item.nodeid.partition("::")
+    return shlex.join(["pytest", f"{path}{separator}{name}", *options])

@@ -21,6 +21,8 @@ from straybit.quoting import gate
 from straybit.report import facts
 from straybit.report.write import write_reports
 
+OWN_DEFENCES = "its own defences"
+"""How a report describes the defences of a user's system."""
 LOGS = "logs"
 MAX_LOG_BYTES = 256 * 1024
 """Number of bytes to keep from the end of each service's log."""
@@ -65,7 +67,10 @@ def describe_tests(summaries: Sequence[dict[str, Any]], *, verbose: bool) -> Ite
         test = msgspec.convert(summary, ReportedTest)
         lines: list[str] = []
         if verbose:
-            lines += map(_describe_trial, test.trials)
+            for trial in test.trials:
+                lines.append(_describe_trial(trial))
+                if test.about.get("defended") == OWN_DEFENCES:
+                    lines += _quote_detection(trial)
             lines += map(_describe_alarm, test.alarms)
         lines += map(facts.describe_recovery, test.recoveries)
         if lines:
@@ -82,6 +87,14 @@ def _describe_trial(trial: records.Trial) -> str:
     took = facts.seconds(trial.phases.detected_s)
     budget = facts.seconds(trial.budgets["detected"])
     return f"{trial.outcome} by {checks}{luck} after {took}; the budget is {budget}"
+
+
+def _quote_detection(trial: records.Trial) -> list[str]:
+    """Return the first line that counted as a detection, so that users can check their pattern."""
+    for detection in trial.detections:
+        if detection.detail and not detection.algorithm:
+            return [f"  {detection.service}: {detection.detail}"]
+    return []
 
 
 def _describe_alarm(alarm: records.Alarm) -> str:

@@ -133,10 +133,15 @@ class TargetCluster(Cluster, SystemAttributes):
         return Probes(
             *self._health_checks(),
             self._state_problems,
-            absent=self._absent_services,
+            absent=self._out_of_reach,
             steady_s=steady_s,
             advice=self._HOW_TO_SEE_FAULTS,
         )
+
+    def _out_of_reach(self) -> list[str]:
+        """Return a line for each partition and stopped service. The others may work without it."""
+        unhealed = [f"{partition} has not healed" for partition in self._partitions]
+        return [*unhealed, *self._absent_services()]
 
     def _state_problems(self) -> list[str]:
         """Return a line for each node whose state is not what it was when the test began."""

@@ -82,9 +82,12 @@ def BitFlip(  # noqa: N802 - a fault reads as a noun
     """
     if value is not None:
         is_text = isinstance(value, str) and value != ""
-        if not is_text or message or field or identity or repair:
+        if not is_text:
+            raise FlipIdError('value must be a text, such as "19.99"')
+        if message or field or identity or repair:
             raise FlipIdError(
-                'value must be a text, such as "19.99", without message, field, identity and repair'
+                "value= works only without message, field, identity and repair; "
+                "for those, aim with message=, field= and bit="
             )
         if not isinstance(bit, int | None):
             raise FlipIdError("a flip by value changes one bit")

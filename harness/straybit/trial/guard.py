@@ -66,6 +66,7 @@ class Guard(System):
         self.backend = system.backend
         self.is_stepped = system.is_stepped
         self.checks = system.checks
+        self.check_advice = system.check_advice
         self.steady_s = system.steady_s
         self.restart_within_s = system.restart_within_s
         self.sent_within_s = system.sent_within_s

@@ -11,6 +11,7 @@ from straybit.journal import records
 from straybit.journal.records import Detection, Local, TrialKind, TrialPhases
 from straybit.outcome import Evidence, by_luck, judge
 from straybit.trial.answers import is_misled
+from straybit.trial.durations import format_duration
 from straybit.trial.evidence import Collector
 from straybit.trial.other_faults import FaultEnd
 from straybit.trial.steady import MAX_PROBLEMS_SHOWN
@@ -238,7 +239,7 @@ def _reasons(state: TrialState, collector: Collector, evidence: Evidence) -> Ite
     for answer in collector.lost_requests:
         yield f"{answer.request or 'a client'} got no answer"
     if state.host_faults and not collector.delivery.receipts:
-        yield state.why_untimed or f"the system works again after {', '.join(state.host_faults)}"
+        yield _describe_host_faults(state)
     yield _describe_no_effect(collector)
 
 
@@ -256,6 +257,13 @@ def _describe_failed_services(
     if log_line := collector.describe_last_log_line():
         parts.append(log_line)
     return "; ".join(parts)
+
+
+def _describe_host_faults(state: TrialState) -> str:
+    if state.why_untimed or state.recovered_s is None:
+        return state.why_untimed or state.describe_problems()
+    faults = ", ".join(state.host_faults)
+    return f"the system worked again {format_duration(state.recovered_s)} after {faults} ended"
 
 
 def _describe_no_effect(collector: Collector) -> str:

@@ -31,8 +31,8 @@ class Probes:
     Running all of them can take a second, which must not count as part of the recovery.
     So the clock follows the check that failed last, and the others only confirm it.
 
-    `absent` names the services that are not running. That is never the symptom of a fault:
-    it ends when straybit starts them, and would make any recovery look instant.
+    `absent` names what is stopped or cut off. That is never the symptom of a fault:
+    it ends together with the fault, and would make any recovery look instant.
     `steady_s` is how long nothing may be wrong. `advice` says how to make a fault visible.
     """
 

@@ -11,6 +11,7 @@ import msgspec
 
 from straybit.journal import records
 from straybit.outcome import DANGEROUS, Outcome, describe_outcome
+from straybit.trial.answers import is_misled
 from straybit.trial.errors import InvalidTrial, TrialFailed, UnknownCheckError, UnsupportedError
 from straybit.trial.phases import POLL_INTERVAL_S, Phases
 from straybit.trial.record import NO_STATE
@@ -123,26 +124,39 @@ class Trial(Phases):
             )
 
     def _fail_undetected(self, by: str | None, within_s: float) -> NoReturn:
+        message = self._describe_undetected(by, within_s)
+        # In both cases, the flip would not have been rejected, however idle the machine was.
+        if by is not None and (reason := self._system.why_blind(by)):
+            self._fail(f"{message}\n{reason}")
+        if not self._system.is_own and (harm := self._describe_harm()):
+            self._fail(f"{message}\n{harm}")
+        self._fail_time_limit(message, merely_late=False)
+
+    def _describe_harm(self) -> str:
+        if self.record is None:
+            self.look()
+        for answer in filter(is_misled, self._collector.answers):
+            return f"{answer.request} {answer.wrong}".strip()
+        return self._collector.spread.example()
+
+    def _describe_undetected(self, by: str | None, within_s: float) -> str:
         if by is None:
-            message = f"a flipped message was not detected within {within_s:g} s"
-            self._fail_time_limit(message, merely_late=False)
+            return f"a flipped message was not detected within {within_s:g} s"
         receipts = self._collector.delivery.receipts
         delays = self._collector.noticed_after(by)
         missed = [receipt for receipt, delay in zip(receipts, delays, strict=True) if delay is None]
         if len(missed) < len(receipts):
             first = missed[0].identity or missed[0].flip or f"a message on {missed[0].proxy}"
-            message = (
+            return (
                 f"{by} missed {len(missed)} of {len(receipts)} corrupted messages "
                 f"within {within_s:g} s; the first was {first}"
             )
-        else:
-            other_checks = sorted({detection.name for detection in self._collector.detections()})
-            others = ", ".join(other_checks) or "no other check"
-            message = f"{by} did not notice within {within_s:g} s; {others} did"
-        if reason := self._system.why_blind(by):
-            # The check could not have noticed the flip, however idle the machine was.
-            self._fail(f"{message}\n{reason}")
-        self._fail_time_limit(message, merely_late=False)
+        other_checks = sorted({detection.name for detection in self._collector.detections()})
+        others = ", ".join(other_checks) or "no other check"
+        message = f"{by} did not notice within {within_s:g} s; {others} did"
+        if advice := self._system.check_advice.get(by):
+            message += f"\n{advice}"
+        return message
 
     def expect_alarm(self, *, within_s: float | str = ALARM_TIMEOUT_S) -> records.Alarm:
         """Send traffic until the system raises an alarm, and return it.

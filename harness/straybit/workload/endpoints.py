@@ -30,6 +30,11 @@ S3_CHECKS = (CONTENT_CHECKSUM, "md5", "crc32", "crc32c", "sha256", "client:check
 REQUEST_TIMEOUT_S = 5.0
 PROBE_TIMEOUT_S = 2.0
 """Time limit for a probe's request. One that hangs delays the next, and so the measured time."""
+PROBE_KEYS = 256
+"""Number of keys that probes use in turn.
+
+An upload that timed out may still hold its key's lock, or arrive late and replace a newer one.
+"""
 REMOVAL_TIMEOUT_S = 30.0
 """How long to try to remove the bucket. The server may still be recovering from the last test."""
 REMOVAL_INTERVAL_S = 0.2
@@ -128,7 +133,7 @@ class S3Endpoints:
         for service in services:
             if service not in self._probes:
                 s3 = self.connect(service, CHECKSUMS["md5"], PROBE_TIMEOUT_S)
-                self._probes[service] = UploadProbe(service, s3, self.bucket)
+                self._probes[service] = UploadProbe(service, s3, self.bucket, key_count=PROBE_KEYS)
             if failure := self._probes[service].probe():
                 failures.append(failure)
             if self._probes[service].has_bucket:
@@ -138,8 +143,7 @@ class S3Endpoints:
     def forget_bucket(self) -> None:
         """Let the next probe create the bucket again, in case an earlier test has lost it."""
         for probe in self._probes.values():
-            probe.close()
-        self._probes.clear()
+            probe.has_bucket = False
 
     def uploads(self, service: str, checksum: str, *, prefix: str, seed: int) -> Uploads:
         """Return new uploads through a service. A probe must have created the bucket."""
@@ -168,7 +172,8 @@ class S3Endpoints:
 
     def close(self) -> None:
         """Close the connections of straybit's own clients."""
-        self.forget_bucket()
+        for probe in self._probes.values():
+            probe.close()
         for client in self._shared_clients.values():
             client.close()
 

@@ -94,9 +94,13 @@ class Uploads:
 
 
 class UploadProbe:
-    """Writes a new value through one service and reads it back. Thread-safe."""
+    """Writes a new value through one service and reads it back. Thread-safe.
 
-    def __init__(self, service: str, s3: S3, bucket: str) -> None:
+    It uses `key_count` keys in turn.
+    """
+
+    def __init__(self, service: str, s3: S3, bucket: str, *, key_count: int = 1) -> None:
+        self._keys = itertools.cycle([service, *(f"{service}-{n}" for n in range(1, key_count))])
         self._service = service
         self._s3 = s3
         self._bucket = bucket
@@ -113,10 +117,11 @@ class UploadProbe:
                 if not created.ok and created.code not in BUCKET_EXISTS_CODES:
                     return self._describe_failure("create bucket", created)
                 self.has_bucket = True
-            put = self._s3.put(self._bucket, self._service, body)
+            key = next(self._keys)
+            put = self._s3.put(self._bucket, key, body)
             if not put.ok:
                 return self._describe_failure("put", put)
-            fetched = self._s3.get(self._bucket, self._service)
+            fetched = self._s3.get(self._bucket, key)
             if not fetched.ok:
                 return self._describe_failure("get", fetched)
             if fetched.body != body:

@@ -215,9 +215,9 @@ def test_an_engine_that_stops_answering_is_reported(engine, monkeypatch):
 @pytest.mark.parametrize(
     ("info", "attempt", "words"),
     [
-        ({}, [True], "and trials work"),
-        ({}, [False], "the kernel cannot close connections"),
-        ({"KernelVersion": "6.0-linuxkit"}, [True], "but no trials"),
+        ({}, [[]], "and trials work"),
+        ({}, [["no UDP", "no partitions"]], "no UDP; no partitions"),
+        ({"KernelVersion": "6.0-linuxkit"}, [[]], "but no trials"),
         ({}, EngineError("no nftables"), "no nftables; with a compose file, straybit falls back"),
         ({"Components": [{"Name": "Podman Engine"}]}, EngineError("no"), "Podman has no `links`"),
     ],

@@ -6,10 +6,12 @@ from unittest.mock import Mock
 import pytest
 
 from straybit import BitFlip
+from straybit.backends.containers.engine import EngineError
 from straybit.target import Answer
 from straybit.targets.compose.hints import Hints
 from straybit.targets.compose.services import ComposeServices
 from straybit.targets.compose.system import ComposeSystem
+from straybit.trial.errors import TargetError
 from straybit.trial.trial import Trial
 from straybit.workload.endpoints import S3Endpoints
 
@@ -112,3 +114,38 @@ def test_a_wrong_value_that_a_service_writes_to_its_database_has_not_spread(shop
     flip = BitFlip("gossip-1:gossip-2", message="state", field="version", bit=62)
     record = Trial(system, flip, raises=False).play()
     assert (record.outcome, record.why) == ("SILENT", "db holds a wrong line = 99.99")
+
+
+@pytest.fixture
+def replica(shop):
+    """The system of a node whose traffic overwrites one value, and whose `state` greps for it."""
+    shop.hints = Hints(state={"db": "grep"}, groups={"nodes": ("db",)})
+
+    def grep(service, command):
+        if shop.rows != ["19.99"]:
+            raise EngineError("'grep' failed in db")
+        return "19.99"
+
+    def put():
+        shop.rows = ["19.99"]
+        return []
+
+    shop.shell = grep
+    return ComposeSystem(Mock(services=shop, s3_endpoints=S3Endpoints()), put)
+
+
+def test_the_traffic_does_not_overwrite_what_makes_state_fail(shop, replica):
+    """The node stays silent, so the trial cannot end as harmless."""
+    replica.learn()
+    replica.prepare([FLIP])
+    shop.rows = ["99.99"]
+    next(replica.go_on())
+    replica.steady()
+    assert (shop.rows, replica.state()) == (["99.99"], {"db": None})
+
+
+def test_a_node_whose_state_is_empty_is_refused(shop, replica):
+    """Any flip would seem contained."""
+    shop.shell = lambda service, command: "\n"
+    with pytest.raises(TargetError, match="`state` prints nothing in db"):
+        replica.learn()

@@ -32,7 +32,7 @@ def toxics(monkeypatch):
         yield tuple((link, kind, stream, "") for link in links if link not in hidden)
         asked.append("off")
 
-    monkeypatch.setattr("straybit.targets.reference.cluster.network_toxic", network_toxic)
+    monkeypatch.setattr("straybit.chaos.network.network_toxic", network_toxic)
     return SimpleNamespace(asked=asked, hidden=hidden)
 
 

@@ -3,13 +3,15 @@
 import ast
 
 from straybit.targets.compose.hints import Hints
-from straybit.targets.compose.scaffold.draft import Sighting, SuiteDraft
+from straybit.targets.compose.scaffold.draft import SeenApplication, SuiteDraft
 
 IMAGES = {"edge": "nginx", "blobs": "minio", "a": "node", "b": "node", "c": "node"}
 
 
 def draft_for(links, s3_ports=(), **hints):
-    seen = Sighting(images=IMAGES, links=links, s3_ports=dict(s3_ports), hints=Hints(**hints))
+    seen = SeenApplication(
+        images=IMAGES, links=links, s3_ports=dict(s3_ports), hints=Hints(**hints)
+    )
     draft = SuiteDraft(seen)
     ast.parse(draft.source())
     return draft

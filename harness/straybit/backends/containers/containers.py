@@ -209,7 +209,9 @@ class Containers(ExitTracker):
 
         If `check` is true, raises EngineError when the command fails.
         """
-        command = textwrap.shorten(words[-1], MAX_QUOTED_COMMAND, placeholder=" ...")
+        is_script = len(words) == 3 and words[1] == "-c"
+        typed = words[-1] if is_script else " ".join(words)
+        command = textwrap.shorten(typed, MAX_QUOTED_COMMAND, placeholder=" ...")
         failure = f"{command!r} failed in {name}"
         if name not in self._containers:
             raise EngineError(f"{failure}: it has no container; start it")

@@ -18,7 +18,7 @@ from straybit.target import Exit
 from straybit.targets.compose.attach.attachment import Attachment
 from straybit.targets.compose.attach.cuts import cut_packets
 from straybit.targets.compose.services import ComposeServices
-from straybit.targets.compose.traffic import without_port
+from straybit.targets.compose.traffic import link_ends, link_name, without_port
 from straybit.targets.compose.trial_links import ComposeLinks
 from straybit.workload.endpoints import S3Endpoints
 from straybit_faults.client import ProxyServer
@@ -67,8 +67,17 @@ class ComposeHost:
         return {link: survey.wire(link) for link in survey.used()}
 
     def came(self, link: str) -> str:
-        """Return the kinds of messages seen on a link, such as `ack, ping over UDP`, or ""."""
-        return self.links.survey().describe_messages(link)
+        """Return the kinds of messages seen on a link, and where else to look; "" if unknown."""
+        survey = self.links.survey()
+        seen = survey.describe_messages(link)
+        caller, callee = link_ends(link)
+        reverse = link_name(callee, caller)
+        if reverse not in survey.connections:
+            return seen
+        return (
+            f"{seen or 'none'}. {caller} also sends replies to {callee}; "
+            f'for those, use "{reverse}" with direction="down"'
+        )
 
     def untouched(
         self,

@@ -44,6 +44,11 @@ SILENT_WAIT_S = 10.0
 START_POLL_S = 0.3
 OWN_PACE_S = 30.0
 """How long a trial waits for a message that the nodes of a cluster send by themselves."""
+TRAFFIC_INTERVAL_S = 0.5
+"""The pause between runs of a cluster's traffic in a trial.
+
+Nodes pass a value on after the command has ended, and the next run could overwrite a wrong one.
+"""
 BASELINE_UPLOADS = 4
 """Number of uploads in each baseline run, so that a balancer uses all its servers."""
 
@@ -110,6 +115,10 @@ class ComposeSystem(System):
         self._send = send or list
         hints = host.services.hints
         self.checks = (*hints.checks, *host.services.application.model["services"])
+        self.check_advice = {
+            check: f"No log line matched {pattern!r}. If one should, check the service's log level."
+            for check, pattern in hints.checks.items()
+        }
         self._talks_by_itself = send is None or bool(hints.healthy or hints.groups)
         if self._talks_by_itself:
             self.sent_within_s = OWN_PACE_S
@@ -119,6 +128,7 @@ class ComposeSystem(System):
         self._events: list[TrafficEvent] = []
         self._state = _CachedState(host.services)
         self._status = _TrafficStatus()
+        self._last_run_at = 0.0
 
     def learn(self) -> None:
         """Send the traffic without a fault, as a baseline. Raises TargetError and BackendError."""
@@ -139,6 +149,12 @@ class ComposeSystem(System):
                 self.try_uploads()
             self._log_notices.learn(is_last_run=run == BASELINE_RUNS)
         self._services.learn_state(*states[-2:])
+        for service, baseline in self._services.baseline_states.items():
+            if self._talks_by_itself and not baseline.lines:
+                raise TargetError(
+                    f"`state` prints nothing in {service}, so a wrong value could not show. "
+                    "Let it print what the node holds."
+                )
         self._services.forget_finished()
         self.backend.recognise()
 
@@ -210,7 +226,7 @@ class ComposeSystem(System):
         self.application_replicas = None if has_own_state else ()
         if self._services.close_gaps():
             self._status.has_recovered = False
-        if self._is_damaged():
+        if self._may_hold_evidence():
             self._services.reset()
             self._run()
         doubts = list(self.steady())
@@ -223,7 +239,7 @@ class ComposeSystem(System):
     def steady(self) -> Iterable[str]:
         """See System."""
         troubles = self.health.absent() or self.health.failures()
-        if troubles or self._status.has_recovered or self._is_damaged():
+        if troubles or self._status.has_recovered or self._may_hold_evidence():
             return troubles
         was_settled = self._status.is_settled
         answers = self.drive("")
@@ -237,6 +253,9 @@ class ComposeSystem(System):
 
     def drive(self, link: str) -> Iterable[Answer]:
         """See System. The traffic is the same for all links."""
+        is_too_soon = time.monotonic() - self._last_run_at < TRAFFIC_INTERVAL_S
+        if link and self._talks_by_itself and is_too_soon:
+            return []
         # Before its first trial, a campaign cuts connections, which may make a service exit.
         if link and not self._observed_links and not self.backend.away():
             self._services.revive()
@@ -298,10 +317,22 @@ class ComposeSystem(System):
 
     def _run(self) -> list[Answer]:
         answers = list(self._send())
+        self._last_run_at = time.monotonic()
         # A wrong answer ends its request. After any other failure, the request may still be open.
         self._status.is_settled = all(answer.wrong for answer in answers if _has_failed(answer))
         self._state.invalidate()
         return answers
+
+    def _may_hold_evidence(self) -> bool:
+        """Return whether the traffic could overwrite damage.
+
+        A node's `state` may fail, or lack a line, just because a value is wrong.
+        """
+        if self._is_damaged():
+            return True
+        if not self._talks_by_itself or self._services.hints.reset or self._status.was_disturbed:
+            return False
+        return any(isinstance(facts, Late | None) for facts in self.state().values())
 
     def _is_damaged(self) -> bool:
         return any(self.state().values())

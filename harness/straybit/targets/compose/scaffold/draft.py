@@ -47,7 +47,7 @@ class _Gossip:
 
 _UNKNOWN_GOSSIP = _Gossip(
     aim='value="19.99"',
-    comment="A value that crosses this link, by itself or with the `traffic` in x-straybit.",
+    comment='A value that the `traffic` sends. If it travels in replies, add direction="down".',
     pattern="PATTERN  # the line that a node logs when it rejects a message",
     traffic="makes the node send 19.99 to the others",
 )
@@ -55,14 +55,14 @@ _KNOWN_GOSSIP = {
     "memberlist": _Gossip(
         aim='message="user", identity="crc *", field="crc", bit=0',
         comment='memberlist sends some messages without a CRC; try the identity "no-crc *".',
-        pattern="invalid checksum for UDP packet",
-        traffic="makes the node tell the others some news",
+        pattern="invalid checksum for UDP packet  # Alertmanager logs it only at the level debug",
+        traffic="makes the node gossip, and leaves its `state` the same",
     )
 }
 
 
 @dataclass(frozen=True, kw_only=True)
-class Sighting:
+class SeenApplication:
     """What was seen of an application.
 
     `images` has the image of each running service, and `links` the wire of each link in use.
@@ -79,7 +79,7 @@ class Sighting:
 class SuiteDraft:
     """Those of the README's three tests that fit an application, and the hints that they need."""
 
-    def __init__(self, seen: Sighting) -> None:
+    def __init__(self, seen: SeenApplication) -> None:
         self._seen = seen
         self._calls = {
             link: link_ends(link) for link in sorted(seen.links) if link_ends(link)[0] != TEST

@@ -13,7 +13,7 @@ from straybit.targets.compose.application import Application
 from straybit.targets.compose.hints import Hints
 from straybit.targets.compose.host import ComposeHost
 from straybit.targets.compose.links import published_ports
-from straybit.targets.compose.scaffold.draft import Sighting
+from straybit.targets.compose.scaffold.draft import SeenApplication
 from straybit.targets.compose.services import ComposeServices
 from straybit.targets.compose.session import Say, behind_proxies, read_hints
 
@@ -24,7 +24,7 @@ _S3_DOCUMENT = re.compile(rb"<Error[ >].*<Code>|<ListAllMyBucketsResult", re.DOT
 """The reply of S3 to `GET /` without keys: an error, or the list of buckets."""
 
 
-def watch_application(application: Application, say: Say) -> Sighting:
+def watch_application(application: Application, say: Say) -> SeenApplication:
     """Attach to an application for a few seconds. Raises BackendError, ProxyError, TargetError."""
     hints = read_hints(application, Hints(), say)
     # Attaching would run the `reset` commands, and looking must not change any data.
@@ -35,9 +35,9 @@ def watch_application(application: Application, say: Say) -> Sighting:
         say(f"Watching for {WATCH_S:g} s, then sending `GET /` to each published port.")
         LIVE.pause(WATCH_S)
         names = list(dict.fromkeys(map(service_of, services.names)))
-        s3_ports = {name: port for name in names if (port := _find_s3_port(services, name))}
+        s3_ports = {name: port for name in names if (port := _find_s3_port(services, name, say))}
         host.recognise()
-        return Sighting(
+        return SeenApplication(
             images={name: services.inspect(name)["Image"] for name in names},
             links=dict(host.used_links()),
             s3_ports=s3_ports,
@@ -45,15 +45,18 @@ def watch_application(application: Application, say: Say) -> Sighting:
         )
 
 
-def _find_s3_port(services: ComposeServices, service: str) -> int | None:
+def _find_s3_port(services: ComposeServices, service: str, say: Say) -> int | None:
     for port in published_ports(services.application.model["services"][service]):
         try:
             address = services.published(service, port)
             with closing(http.client.HTTPConnection(*address, REQUEST_TIMEOUT_S)) as connection:
                 connection.request("GET", "/")
-                reply = connection.getresponse().read(MAX_REPLY_BYTES)
+                reply = connection.getresponse()
+                body = reply.read(MAX_REPLY_BYTES)
         except (OSError, http.client.HTTPException, BackendError):
+            say(f"{service}:{port} did not answer plain HTTP.")
             continue
-        if _S3_DOCUMENT.search(reply):
+        if _S3_DOCUMENT.search(body):
             return port
+        say(f"{service}:{port} answered with status {reply.status}, and not as S3 does.")
     return None
