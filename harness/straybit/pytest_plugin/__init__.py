@@ -7,14 +7,12 @@ so it imports only pytest and the standard library until a fixture is used.
 
 from __future__ import annotations
 
-import os
 import random
 import re
 import time
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import ExitStack, closing
 from functools import cache
-from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 import pytest
@@ -38,7 +36,6 @@ if TYPE_CHECKING:
     from straybit.target import System, Target
     from straybit.targets.compose.target import Compose
     from straybit.targets.reference import Topology
-    from straybit.targets.reference.cluster import ReferenceCluster
     from straybit.targets.reference.clusters import Clusters
     from straybit.trial.trials import Trials
 
@@ -86,8 +83,6 @@ OPTIONS = (
 
 NAMED_TARGET: pytest.StashKey[Target | Compose] = pytest.StashKey()
 """The target that `--straybit-target` names; all tests share it."""
-
-_ANNOUNCED: pytest.StashKey[set[str]] = pytest.StashKey()
 
 _RUNS_NO_TESTS = (
     "collectonly",
@@ -228,12 +223,15 @@ def straybit_budgets(pytestconfig: pytest.Config) -> dict[str, float]:
 def straybit_target(pytestconfig: pytest.Config) -> Topology | Target | Compose:
     """System under test: a compose file, your own target, or the reference cluster's `Topology`."""
     if name := setting(pytestconfig, "target"):
+        from straybit.pytest_plugin import starting  # noqa: PLC0415 - as above
         from straybit.targets.start import find_target  # noqa: PLC0415 - as above
         from straybit.trial.errors import TargetError  # noqa: PLC0415 - as above
 
         try:
             if NAMED_TARGET not in pytestconfig.stash:
-                pytestconfig.stash[NAMED_TARGET] = find_target(_locate_target(pytestconfig, name))
+                pytestconfig.stash[NAMED_TARGET] = find_target(
+                    starting.locate_target(pytestconfig, name)
+                )
         except TargetError as error:
             pytest.fail(f"--straybit-target: {error}", pytrace=False)
         return pytestconfig.stash[NAMED_TARGET]
@@ -354,10 +352,13 @@ def cluster(
 
     `with cluster.trial(flip) as trial:` flips a bit in it.
     """
-    from straybit.report.pytest_run import OWN_DEFENCES  # noqa: PLC0415 - imported only if the fixture is used
+    from straybit.pytest_plugin import starting  # noqa: PLC0415 - imported only if the fixture is used
+    from straybit.report.pytest_run import OWN_DEFENCES  # noqa: PLC0415 - as above
+    from straybit.targets.cluster import Overrides  # noqa: PLC0415 - as above
     from straybit.targets.reference import Topology  # noqa: PLC0415 - as above
     from straybit.targets.reference.settings import describe_cluster  # noqa: PLC0415 - as above
     from straybit.targets.reference.system import ClusterSystem  # noqa: PLC0415 - as above
+    from straybit.targets.start import cluster_of  # noqa: PLC0415 - as above
     from straybit.trial.budgets import format_budgets  # noqa: PLC0415 - as above
     from straybit.trial.trials import Trials  # noqa: PLC0415 - as above
 
@@ -373,7 +374,7 @@ def cluster(
     running: Cluster
     system: System
     if isinstance(straybit_target, Topology):
-        running = _get_cluster(
+        running = starting.get_cluster(
             straybit_systems, straybit_target, straybit_backend, straybit_defences, straybit_seed
         )
         system = ClusterSystem(running, traffic=straybit_workload, steady=straybit_steady)
@@ -385,12 +386,15 @@ def cluster(
         }
     else:
         is_named = straybit_target is request.config.stash.get(NAMED_TARGET, None)
-        name = _locate_target(request.config, setting(request.config, "target")) if is_named else ""
-        _check_model_settings(
-            request.config, straybit_defences, straybit_backend, is_named=is_named
+        name = (
+            starting.locate_target(request.config, setting(request.config, "target"))
+            if is_named
+            else ""
         )
-        system = _get_system(straybit_systems, straybit_target, name, straybit_seed)
-        running = _own_cluster(system, straybit_workload, straybit_steady)
+        changed = _changed_settings(defences=straybit_defences, backend=straybit_backend)
+        starting.check_model_settings(request.config, changed, is_named=is_named)
+        system = starting.get_system(straybit_systems, straybit_target, name, straybit_seed)
+        running = cluster_of(system, Overrides(workload=straybit_workload, steady=straybit_steady))
         test.folder = getattr(system.backend, "home", None)
         test.about = {"backend": getattr(system.backend, "name", ""), "defended": OWN_DEFENCES}
 
@@ -407,6 +411,11 @@ def cluster(
     request.node.user_properties += _junit_properties(trials)
 
 
+def _changed_settings(**values: str) -> dict[str, str]:
+    defaults = {name: default for name, default, _ in OPTIONS}
+    return {name: value for name, value in values.items() if value != defaults[name]}
+
+
 def _junit_properties(trials: Trials) -> Iterator[tuple[str, str]]:
     """Yield the outcome and the flips of each trial, and the receivers that may not have read."""
     for trial in trials.made:
@@ -414,85 +423,3 @@ def _junit_properties(trials: Trials) -> Iterator[tuple[str, str]]:
         yield "straybit", " ".join((outcome, *trial.faults))
         if trial.record is not None and trial.record.unread:
             yield UNREAD, ", ".join(trial.record.unread)
-
-
-def _check_model_settings(
-    config: pytest.Config, defences: str, backend: str, *, is_named: bool
-) -> None:
-    """Tell the user about settings of the model of S3 that their own target cannot follow.
-
-    A target from a fixture may be built from these settings, or share a suite with the model.
-    """
-    from straybit.targets.announce import announce  # noqa: PLC0415 - as above
-
-    defaults = {name: default for name, default, _ in OPTIONS}
-    announced = config.stash.setdefault(_ANNOUNCED, set())
-    for name, value in (("defences", defences), ("backend", backend)):
-        sentence = f"--straybit-{name}={value} changes only the model of S3, not your own target."
-        if value == defaults[name] or sentence in announced:
-            continue
-        if is_named and name == "defences":  # a pass would claim that they are not needed
-            pytest.fail(f"{sentence} Turn its checks off in its own settings.", pytrace=False)
-        announced.add(sentence)
-        announce(sentence)
-
-
-def _own_cluster(system: System, workload: Any, steady: Any) -> Cluster:  # noqa: ANN401 - as in `cluster`
-    from straybit.targets.cluster import Overrides  # noqa: PLC0415 - as above
-    from straybit.targets.start import cluster_of  # noqa: PLC0415 - as above
-
-    return cluster_of(system, Overrides(workload=workload, steady=steady))
-
-
-def _locate_target(config: pytest.Config, name: str) -> str:
-    """Look for a compose file that the configuration file names beside that file first."""
-    if config.inipath is not None and name == config.getini(dest("target")):
-        beside = config.inipath.parent / name
-        if beside.is_file():
-            return os.path.relpath(beside)
-    return name
-
-
-def _get_system(
-    systems: Clusters, target: Target | Compose | str | Path, name: str, seed: int
-) -> System:
-    """Return the running system of a target.
-
-    If it cannot start, fail the test with a one-line message.
-    """
-    from straybit.backends import BackendError  # noqa: PLC0415 - as above
-    from straybit.targets.compose.target import Compose  # noqa: PLC0415 - as above
-    from straybit.targets.start import start_reusable  # noqa: PLC0415 - as above
-    from straybit.trial.errors import TargetError  # noqa: PLC0415 - as above
-
-    resolved = Compose(target) if isinstance(target, str | Path) else target
-    # A target exists for as long as its system runs, so its id cannot be reused in the meantime.
-    key = resolved if isinstance(resolved, Compose) else id(resolved)
-    try:
-        return systems.get(
-            (key, seed), lambda: start_reusable(resolved, name=name, seed=seed)
-        ).system
-    except (BackendError, TargetError) as error:
-        reason = f"straybit_target: {error}"
-    pytest.fail(reason, pytrace=False)
-
-
-def _get_cluster(
-    clusters: Clusters, target: Topology, backend: str, defences: str, seed: int
-) -> ReferenceCluster:
-    """Return a cluster.
-
-    If it cannot start, fail the test with a plain message and without an internal traceback.
-    """
-    from straybit.backends import BackendError  # noqa: PLC0415 - as above
-    from straybit.targets.reference.clusters import cluster_config  # noqa: PLC0415 - as above
-
-    if not isinstance(seed, int) or seed < 0:
-        pytest.fail(f"straybit_seed is {seed!r}; it must be 0 or a positive integer", pytrace=False)
-    try:
-        return clusters.cluster(cluster_config(backend, target, defences, seed))
-    except ValueError as error:
-        reason = f"straybit_defences: {error}"
-    except BackendError as error:
-        reason = f"straybit: {error}"
-    pytest.fail(reason, pytrace=False)

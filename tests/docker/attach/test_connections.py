@@ -31,6 +31,7 @@ def test_a_service_that_does_not_reconnect_is_restarted(app, on_close):
     links, errors = app.links()
     assert links == LINKS
     assert "Restarting web: " in errors
+    app.await_order()  # it has just been started, and has no healthcheck to wait for
     assert app.answers()
     assert app.starts()["store"] == store
 

@@ -56,6 +56,11 @@ class Hints(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     healthy: dict[str, str] = {}
     groups: dict[str, tuple[str, ...]] = {}
 
+    @property
+    def describes_cluster(self) -> bool:
+        """Whether they are about nodes that talk to each other by themselves."""
+        return bool(self.healthy or self.groups or self.checks or isinstance(self.traffic, dict))
+
 
 _EXAMPLES = {
     "reset": "{db: COMMAND}",

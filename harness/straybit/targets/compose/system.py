@@ -7,27 +7,28 @@ A missing or repeated line is damage only if the traffic passed:
 otherwise, a service may simply have rejected the message and stored nothing.
 During a trial, the reset is skipped if there is damage, so that the evidence is kept.
 The application has recovered when it is healthy and the traffic passes again.
+
+An *application* acts only when its traffic asks, and is done when that returns.
+The nodes of a *cluster* also talk by themselves, so trials wait longer for messages and damage.
 """
 
 from __future__ import annotations
 
 import time
-from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
-from functools import partial
 
 from straybit.backends import BackendError
 from straybit.backends.clock import LIVE
 from straybit.experiment.runner import BASELINE_RUNS
-from straybit.quoting import gate
 from straybit.target import Answer, Late, Notice, State, Step, System
 from straybit.targets.announce import announce
+from straybit.targets.compose.cached_state import CachedState
 from straybit.targets.compose.errors import FailingTestError
-from straybit.targets.compose.health import MAX_COMMANDS_AT_ONCE, ContainerHealth
+from straybit.targets.compose.health import ContainerHealth
 from straybit.targets.compose.host import ComposeHost
 from straybit.targets.compose.log_notices import LogNotices
-from straybit.targets.compose.services import ComposeServices
 from straybit.trial.errors import TargetError
 from straybit.trial.steady import await_no_problems
 from straybit_faults.client import STREAMS, ProxyError
@@ -35,8 +36,6 @@ from straybit_faults.flip import Flip
 from straybit_faults.receipt import Receipt
 from straybit_faults.traffic import TrafficEvent
 
-STATE_CACHE_S = 0.35
-"""How long the state is cached while there is no traffic: about three times the cost of a read."""
 START_TIMEOUT_S = 60.0
 """How long nodes may take to become healthy, at the start and between tests."""
 SILENT_WAIT_S = 10.0
@@ -69,39 +68,6 @@ class _TrafficStatus:
     """The last wrong answers during the recovery."""
 
 
-class _CachedState:
-    """The lines that differ from those of baseline runs, by service."""
-
-    def __init__(self, services: ComposeServices) -> None:
-        self._services = services
-        self._state: State = {}
-        self._read_at = 0.0
-
-    def get(self, *, is_exact: bool) -> State:
-        if time.monotonic() - self._read_at > STATE_CACHE_S:
-            names = list(self._services.baseline_states)
-            reads = [partial(self._differences, name, is_exact=is_exact) for name in names]
-            results = LIVE.together(reads, at_once=MAX_COMMANDS_AT_ONCE)
-            self._state = dict(zip(names, results, strict=True))
-            self._read_at = time.monotonic()
-        return self._state
-
-    def invalidate(self) -> None:
-        self._read_at = 0.0
-
-    def _differences(self, service: str, *, is_exact: bool) -> Mapping[str, object] | None:
-        try:
-            lines = self._services.read_state(service)
-        except BackendError:
-            return None
-        baseline = self._services.baseline_states[service]
-        wrong = baseline.compare(lines, is_exact=is_exact)
-        # Without a reset, nothing removes lines on purpose. So a node must get them back.
-        if not wrong and not self._services.hints.reset and baseline.lines - lines:
-            return Late()
-        return {fact: gate.mask(line) for fact, line in wrong.items()}
-
-
 class ComposeSystem(System):
     """The system of a compose file. `send` runs its traffic once; None if it has none."""
 
@@ -119,14 +85,15 @@ class ComposeSystem(System):
             check: f"No log line matched {pattern!r}. If one should, check the service's log level."
             for check, pattern in hints.checks.items()
         }
-        self._talks_by_itself = send is None or bool(hints.healthy or hints.groups)
-        if self._talks_by_itself:
+        self._has_traffic = send is not None
+        self._is_cluster = hints.describes_cluster or not self._has_traffic
+        if self._is_cluster:
             self.sent_within_s = OWN_PACE_S
         self.health = ContainerHealth(host.services)
         self._log_notices = LogNotices(host.services)
         self._observed_links: set[str] = set()
         self._events: list[TrafficEvent] = []
-        self._state = _CachedState(host.services)
+        self._state = CachedState(host.services)
         self._status = _TrafficStatus()
         self._last_run_at = 0.0
 
@@ -150,7 +117,7 @@ class ComposeSystem(System):
             self._log_notices.learn(is_last_run=run == BASELINE_RUNS)
         self._services.learn_state(*states[-2:])
         for service, baseline in self._services.baseline_states.items():
-            if self._talks_by_itself and not baseline.lines:
+            if self._is_cluster and not baseline.lines:
                 raise TargetError(
                     f"`state` prints nothing in {service}, so a wrong value could not show. "
                     "Let it print what the node holds."
@@ -199,14 +166,14 @@ class ComposeSystem(System):
             for restart in ((), self._services.proxies.callers()):
                 self._services.revive(restart)
                 self.backend.s3_endpoints.forget_bucket()
-                if self._talks_by_itself and self._await_health():
+                if self._is_cluster and self._await_health():
                     continue
                 self._services.reset()
                 failure = describe_failure(self._run())
                 if not failure and not self._is_damaged():
                     self._status.has_recovered = True
                     return True
-                if self._talks_by_itself and not failure:
+                if self._is_cluster and not failure:
                     # A node that restarts would only get the wrong value back from its peers.
                     announce("An earlier test has left wrong values, and no `reset` removes them.")
                     break
@@ -254,7 +221,7 @@ class ComposeSystem(System):
     def drive(self, link: str) -> Iterable[Answer]:
         """See System. The traffic is the same for all links."""
         is_too_soon = time.monotonic() - self._last_run_at < TRAFFIC_INTERVAL_S
-        if link and self._talks_by_itself and is_too_soon:
+        if link and self._is_cluster and is_too_soon:
             return []
         # Before its first trial, a campaign cuts connections, which may make a service exit.
         if link and not self._observed_links and not self.backend.away():
@@ -286,7 +253,7 @@ class ComposeSystem(System):
         """See System. An application's traffic is synchronous, so one look is enough for it."""
         self._state.invalidate()
         yield None
-        if self._talks_by_itself:
+        if self._is_cluster:
             yield from super().go_on()
 
     def notices(self) -> Iterable[Notice]:
@@ -295,7 +262,10 @@ class ComposeSystem(System):
 
     def came(self, link: str) -> str:
         """See System."""
-        return self.backend.came(link)
+        seen = self.backend.came(link)
+        if self._has_traffic:
+            return seen
+        return f"{seen or 'none'}. To provoke the message, add `traffic` to x-straybit"
 
     def felt(self, receipt: Receipt) -> float | None:
         """Return when the receiver of a changed message next used or closed that connection."""
@@ -330,7 +300,7 @@ class ComposeSystem(System):
         """
         if self._is_damaged():
             return True
-        if not self._talks_by_itself or self._services.hints.reset or self._status.was_disturbed:
+        if not self._is_cluster or self._services.hints.reset or self._status.was_disturbed:
             return False
         return any(isinstance(facts, Late | None) for facts in self.state().values())
 

@@ -1,0 +1,89 @@
+"""Get the system for the fixture `cluster`, or fail the test with one plain sentence.
+
+Only tests with a cluster import this module.
+"""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Mapping
+from pathlib import Path
+
+import pytest
+
+from straybit.backends import BackendError
+from straybit.check.pytest.options import dest
+from straybit.target import System, Target
+from straybit.targets.announce import announce
+from straybit.targets.compose.target import Compose
+from straybit.targets.reference import Topology
+from straybit.targets.reference.cluster import ReferenceCluster
+from straybit.targets.reference.clusters import Clusters, cluster_config
+from straybit.targets.start import start_reusable
+from straybit.trial.errors import TargetError
+
+_ANNOUNCED: pytest.StashKey[set[str]] = pytest.StashKey()
+
+
+def check_model_settings(
+    config: pytest.Config, changed: Mapping[str, str], *, is_named: bool
+) -> None:
+    """Tell the user about `changed` settings of the model, which their own target cannot follow.
+
+    A target from a fixture may be built from these settings, or share a suite with the model.
+    """
+    announced = config.stash.setdefault(_ANNOUNCED, set())
+    for name, value in changed.items():
+        sentence = f"--straybit-{name}={value} changes only the model of S3, not your own target."
+        if sentence in announced:
+            continue
+        if is_named and name == "defences":  # a pass would claim that they are not needed
+            pytest.fail(f"{sentence} Turn its checks off in its own settings.", pytrace=False)
+        announced.add(sentence)
+        announce(sentence)
+
+
+def locate_target(config: pytest.Config, name: str) -> str:
+    """Look for a compose file that the configuration file names beside that file first."""
+    if config.inipath is not None and name == config.getini(dest("target")):
+        beside = config.inipath.parent / name
+        if beside.is_file():
+            return os.path.relpath(beside)
+    return name
+
+
+def get_system(
+    systems: Clusters, target: Target | Compose | str | Path, name: str, seed: int
+) -> System:
+    """Return the running system of a target.
+
+    If it cannot start, fail the test with a one-line message.
+    """
+    resolved = Compose(target) if isinstance(target, str | Path) else target
+    # A target exists for as long as its system runs, so its id cannot be reused in the meantime.
+    key = resolved if isinstance(resolved, Compose) else id(resolved)
+    try:
+        return systems.get(
+            (key, seed), lambda: start_reusable(resolved, name=name, seed=seed)
+        ).system
+    except (BackendError, TargetError) as error:
+        reason = f"straybit_target: {error}"
+    pytest.fail(reason, pytrace=False)
+
+
+def get_cluster(
+    clusters: Clusters, target: Topology, backend: str, defences: str, seed: int
+) -> ReferenceCluster:
+    """Return a cluster.
+
+    If it cannot start, fail the test with a plain message and without an internal traceback.
+    """
+    if not isinstance(seed, int) or seed < 0:
+        pytest.fail(f"straybit_seed is {seed!r}; it must be 0 or a positive integer", pytrace=False)
+    try:
+        return clusters.cluster(cluster_config(backend, target, defences, seed))
+    except ValueError as error:
+        reason = f"straybit_defences: {error}"
+    except BackendError as error:
+        reason = f"straybit: {error}"
+    pytest.fail(reason, pytrace=False)
