@@ -8,8 +8,7 @@ import pytest
 
 from straybit import Compose, Kill, Restart
 from straybit.backends import BackendError
-from straybit.targets.compose.target import start_compose
-from straybit.targets.start import cluster_of
+from straybit.targets.start import cluster_of, start_target
 from straybit_faults.flip import FlipIdError
 
 pytestmark = [pytest.mark.docker, pytest.mark.timeout(300)]
@@ -32,7 +31,7 @@ IDLE = {"image": "python:3.12-slim", "command": ["tail", "-f", "/dev/null"], "in
 @contextmanager
 def trials_on(app):
     """Yield the system of trials on a running application, and its services."""
-    with start_compose(Compose(app.file, traffic=app.await_order), seed=0) as system:
+    with start_target(Compose(app.file, traffic=app.await_order), seed=0) as system:
         yield system, system.backend.services
 
 

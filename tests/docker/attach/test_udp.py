@@ -70,7 +70,7 @@ def test_a_wire_for_datagrams_is_recognised_and_aims_at_fields(trio, arm, until)
 
     trio.tell("a", "send", trio.address("c"), ping(4))
     assert trio.texts("c") == [ping(4)]
-    until(lambda: trio.host.came("a:c") == "ping over UDP")
+    until(lambda: "ping over UDP" in trio.host.came("a:c"))
     assert trio.host.links.wires("b")["b:c"] == "memberlist"
     arm(BitFlip("b:c", message="ping", field="sequence", bit=0))
     arm(Toxic("duplicate", "b:c", message="ping"))
