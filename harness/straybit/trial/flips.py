@@ -86,7 +86,7 @@ def BitFlip(  # noqa: N802 - a fault reads as a noun
             raise FlipIdError('value must be a text, such as "19.99"')
         if message or field or identity or repair:
             raise FlipIdError(
-                "value= works only without message, field, identity and repair; "
+                'value="19.99" works only without message, field, identity and repair; '
                 "for those, aim with message=, field= and bit="
             )
         if not isinstance(bit, int | None):
