@@ -59,7 +59,7 @@ def test_every_module_keeps_to_the_arrows():
 FRONT_DOORS = ("campaign", "check", "disrupt", "follow", "scenarios", "systems")
 """The features behind the commands. Only the command line and the plugin import them."""
 LAYERS = (
-    ("target", "environment", "outcome", "stats", "inputs", "quoting"),
+    ("target", "environment", "outcome", "stats", "inputs", "quoting", "disk"),
     ("workload", "journal", "compat"),
     ("backends",),
     ("trial",),

@@ -8,6 +8,7 @@ from typing import Any
 
 import msgspec
 
+from straybit.disk import replace_files
 from straybit.disrupt.page import report_html, report_markdown
 from straybit.disrupt.results import DisruptReport, OrderVerdict
 from straybit.disrupt.text import describe_call, describe_untried
@@ -17,7 +18,7 @@ from straybit.journal.records import Detail
 from straybit.journal.result import RunResult
 from straybit.quoting import gate
 from straybit.report.ci import junit_xml
-from straybit.report.write import as_json, load_result, replace_files
+from straybit.report.write import as_json, load_result
 
 DETAIL_OF = "disrupt"
 """Marks the `Detail` records of this command. Each of them updates the report."""

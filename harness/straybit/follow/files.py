@@ -8,6 +8,7 @@ from pathlib import Path
 
 import msgspec
 
+from straybit.disk import replace_files
 from straybit.follow.hops import HopVerdict, Route
 from straybit.follow.page import route_html, route_markdown, route_svg
 from straybit.follow.text import describe_hop
@@ -17,7 +18,7 @@ from straybit.journal.records import Detail
 from straybit.journal.result import RunResult
 from straybit.quoting import gate
 from straybit.report.ci import junit_xml
-from straybit.report.write import as_json, load_result, replace_files
+from straybit.report.write import as_json, load_result
 from straybit.targets.compose.unread import describe_unread
 
 DETAIL_OF = "follow"
