@@ -46,6 +46,6 @@ def test_a_link_and_the_permissions_stay(tmp_path):
 def test_a_pipe_is_written_to(tmp_path):
     """Replacing it would leave its reader waiting."""
     os.mkfifo(tmp_path / "pipe")
-    with open(os.open(tmp_path / "pipe", os.O_RDONLY | os.O_NONBLOCK), "rb") as reader:
+    with os.fdopen(os.open(tmp_path / "pipe", os.O_RDONLY | os.O_NONBLOCK), "rb") as reader:
         replace_file(tmp_path / "pipe", b"new")
         assert reader.read() == b"new"

@@ -1,6 +1,8 @@
 """Measure the share of processor time that other programs take.
 
-The figures come from /proc. Without /proc, the share is always 0.
+Time that no visible process accounts for counts as that of other programs.
+In a CI job's container, that includes the time of the engine and its containers.
+This can turn a missed deadline into no verdict, but never into a pass.
 """
 
 from __future__ import annotations
@@ -8,13 +10,18 @@ from __future__ import annotations
 import os
 import time
 from collections.abc import Callable, Mapping
+from contextlib import suppress
 from pathlib import Path
 
 import msgspec
+import psutil
 
-PROC = Path("/proc")
-ENGINE_PREFIXES = ("containerd", "dockerd")
-"""How the process names of container engines begin.
+from straybit.backends.process_table import PROC, TICKS_PER_S, read_processes, read_waited_s
+
+QUOTA_FILES = (Path("/sys/fs/cgroup/cpu.stat"), Path("/sys/fs/cgroup/cpu/cpu.stat"))
+"""Where a container finds how often it used up its CPU quota, with cgroups v2 and v1."""
+ENGINE_PREFIXES = ("containerd", "dockerd", "com.docker.", "com.apple.Virtua")
+"""How the process names of container engines begin, and of their virtual machines on macOS.
 
 What runs in containers may be part of the system under test.
 """
@@ -25,6 +32,10 @@ Their work, such as writing to disk, is mostly done for the system under test.
 """
 MAX_AVERAGE_QUEUE_LENGTH = 2.0
 """Run queue length above which neighbours count as other programs. See `ProcessorTime`."""
+MIN_IDLE_SHARE = 0.05
+"""Idle share below which the processors count as fully busy."""
+MAX_THROTTLED_SHARE = 0.5
+"""A container that uses up its CPU quota in a larger share of the periods has no idle time."""
 
 
 class ProcessorTime(msgspec.Struct, frozen=True):
@@ -33,8 +44,10 @@ class ProcessorTime(msgspec.Struct, frozen=True):
     `busy` and `idle` are totals. The other fields are by process id:
     `ours` has this process, container engines, the kernel, and their descendants.
     `neighbours` has the rest of this process group, such as other workers of pytest-xdist,
-    and their descendants. The time of a process includes that of children that have exited.
-    `waited_s` has the seconds that this process and its descendants waited for a processor.
+    and their descendants.
+    `waited_s` has the seconds that this process and its descendants waited for a processor;
+    it is empty if the kernel does not say.
+    `periods` counts the periods of a container's CPU quota, and `throttled` those that used it up.
     """
 
     busy: int = 0
@@ -43,6 +56,8 @@ class ProcessorTime(msgspec.Struct, frozen=True):
     neighbours: Mapping[int, int] = {}
     waited_s: Mapping[int, float] = {}
     at: float = 0.0
+    periods: int = 0
+    throttled: int = 0
 
     def others_since(self, before: ProcessorTime) -> float:
         """Return the share of all processors, from 0 to 1, that other programs took since `before`.
@@ -54,19 +69,27 @@ class ProcessorTime(msgspec.Struct, frozen=True):
         idle = self.idle - before.idle
         ticks_before = {**before.ours, **before.neighbours}
         ours = _growth(self.ours, ticks_before)
-        waited_s = _growth(self.waited_s, before.waited_s)
-        if waited_s <= MAX_AVERAGE_QUEUE_LENGTH * (self.at - before.at):
+        if not self._has_queued_since(before):
             ours += _growth(self.neighbours, ticks_before)
         return max(0, busy - ours) / max(1, busy + idle)
 
     def idle_since(self, before: ProcessorTime) -> float:
         """Return the share of all processors, from 0 to 1, that was idle since `before`.
 
-        Return 1 if that is unknown.
+        Return 1 if that is unknown, and 0 if a CPU quota kept this process from using them.
         """
+        periods = self.periods - before.periods
+        if self.throttled - before.throttled > MAX_THROTTLED_SHARE * periods:
+            return 0.0
         busy = self.busy - before.busy
         idle = self.idle - before.idle
         return idle / (busy + idle) if busy + idle else 1.0
+
+    def _has_queued_since(self, before: ProcessorTime) -> bool:
+        if not self.waited_s:
+            return self.idle_since(before) <= MIN_IDLE_SHARE
+        waited_s = _growth(self.waited_s, before.waited_s)
+        return waited_s > MAX_AVERAGE_QUEUE_LENGTH * (self.at - before.at)
 
 
 def _growth(now: Mapping[int, float], before: Mapping[int, float]) -> float:
@@ -78,16 +101,16 @@ def measure_time(
 ) -> ProcessorTime:
     """Return the processor time spent so far. Call `on_process` before reading each process."""
     try:
-        totals = (proc / "stat").read_text().splitlines()[0].split()[1:9]
+        busy, idle = _read_totals()
     except OSError:
         return ProcessorTime()
-    user, nice, system, idle, io_wait, *other_busy = map(int, totals)
+    periods, throttled = _read_quota()
 
-    processes = _read_processes(proc, on_process)
+    processes = read_processes(proc, on_process)
     parents = {pid: process.parent for pid, process in processes.items()}
     own_group = os.getpgrp()
     group = {pid for pid, process in processes.items() if process.group == own_group}
-    helpers = {pid for pid, process in processes.items() if process.is_kernel_or_engine}
+    helpers = {pid for pid, process in processes.items() if _is_kernel_or_engine(process.name)}
     descendants = _with_descendants({os.getpid()}, parents)
     ours = descendants | _with_descendants(helpers, parents)
     neighbours = _with_descendants(group, parents) - ours
@@ -95,55 +118,40 @@ def measure_time(
     waited_s = {}
     for pid in descendants:
         on_process()
-        if fields := _read(f"{proc}/{pid}/schedstat").split():
-            waited_s[pid] = int(fields[1]) / 1e9
+        if (seconds := read_waited_s(proc, pid)) is not None:
+            waited_s[pid] = seconds
     return ProcessorTime(
-        busy=user + nice + system + sum(other_busy),
-        idle=idle + io_wait,
+        busy=busy,
+        idle=idle,
         ours={pid: processes[pid].ticks for pid in ours},
         neighbours={pid: processes[pid].ticks for pid in neighbours},
         waited_s=waited_s,
         at=time.monotonic(),
+        periods=periods,
+        throttled=throttled,
     )
 
 
-class _Process(msgspec.Struct, frozen=True):
-    name: str
-    parent: int
-    group: int
-    ticks: int
-
-    @property
-    def is_kernel_or_engine(self) -> bool:
-        return self.name.startswith((KERNEL_THREAD_PARENT, *ENGINE_PREFIXES))
+def _read_totals() -> tuple[int, int]:
+    """Return the busy and the idle ticks of all processors."""
+    times = psutil.cpu_times()
+    only_on_linux = (getattr(times, name, 0.0) for name in ("irq", "softirq", "steal"))
+    busy_s = times.user + times.nice + times.system + sum(only_on_linux)
+    idle_s = times.idle + getattr(times, "iowait", 0.0)
+    return round(busy_s * TICKS_PER_S), round(idle_s * TICKS_PER_S)
 
 
-def _read_processes(proc: Path, on_process: Callable[[], object]) -> dict[int, _Process]:
-    """Return all processes by their id. See proc(5) for the format."""
-    processes = {}
-    for entry in os.listdir(proc):  # noqa: PTH208 - pathlib takes longer than the reading
-        if not entry.isdigit():
-            continue
-        on_process()
-        # The name is in parentheses, and may itself contain spaces and parentheses.
-        head, _, tail = _read(f"{proc}/{entry}/stat").rpartition(")")
-        if fields := tail.split():
-            processes[int(entry)] = _Process(
-                name=head.partition("(")[2],
-                parent=int(fields[1]),
-                group=int(fields[2]),
-                ticks=sum(map(int, fields[11:15])),  # utime, stime, cutime, cstime
-            )
-    return processes
+def _read_quota() -> tuple[int, int]:
+    """Return the number of periods and of throttled periods, or zeros if there is no quota."""
+    for path in QUOTA_FILES:
+        with suppress(OSError, KeyError, ValueError):
+            counts = dict(line.split() for line in path.read_text().splitlines())
+            return int(counts["nr_periods"]), int(counts["nr_throttled"])
+    return 0, 0
 
 
-def _read(path: str) -> str:
-    """Return the text of a small file, or an empty string if its process has just exited."""
-    try:
-        with open(path, "rb", buffering=0) as file:  # noqa: PTH123 - pathlib takes longer than the reading
-            return file.read(4096).decode(errors="replace")
-    except OSError:
-        return ""
+def _is_kernel_or_engine(name: str) -> bool:
+    return name.startswith((KERNEL_THREAD_PARENT, *ENGINE_PREFIXES))
 
 
 def _with_descendants(roots: set[int], parents: Mapping[int, int]) -> set[int]:

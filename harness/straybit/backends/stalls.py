@@ -7,7 +7,7 @@ import time
 from collections.abc import Callable
 from typing import Self
 
-from straybit.backends.processor_time import measure_time
+from straybit.backends.processor_time import MIN_IDLE_SHARE, measure_time
 from straybit.compat.clusters import WatchAttributes
 
 TICK_S = 0.02
@@ -18,8 +18,6 @@ SAMPLE_INTERVAL_S = 1.0
 """Interval for measuring the processor time that other programs take."""
 MAX_SHARE_OF_OTHER_PROGRAMS = 0.3
 """Share of processor time above which other programs may cause timeouts."""
-MIN_IDLE_SHARE = 0.05
-"""Idle share below which the processors count as fully busy."""
 OVERLOAD_AFTER_S = 3.0
 """How long the processors must be fully busy for the machine to count as overloaded."""
 

@@ -1,8 +1,10 @@
 """Detecting a host that stalls or is busy with other programs."""
 
 import os
+from types import SimpleNamespace
 from unittest.mock import patch
 
+import psutil
 import pytest
 
 from straybit.backends.processor_time import ProcessorTime, measure_time
@@ -136,7 +138,10 @@ def test_our_processes_are_our_descendants_the_kernel_and_containers(tmp_path, m
     """Processes that work for a trial do not count as other programs,
     whatever session they are in.
     """
-    (tmp_path / "stat").write_text("cpu  100 10 20 500 5 1 2 3 0 0\ncpu0 1 1 1 1 1 1 1 1 0 0\n")
+    (tmp_path / "stat").touch()
+    times = SimpleNamespace(user=1, nice=0.1, system=0.2, idle=5, iowait=0.05, steal=0.06)
+    monkeypatch.setattr(psutil, "cpu_times", lambda: times)
+    monkeypatch.setattr(psutil, "pids", lambda: [int(one.name) for one in tmp_path.glob("[0-9]*")])
     monkeypatch.setattr(os, "getpid", lambda: 20)
     monkeypatch.setattr(os, "getpgrp", lambda: 10)
     for pid, name, parent, of, ticks in [
@@ -162,4 +167,27 @@ def test_our_processes_are_our_descendants_the_kernel_and_containers(tmp_path, m
     assert found.ours == {2: 3, 3: 8, 20: 13, 21: 23, 22: 33, 30: 43, 31: 53}
     assert found.neighbours == {10: 4, 11: 5, 12: 6}
     assert found.waited_s == {20: 20.0, 21: 21.0, 22: 22.0}
-    assert measure_time(tmp_path / "nothing") == ProcessorTime()
+
+
+def test_processor_time_is_measured_without_proc(tmp_path):
+    """psutil's figure for this process lies between two that were read in the usual way."""
+    before, portable, after = measure_time(), measure_time(tmp_path), measure_time()
+    pid = os.getpid()
+    assert 0 < before.ours[pid] <= portable.ours[pid] <= after.ours[pid]
+    assert portable.waited_s == {}
+
+
+@pytest.mark.parametrize(("idle", "share"), [(0, 0.6), (20, 0.0)])
+def test_without_waiting_times_neighbours_count_if_no_processor_is_idle(idle, share):
+    """macOS does not say how long a process has queued."""
+    now = ProcessorTime(100, idle, ours={1: 40}, neighbours={2: 60}, at=1.0)
+    assert now.others_since(ProcessorTime()) == share
+
+
+@pytest.mark.parametrize(("throttled", "is_full"), [(5, False), (6, True)])
+def test_idle_processors_beyond_a_quota_do_not_count(tmp_path, monkeypatch, throttled, is_full):
+    """A CI job may have half a processor of a large and idle machine."""
+    files = (tmp_path / "v2", tmp_path / "v1")
+    files[1].write_text(f"nr_periods 10\nnr_throttled {throttled}\nthrottled_time 7\n")
+    monkeypatch.setattr("straybit.backends.processor_time.QUOTA_FILES", files)
+    assert (measure_time().idle_since(ProcessorTime()) == 0) is is_full
