@@ -10,17 +10,16 @@ Datagrams that a socket does not accept are lost, as usual with UDP, and an even
 from __future__ import annotations
 
 import socket
-import sys
 import time
 from collections import OrderedDict
 from ipaddress import ip_address
-from pathlib import Path
 from typing import Any
 
 from straybit_faults.proxy.address import family_of
 from straybit_faults.proxy.errors import ApiError
 from straybit_faults.proxy.flow import MAX_DATAGRAM, MAX_WAITING, DatagramProxy, Flow
 from straybit_faults.proxy.shared import Shared
+from straybit_faults.proxy.udp_drops import count_drops
 from straybit_faults.receipt import Receipt
 from straybit_faults.toxics import Content, Toxic
 from straybit_faults.toxics.delay import Delay
@@ -73,7 +72,7 @@ class UdpProxy(DatagramProxy):
             raise ApiError.bad_body(
                 f"the upstream of a udp proxy needs a numeric address, not {self.upstream}"
             )
-        listener = socket.socket(family_of(host), socket.SOCK_DGRAM)
+        listener = _open_socket(host)
         try:
             listener.setblocking(False)
             listener.bind((host, port))
@@ -159,7 +158,7 @@ class SocketFlow(Flow):
         super().__init__(proxy, number, str(address[0]))
         self.address = address
         self.used = 0.0
-        self.upstream = socket.socket(family_of(proxy.target[0]), socket.SOCK_DGRAM)
+        self.upstream = _open_socket(proxy.target[0])
         self.upstream.setblocking(False)
         self.upstream.connect(proxy.target)
         self.refusals = 0
@@ -196,7 +195,7 @@ class SocketFlow(Flow):
         if self.closed or listener is None:
             return
         host, port = self.proxy.target if direction is Direction.UP else self.address[:2]
-        dropped = _drops(port) if receipts else 0
+        dropped = count_drops(port) if receipts else 0
         try:
             if direction is Direction.UP:
                 self.upstream.send(data)
@@ -222,7 +221,7 @@ class SocketFlow(Flow):
 
         def settle() -> None:
             is_taken = (
-                _drops(port) == dropped
+                count_drops(port) == dropped
                 and not (is_here and dropped is None)
                 and self.refusals == refusals
             )
@@ -232,16 +231,9 @@ class SocketFlow(Flow):
         self.proxy.server.loop.at(now + _SETTLED_S, settle)
 
 
-def _drops(port: int) -> int | None:
-    """Return how many datagrams the local sockets bound to `port` have dropped.
-
-    Return None if there is no such socket.
-    The numbers come from proc(5); on systems other than Linux, the result is always 0.
-    """
-    if sys.platform != "linux":
-        return 0
-    suffix = f":{port:04X}"
-    tables = [path for path in (Path("/proc/net/udp"), Path("/proc/net/udp6")) if path.exists()]
-    lines = [line.split() for table in tables for line in table.read_text().splitlines()[1:]]
-    found = [int(line[-1]) for line in lines if line[1].endswith(suffix)]
-    return sum(found) if found else None
+def _open_socket(host: str) -> socket.socket:
+    """Return a socket that can send any datagram; by default, macOS refuses more than 9 KiB."""
+    sock = socket.socket(family_of(host), socket.SOCK_DGRAM)
+    if sock.getsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF) < MAX_DATAGRAM:
+        sock.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, MAX_DATAGRAM)
+    return sock

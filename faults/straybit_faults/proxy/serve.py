@@ -17,6 +17,7 @@ from contextlib import ExitStack, suppress
 from pathlib import Path
 from typing import TextIO
 
+from straybit_faults.descriptors import raise_descriptor_limit
 from straybit_faults.json_files import to_utf8
 from straybit_faults.proxy.address import format_address
 from straybit_faults.proxy.api import Api
@@ -111,7 +112,8 @@ def prepare_process() -> None:
     """Change the settings of the interpreter and the limits of the process to suit a proxy."""
     # Log nothing: a full stderr pipe would block the proxy.
     logging.getLogger().addHandler(logging.NullHandler())
-    _raise_descriptor_limit()
+    _, allowed = resource.getrlimit(resource.RLIMIT_NOFILE)
+    raise_descriptor_limit(max(allowed, WANTED_DESCRIPTORS))  # each connection needs two
     sys.setswitchinterval(_SWITCH_S)
 
 
@@ -148,15 +150,6 @@ def _populate(server: Server, config: Path) -> None:
         ) from error
     except (ApiError, ValueError) as error:
         raise ProxyStartError(f"the configuration {config} cannot be used: {error}") from error
-
-
-def _raise_descriptor_limit() -> None:
-    """Raise the limit of file descriptors, since each connection needs two."""
-    soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
-    for limit in (max(hard, WANTED_DESCRIPTORS), hard):
-        with suppress(ValueError, OSError):
-            resource.setrlimit(resource.RLIMIT_NOFILE, (max(soft, limit), limit))
-            return
 
 
 def _drain(server: Server) -> None:

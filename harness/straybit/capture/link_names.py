@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import errno
 import socket
+import sys
 from collections.abc import Iterator
 from contextlib import suppress
 from itertools import count
@@ -68,7 +69,7 @@ def is_gone(host: str, port: int) -> bool:
     if not is_open(host, port):
         return True
     sockets = list(_tcp_sockets())
-    # Without Linux's tables, a blocked port has to count as a running server.
+    # macOS has no such tables, and needs none: there, closed connections do not block a port.
     return bool(sockets) and (port, _LISTENING) not in sockets
 
 
@@ -88,8 +89,18 @@ def is_open(host: str, port: int) -> bool:
     Try to bind the port instead of connecting, because a server might count connections.
     Ports that need privileges also seem to be open.
     """
+    if _is_bound(host, port):
+        return True
+    # macOS lets a socket bind one address while a server listens on all of them.
+    all_addresses = "::" if ":" in host else "0.0.0.0"
+    return sys.platform != "linux" and _is_bound(all_addresses, port)
+
+
+def _is_bound(host: str, port: int) -> bool:
     with socket.socket(socket.AF_INET6 if ":" in host else socket.AF_INET) as probe:
         probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+        if host == "::" and sys.platform != "linux":  # a server for IPv4 alone does not count
+            probe.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_V6ONLY, 1)
         try:
             probe.bind((host, port))
         except OSError as error:

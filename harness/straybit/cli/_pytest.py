@@ -36,7 +36,7 @@ def run_pytest(arguments: Sequence[str], *, to_stderr: bool) -> None:
 def _stop(process: subprocess.Popen[bytes]) -> None:
     """Interrupt the process group as Ctrl-C would, and kill it after the grace period."""
     try:
-        with suppress(ProcessLookupError, subprocess.TimeoutExpired):
+        with suppress(ProcessLookupError, PermissionError, subprocess.TimeoutExpired):
             os.killpg(process.pid, signal.SIGINT)
             process.wait(STOP_TIMEOUT_S)
     finally:

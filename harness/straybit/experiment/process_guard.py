@@ -4,7 +4,7 @@ The command gets a session of its own. A shell, the guard, waits for EOF on a pi
 The kernel closes that pipe no matter how straybit exits,
 and the guard then runs this file as a script, which kills the command's processes.
 
-The script starts without site-packages, so this file imports only the standard library.
+To start quickly, the script imports nothing from straybit.
 """
 
 from __future__ import annotations
@@ -15,8 +15,9 @@ import subprocess
 import sys
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
-from pathlib import Path
 from typing import IO
+
+import psutil
 
 _GUARD = 'read -r leader; [ -z "$leader" ] || exec "$@" "$leader"'
 """Starting Python only when it is needed saves as much time as a short test takes."""
@@ -28,7 +29,7 @@ def guarded_process(
 ) -> Iterator[subprocess.Popen[bytes]]:
     """Start a command, and kill it with its children when the block ends or straybit exits."""
     with subprocess.Popen(
-        ["/bin/sh", "-c", _GUARD, "guard", sys.executable, "-I", "-S", __file__],
+        ["/bin/sh", "-c", _GUARD, "guard", sys.executable, "-P", __file__],
         stdin=subprocess.PIPE,
         stdout=subprocess.DEVNULL,
         stderr=subprocess.DEVNULL,
@@ -56,7 +57,7 @@ def guarded_process(
 def kill_session(leader: int) -> None:
     """Kill the process group of a session's leader.
 
-    On Linux, also kill the session's other groups, such as one that `timeout` has made,
+    Also kill the session's other groups, such as one that `timeout` has made,
     and all descendants of its processes.
     """
     members = _session_and_descendants(leader)
@@ -68,27 +69,13 @@ def kill_session(leader: int) -> None:
 
 
 def _session_and_descendants(leader: int) -> set[int]:
-    members = set()
-    parents = {}
-    for pid, parent, session in _list_processes():
-        parents[pid] = parent
-        if session == leader:
-            members.add(pid)
-    while children := {pid for pid, parent in parents.items() if parent in members} - members:
-        members |= children
+    members: set[int] = set()
+    for pid in psutil.pids():
+        with suppress(OSError, psutil.Error):  # the process has just exited
+            if pid not in members and os.getsid(pid) == leader:
+                members.add(pid)
+                members.update(child.pid for child in psutil.Process(pid).children(recursive=True))
     return members
-
-
-def _list_processes() -> Iterator[tuple[int, int, int]]:
-    """Yield the id, the parent and the session of each process; nothing without Linux's /proc."""
-    for folder in Path("/proc").glob("[0-9]*"):
-        try:
-            status = (folder / "stat").read_bytes()
-            # The program's name comes first, in brackets, and may contain anything: proc(5).
-            _state, parent, _group, session, *_ = status.rpartition(b")")[2].split()
-        except (OSError, ValueError):  # the process has just exited
-            continue
-        yield int(folder.name), int(parent), int(session)
 
 
 if __name__ == "__main__":

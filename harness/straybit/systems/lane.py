@@ -6,10 +6,12 @@ Each trial gets new servers, so that no flip is blamed for the damage of another
 from __future__ import annotations
 
 import ctypes
+import multiprocessing
 import os
 import re
 import signal
 import sys
+import threading
 from collections.abc import Iterator, Mapping
 from contextlib import closing, contextmanager
 from functools import cache, partial
@@ -54,6 +56,12 @@ class SystemConfig(NamedTuple):
     settings: Mapping[str, str]
 
 
+def _exit_with_parent() -> None:
+    if parent := multiprocessing.parent_process():
+        parent.join()
+        os._exit(1)
+
+
 def enter_lane(parent: int, is_isolated: bool) -> None:
     """Initialize a new lane process.
 
@@ -67,6 +75,8 @@ def enter_lane(parent: int, is_isolated: bool) -> None:
         isolate()
     if sys.platform == "linux":
         ctypes.CDLL(None).prctl(_PR_SET_PDEATHSIG, signal.SIGKILL)
+    else:
+        threading.Thread(target=_exit_with_parent, daemon=True).start()
     if os.getppid() != parent:  # the parent exited before the line above
         os._exit(1)
 

@@ -17,7 +17,7 @@ CommandRunner([sys.executable, "-c", *sys.argv[1:]]).call(60, lambda: None)
 COMMAND = """
 import subprocess, sys
 pipe = open(sys.argv[1], "wb", buffering=0)
-child = subprocess.Popen(["sleep", "60"], stdout=pipe, start_new_session=sys.platform == "linux")
+child = subprocess.Popen(["sleep", "60"], stdout=pipe, start_new_session=True)
 pipe.write(b"started")
 child.wait()
 """

@@ -209,6 +209,19 @@ def test_nothing_listens_on_an_address_that_this_machine_lacks(monkeypatch):
     assert is_down("127.0.0.1", 6379)
 
 
+def test_on_macos_a_server_on_all_addresses_is_not_down(monkeypatch):
+    """There only the very same address is in use. The server's traffic would bypass the proxy."""
+
+    def bind(_, address):
+        if address == ("0.0.0.0", 6379):
+            raise OSError(errno.EADDRINUSE, "Address already in use")
+
+    monkeypatch.setattr(socket.socket, "bind", bind)
+    monkeypatch.setattr(names, "sys", SimpleNamespace(platform="darwin"))
+    assert not is_down("127.0.0.1", 6379)
+    assert is_down("127.0.0.1", 6380)
+
+
 def test_people_read_what_a_random_port_is():
     """A random port is displayed as such; `any` appears only in flip ids, which must be stable."""
     assert [*map(display_name, ["127.0.0.1:6379", "127.0.0.1:any", "db:any2"])] == [

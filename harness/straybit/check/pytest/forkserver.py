@@ -40,9 +40,9 @@ class PytestForkServer:
         Raises OSError if the fork server has exited.
         """
         ours, theirs = pipe()
-        socket.send_fds(self._control, [_FORK], [theirs.fileno()])
-        theirs.close()
-        return ours, self._receive_pid()
+        with theirs:  # macOS may discard a descriptor that is closed before it has been received
+            socket.send_fds(self._control, [_FORK], [theirs.fileno()])
+            return ours, self._receive_pid()
 
     def wait(self) -> None:
         """Wait until the test process has exited. Until then, its pid cannot be reused."""
