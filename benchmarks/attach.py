@@ -24,7 +24,7 @@ def main() -> None:
     run = f"straybit-bench-{secrets.token_hex(4)}"
     labels = (f"--label={RUN}={run}", f"--label={OWNER}={this_owner()}")
     times: dict[str, list[float]] = {"attach": [], "detach": []}
-    with closing(find_engine(any_clock=True)) as engine, closing(Guardian()) as guardian:
+    with closing(find_engine()) as engine, closing(Guardian()) as guardian:
         image = proxy_image(engine, print)
         network = DockerCall(("network", "create", "--internal", *labels, run))
         guardian.do(network, undo=[Removal(run)])

@@ -18,6 +18,7 @@ from urllib.request import getproxies, proxy_bypass
 import msgspec
 import urllib3
 
+from straybit_faults.clock import ClockReading, RemoteClock
 from straybit_faults.proxy.address import format_address
 from straybit_faults.proxy.events import Event
 from straybit_faults.receipt import Receipt
@@ -30,8 +31,8 @@ STREAMS: dict[Direction, Stream] = {Direction.UP: "upstream", Direction.DOWN: "d
 
 T = TypeVar("T")
 
-TIMEOUT_S = 2.0
-"""Time limit for one call; a healthy proxy answers in milliseconds, even under load."""
+TIMEOUT_S = 20.0
+"""Time limit for one call. A proxy answers in milliseconds, unless it gets no processor."""
 MAX_IDLE_S = 5.0
 """A connection is not reused after this long. The server closes it after 10 s, even mid-call."""
 _ONCE = urllib3.Retry(0, read=False)
@@ -43,6 +44,10 @@ REFUSALS = frozenset({400, 404, 409})
 
 class ProxyError(RuntimeError):
     """Raised when a proxy server refuses a call or does not answer."""
+
+
+class ProxySilentError(ProxyError):
+    """Raised when a proxy server does not answer: it has exited, or it gets no processor."""
 
 
 class ToxicInfo(msgspec.Struct, frozen=True):
@@ -101,6 +106,7 @@ class _Version(msgspec.Struct, frozen=True):
 
 
 _VERSION = msgspec.json.Decoder(_Version).decode
+_CLOCK = msgspec.json.Decoder(ClockReading).decode
 _PROXIES = msgspec.json.Decoder(dict[str, ProxyInfo]).decode
 _POPULATED = msgspec.json.Decoder(_Populated).decode
 _PROXY = msgspec.json.Decoder(ProxyInfo).decode
@@ -115,11 +121,13 @@ class ProxyServer:
     """The API of a proxy server.
 
     Every method raises ProxyError if the server refuses or does not answer.
+    Times are those of the server's machine, or of this one after `follow_clock`.
     """
 
     def __init__(self, host: str = "127.0.0.1", port: int = 8474) -> None:
         self.host = host
         self.port = port
+        self.clock = RemoteClock()
         between = None if host in LOOPBACK or proxy_bypass(host) else getproxies().get("http")
         self._http = urllib3.PoolManager() if between is None else urllib3.ProxyManager(between)
         weakref.finalize(self, self._http.clear)  # urllib3 1.26 would leave the sockets open
@@ -128,6 +136,15 @@ class ProxyServer:
     def version(self) -> str:
         """Return the server's version, such as 2.12.0."""
         return self._call("get", "/version", _VERSION).version
+
+    def follow_clock(self) -> None:
+        """Measure the server's clock, which may be that of another machine."""
+        try:
+            self.clock.follow(lambda: self._call("get", "/clock", _CLOCK))
+        except ProxySilentError:
+            raise
+        except ProxyError:
+            pass  # an image of 0.4 or older; a trial notices if the times of its receipts are off
 
     def proxies(self) -> dict[str, ProxyInfo]:
         """Return every proxy by name."""
@@ -254,7 +271,12 @@ class ProxyServer:
         """
         asked = {"proxy": proxy, "toxic": toxic, "since": since}
         params = {name: value for name, value in asked.items() if value}
-        return self._call("get", "/receipts", _RECEIPTS, fields=params)
+        return self._on_our_clock(self._call("get", "/receipts", _RECEIPTS, fields=params))
+
+    def _on_our_clock(self, receipts: list[Receipt]) -> list[Receipt]:
+        if not self.clock.offset_s:
+            return receipts
+        return [receipt.relative_to(self.clock.offset_s) for receipt in receipts]
 
     def missed(self, toxic: str) -> str:
         """Return why a toxic last missed its message.
@@ -281,9 +303,15 @@ class ProxyServer:
         """
         asked = {"since": since, "receipts": receipts}
         if remove is None:
-            return self._call("get", "/traffic", _TRAFFIC, fields=asked)
-        proxy, toxic = map(quote_name, remove)
-        return self._call("delete", f"/proxies/{proxy}/toxics/{toxic}", _TRAFFIC, fields=asked)
+            traffic = self._call("get", "/traffic", _TRAFFIC, fields=asked)
+        else:
+            proxy, toxic = map(quote_name, remove)
+            path = f"/proxies/{proxy}/toxics/{toxic}"
+            traffic = self._call("delete", path, _TRAFFIC, fields=asked)
+        if not self.clock.offset_s:
+            return traffic
+        passages = [event.relative_to(self.clock.offset_s) for event in traffic.passages]
+        return ObservedTraffic(passages, self._on_our_clock(traffic.receipts))
 
     def _call(
         self,
@@ -322,9 +350,11 @@ class ProxyServer:
             url = f"http://{self._api_address()}{path}"
             response = self._http.request(method, url, timeout=TIMEOUT_S, retries=_ONCE, **rest)
         except urllib3.exceptions.TimeoutError as error:
-            raise ProxyError(f"{where}: no answer within {TIMEOUT_S:g} s") from error
+            raise ProxySilentError(f"{where}: no answer within {TIMEOUT_S:g} s") from error
         except urllib3.exceptions.HTTPError as error:
-            raise ProxyError(f"{where}: cannot be reached ({error}); is it running?") from error
+            raise ProxySilentError(
+                f"{where}: cannot be reached ({error}); is it running?"
+            ) from error
         return response.status, response.data
 
 

@@ -33,6 +33,10 @@ class TrafficEvent(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True
     omitted: int = 0
     omitted_rows: int = 0
 
+    def relative_to(self, start: float) -> TrafficEvent:
+        """Return a copy whose time is seconds since `start`, rounded like those of a receipt."""
+        return msgspec.structs.replace(self, t=round(self.t - start, 6))
+
 
 class ObservedTraffic(msgspec.Struct, frozen=True):
     """The traffic of the observed links and the receipts of all toxics, oldest first."""

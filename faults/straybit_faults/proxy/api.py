@@ -27,6 +27,7 @@ from prometheus_client import generate_latest
 from prometheus_client.core import CounterMetricFamily
 from prometheus_client.registry import Collector
 
+from straybit_faults.clock import read_clocks
 from straybit_faults.proxy.address import is_numeric, is_safe_name
 from straybit_faults.proxy.bodies import (
     DIRECTIONS,
@@ -184,7 +185,8 @@ class Api:
             for method in methods.split("|"):
                 app.router.add_route(method, path, partial(self._execute, command))
         app.router.add_route("POST", "/populate", self.populate)
-        for answer in (self.version, self.metrics, self.receipts, self.traffic, self.events):
+        answers = (self.version, self.clock, self.metrics, self.receipts, self.traffic, self.events)
+        for answer in answers:
             app.router.add_route("GET", f"/{answer.__name__}", answer)
         return app
 
@@ -284,6 +286,10 @@ class Api:
     async def version(self, request: web.Request) -> web.Response:
         """GET /version."""
         return _json({"version": VERSION})
+
+    async def clock(self, request: web.Request) -> web.Response:
+        """GET /clock."""
+        return _json(read_clocks())
 
     async def populate(self, request: web.Request) -> web.Response:
         """POST /populate."""

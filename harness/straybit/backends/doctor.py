@@ -14,7 +14,6 @@ from straybit.backends.containers.engine import (
     OLDEST_COMPOSE,
     Engine,
     compose_version,
-    explain_other_clock,
     find_engine,
     is_older,
 )
@@ -57,7 +56,7 @@ def _check_docker(extra_checks: Sequence[EngineCheck]) -> tuple[Finding, ...]:
     compose = _check_compose()
     findings = [Finding("docker", "client", True, client), compose]
     try:
-        engine = find_engine(any_clock=True)
+        engine = find_engine()
     except BackendError as error:
         return (*findings, _failure_from("engine", str(error)))
     try:
@@ -93,9 +92,6 @@ def _check_engine(engine: Engine) -> Iterator[Finding]:
     security_options = info.get("SecurityOptions") or []
     if any("rootless" in option for option in security_options):
         yield _check_rootless(info)
-
-    if clock_problem := explain_other_clock(info):
-        yield _failure_from("clock", clock_problem)
 
 
 def _check_rootless(info: Mapping[str, Any]) -> Finding:

@@ -12,6 +12,7 @@ import msgspec
 
 from straybit.backends.clock import LIVE, Clock
 from straybit.target import Exit
+from straybit_faults.clock import RemoteClock
 
 POLL_INTERVAL_S = 0.02
 """Interval for reading the logs during a wait. Reading 20 files takes about 0.2 ms."""
@@ -46,11 +47,18 @@ class Follower:
     If `news` is true, existing content is skipped, except for the last `tail_bytes` of each file.
     Lines of one file stay in order; an incomplete line is left for later.
     `gaps` counts, for each service, how often its log had been truncated, or could not be read.
+    `written_on` is the clock of the services, if they may run on another machine.
     """
 
     def __init__(
-        self, files: Mapping[str, Path], *, news: bool = False, tail_bytes: int = 0
+        self,
+        files: Mapping[str, Path],
+        *,
+        news: bool = False,
+        tail_bytes: int = 0,
+        written_on: RemoteClock | None = None,
     ) -> None:
+        self._written_on = written_on or RemoteClock()
         self._files = dict(files)
         self.gaps: Counter[str] = Counter()
         self._offsets = dict.fromkeys(files, 0)
@@ -62,7 +70,7 @@ class Follower:
         """Yield the new complete lines, service by service."""
         for service, path in self._files.items():
             for raw in self._read_new_lines(service, path):
-                yield _parse(service, raw)
+                yield _parse(service, raw, self._written_on)
 
     def _read_new_lines(self, service: str, path: Path) -> list[bytes]:
         try:
@@ -170,10 +178,10 @@ def _size(path: Path) -> int:
         return 0
 
 
-def _parse(service: str, raw: bytes) -> Observation:
+def _parse(service: str, raw: bytes, clock: RemoteClock) -> Observation:
     try:
         fields = _LINE_DECODER.decode(raw)
-        t = float(fields.pop("t"))
+        t = clock.from_monotonic(float(fields.pop("t")))
         event = str(fields.pop("event"))
     except (msgspec.DecodeError, KeyError, ValueError, TypeError):
         return Observation(0.0, service, "unreadable", {"line": raw[:200].decode(errors="replace")})

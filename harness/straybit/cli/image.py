@@ -29,7 +29,7 @@ def command(base: str, python: str) -> None:
     STRAYBIT_IMAGE and STRAYBIT_TOXIPROXY_IMAGE replace the names of the two images.
     """
     nodes, toxiproxy = images().values()
-    with closing(find_engine(any_clock=True)) as engine:
+    with closing(find_engine()) as engine:
         with busy(f"building {nodes}"):
             build_node_image(engine, nodes, base=base, python=python)
         click.echo(f"Built {nodes}.")

@@ -70,7 +70,7 @@ def _copy_suite(folder: Path) -> None:
 
 def _draft_suite(folder: Path, file: Path) -> None:
     _refuse_existing(folder, (SETTINGS, TESTS))  # before anything is attached
-    with one_line(ProxyError), closing(find_engine(any_clock=True)) as engine:
+    with one_line(ProxyError), closing(find_engine()) as engine:
         draft = SuiteDraft(watch_application(Application(engine, [str(file)]), say))
         for sentence in draft.omissions():
             say(sentence)

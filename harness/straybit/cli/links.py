@@ -59,7 +59,7 @@ def command(
             raise ValueError("--watch looks at open connections. It cannot be used with a command.")
         if test:
             require_program(test[0])
-        with closing(find_engine(any_clock=True)) as engine:
+        with closing(find_engine()) as engine:
             application = choice.find(engine)
             if test:
                 _print_used(application, test, Hints(may_restart=may_restart))

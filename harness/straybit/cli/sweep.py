@@ -30,7 +30,7 @@ def command(runs: tuple[str, ...], dry_run: bool, as_json: bool) -> None:
     are kept unless you name them.
     The exit code is 2 if something could not be removed.
     """
-    engine = find_engine(any_clock=True)
+    engine = find_engine()
     leftovers = find_leftovers(engine)
     rows: list[dict[str, object]] = []
     failures: list[str] = []

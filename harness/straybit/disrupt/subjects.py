@@ -42,7 +42,7 @@ def open_subject(options: DisruptOptions, say: Say) -> Iterator[tuple[DisruptDri
 @contextmanager
 def _in_containers(options: DisruptOptions, say: Say) -> Iterator[tuple[DisruptDriver, UsualOrder]]:
     refusal = None
-    with closing(find_engine(any_clock=True)) as engine:
+    with closing(find_engine()) as engine:
         application = options.application.find(engine)
         hints = read_hints(application, options.hints, say)
         run_test = command_as_test(options.test, environment=new_order_environment)

@@ -35,7 +35,7 @@ def through_containers(
 
     Raises EngineError, TraceError and TargetError.
     """
-    with closing(find_engine(any_clock=True)) as engine:
+    with closing(find_engine()) as engine:
         application = choice.find(engine)
         hints = read_hints(application, hints, say)
         run_test = command_as_test(test)

@@ -15,6 +15,10 @@ from straybit.trial.attribution import attribute, names_of, receiver_of
 from straybit.trial.delivery import Delivery
 from straybit.trial.flips import ToxicRequest
 from straybit.trial.spread import Damage, Spread
+from straybit_faults.clock import ClockOffset
+
+MAX_CLOCK_ERROR_S = 5.0
+"""A receipt from this long before or after its trial is on a clock that was never measured."""
 
 _UNNOTICED_FLIPS: WeakKeyDictionary[Backend, list[str]] = WeakKeyDictionary()
 """The flips that have gone unnoticed so far, for each running user-defined system."""
@@ -26,6 +30,7 @@ class _Start(msgspec.Struct, frozen=True):
     at: float = math.inf
     exit_count: int = 0
     unnoticed_flips: tuple[str, ...] = ()
+    clock_offset: ClockOffset | None = None
 
 
 class _End(msgspec.Struct, frozen=True):
@@ -64,6 +69,7 @@ class Collector:
     def begin(self) -> None:
         """Record the baseline state. Only what happens after this call counts as evidence."""
         self._start = _Start(
+            clock_offset=self._backend.proxy.clock.adjust(),
             exit_count=len(self._backend.exits()),
             at=self._backend.clock.now(),
             unnoticed_flips=tuple(_UNNOTICED_FLIPS.get(self._backend, ())),
@@ -283,7 +289,22 @@ class Collector:
         if self._end is not None:
             return self._end.host_problems
         killed = [f"{exit.service}: {exit.host}" for exit in self._exits() if exit.host]
-        return (*killed, *self._system.lost())
+        problems = [*killed, *self._system.lost()]
+        if not problems and (problem := self._clock_problem()):
+            problems.append(problem)
+        return tuple(problems)
+
+    def _clock_problem(self) -> str:
+        """Return why the times of the proxy cannot be compared with ours, or an empty string."""
+        if jump := self._backend.proxy.clock.explain_jump(self._start.clock_offset):
+            return jump
+        sent_at = self.delivery.first_sent_at
+        if self._system.is_stepped or sent_at == math.inf:
+            return ""
+        outside_s = max(self._start.at - sent_at, sent_at - self._backend.clock.now())
+        if outside_s > MAX_CLOCK_ERROR_S:
+            return f"the proxy's clock is {outside_s:.0f} s off; use a current image of the proxy"
+        return ""
 
     def _exits(self) -> tuple[Exit, ...]:
         return self._backend.exits()[self._start.exit_count :]

@@ -126,6 +126,7 @@ def expect_recovery(
             f"{probes.advice}".strip()
         )
     budget = format_duration(budget_s)
+    clock_offset = backend.proxy.clock.adjust()
     with backend.watch_host() as host:
         began = backend.clock.now()
         try:
@@ -155,6 +156,8 @@ def expect_recovery(
         else:
             took_s = round(steady.proven_at - began, 6)
             failure = f"recovery took {format_duration(took_s)}; the budget is {budget}"
+    if jump := backend.proxy.clock.explain_jump(clock_offset):
+        raise InvalidTrial(f"INVALID: {jump}")
     recovery = Recovery(test=test, problem=problem, took_s=took_s, budget_s=budget_s)
     if excuse := _blame_host(recovery, host):
         raise InvalidTrial(f"INVALID: {excuse}; {failure}")

@@ -1,7 +1,6 @@
 """The doctor's findings for a suitable engine, and its advice for each kind of unsuitable one."""
 
 import os
-import sys
 from functools import partial
 from unittest.mock import Mock
 
@@ -9,11 +8,9 @@ import docker
 import pytest
 
 from straybit.backends.containers import engine as engine_module
-from straybit.backends.containers.engine import EngineError, find_engine
+from straybit.backends.containers.engine import EngineError
 from straybit.backends.doctor import examine
-from straybit.cli import main
 from straybit.targets.compose.attach import probe
-from straybit.targets.reference.on_containers import DockerBackend
 
 HERE = os.uname().release
 ABROAD = "6.10.14-linuxkit"
@@ -80,52 +77,10 @@ def test_a_suitable_engine_has_no_problems(engine):
     assert "20.10.24 at unix:///somewhere.sock" in [found.seen for found in examine()]
 
 
-def test_an_engine_on_another_kernel_is_reported_with_both_kernels(engine):
-    """The doctor names both kernels if they differ,
-    since Docker Desktop's machine has its own clock.
-    """
+def test_an_engine_on_another_kernel_is_accepted(engine):
+    """Docker Desktop's machine has its own kernel, and that is no obstacle."""
     engine(KernelVersion=ABROAD, OperatingSystem="Docker Desktop")
-    assert missing() == {
-        "clock": f"the engine (Docker Desktop) runs on the kernel {ABROAD}, straybit on {HERE}, "
-        "and times of two kernels cannot be compared; "
-        "use an engine on this machine's own kernel, or --backend process"
-    }
-
-
-def test_docker_desktop_on_our_own_kernel_is_accepted(engine):
-    """Docker Desktop is accepted if it shares our kernel and therefore our clock, as on WSL."""
-    engine(OperatingSystem="Docker Desktop")
     assert missing() == {}
-
-
-def test_an_engine_that_does_not_name_its_kernel_is_accepted(engine):
-    """An engine whose kernel is unknown is accepted."""
-    engine(KernelVersion="")
-    assert missing() == {}
-
-
-def test_a_cluster_is_not_started_on_another_kernel(engine):
-    """An engine on another kernel is refused with the doctor's message,
-    since times would be silently wrong.
-    """
-    engine(KernelVersion=ABROAD, OperatingSystem="Docker Desktop")
-    with pytest.raises(EngineError) as caught:
-        find_engine()
-    assert str(caught.value) == missing()["clock"]
-    with (
-        DockerBackend() as backend,
-        pytest.raises(EngineError, match=f"kernel {ABROAD}, straybit on {HERE}"),
-    ):
-        _ = backend.engine
-
-
-def test_what_is_left_on_another_kernel_can_be_removed(engine, monkeypatch, capsys):
-    """`straybit sweep` works on another kernel, because it compares no times."""
-    engine(KernelVersion=ABROAD)
-    monkeypatch.setattr(sys, "argv", ["straybit", "sweep"])
-    with pytest.raises(SystemExit) as ended:
-        main()
-    assert (ended.value.code, capsys.readouterr().out) == (0, "nothing to remove\n")
 
 
 @pytest.mark.parametrize("limits", [{"MemoryLimit": True}, {"PidsLimit": True}, {}])
@@ -217,7 +172,7 @@ def test_an_engine_that_stops_answering_is_reported(engine, monkeypatch):
     [
         ({}, [[]], "and trials work"),
         ({}, [["no UDP", "no partitions"]], "no UDP; no partitions"),
-        ({"KernelVersion": "6.0-linuxkit"}, [[]], "but no trials"),
+        ({"KernelVersion": "6.0-linuxkit"}, [[]], "and trials work"),
         ({}, EngineError("no nftables"), "no nftables; with a compose file, straybit falls back"),
         ({"Components": [{"Name": "Podman Engine"}]}, EngineError("no"), "Podman has no `links`"),
     ],

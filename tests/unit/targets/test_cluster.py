@@ -19,6 +19,7 @@ from straybit.targets.reference.control import Announcement, ControlError, Store
 from straybit.targets.reference.virtual.backend import SimBackend
 from straybit.workload.s3_clients import Reply
 from straybit_faults.client import ProxyError
+from straybit_faults.clock import RemoteClock
 from straybit_nodes.gossip.rules import Rules
 from straybit_nodes.topology import Region, Topology
 
@@ -71,6 +72,7 @@ def make(recorder, tmp_path):
     def make(spec=Spec(topology=SMALL), **how):  # noqa: B008 - frozen
         names = [service.name for service in SMALL.services()]
         how = {"proxy": SimpleNamespace(), **how}
+        how["proxy"].clock = RemoteClock()
         return ReferenceCluster(
             spec,
             tmp_path,

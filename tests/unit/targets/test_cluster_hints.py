@@ -9,6 +9,7 @@ from straybit.targets.compose.hints import Hints, hints_in
 from straybit.targets.compose.log_notices import LogNotices
 from straybit.targets.compose.shells import split_plain_command
 from straybit.trial.errors import TargetError
+from straybit_faults.clock import RemoteClock
 
 
 def read(**keys):
@@ -51,7 +52,9 @@ def test_a_mistake_is_refused_with_what_to_write(keys, message):
 
 def notices_for(lines, **keys):
     services = SimpleNamespace(
-        hints=read(**keys), new_lines=lambda: [("node-1", 0.0, line) for line in lines]
+        clock=RemoteClock(),
+        hints=read(**keys),
+        new_lines=lambda: [("node-1", 0.0, line) for line in lines],
     )
     return LogNotices(services)
 

@@ -19,6 +19,7 @@ from straybit.targets.reference.control import (
     View,
 )
 from straybit_faults.client import ProxyError
+from straybit_faults.clock import RemoteClock
 from straybit_faults.receipt import Receipt
 from straybit_nodes.topology import Topology
 
@@ -69,7 +70,8 @@ class FakeProxy:
     """
 
     def __init__(self, clock):
-        self.clock = clock
+        self.clock = RemoteClock()
+        self.now = clock.now
         self.armed = {}
         self.book = []
         self.refuses = ()
@@ -102,7 +104,7 @@ class FakeProxy:
         done = {r.toxic for r in self.book}
         for name, (link, attributes, stream, flip) in self.armed.items():
             if name not in done:
-                now, bits = self.clock.now(), attributes.get("bits") or [attributes["bit"]]
+                now, bits = self.now(), attributes.get("bits") or [attributes["bit"]]
                 self.book.append(
                     Receipt(
                         seq=len(self.book),

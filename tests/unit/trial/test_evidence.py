@@ -10,6 +10,7 @@ from straybit.backends.processes.error_log import ErrorLog
 from straybit.journal.records import Detection
 from straybit.target import Answer, Exit, Notice, System
 from straybit.trial.evidence import Collector
+from straybit_faults.clock import RemoteClock
 
 from .conftest import receipt_of
 
@@ -32,7 +33,8 @@ class Shop(System):
             clock=SimpleNamespace(now=lambda: self.now),
             exits=lambda: tuple(self.ended),
             proxy=SimpleNamespace(
-                receipts=lambda link=None: [r for r in self.book if link in (None, r.proxy)]
+                clock=RemoteClock(),
+                receipts=lambda link=None: [r for r in self.book if link in (None, r.proxy)],
             ),
             links=SimpleNamespace(wires=lambda: {"a:b": wire, "a:c": wire}),
             fronted=False,

@@ -8,6 +8,7 @@ import pytest
 from straybit.trial.errors import InvalidTrial, TrialFailed
 from straybit.trial.recovery import Probes, expect_recovery
 from straybit.trial.steady import await_steady
+from straybit_faults.client import ProxyServer
 
 PROBE_S = 0.01
 BUSY = {"excuse": "other programs took 80% of the processors"}
@@ -23,7 +24,9 @@ def measure(cluster):
     ):
         clock = cluster.clock
         host = SimpleNamespace(**{"excuse": "", "overload": "", "late_s": 0.0, **about_host})
-        backend = SimpleNamespace(clock=clock, watch_host=lambda: nullcontext(host))
+        backend = SimpleNamespace(
+            clock=clock, proxy=ProxyServer(), watch_host=lambda: nullcontext(host)
+        )
         healthy_at = clock.now() + broken_s
 
         def probe():

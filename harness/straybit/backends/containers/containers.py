@@ -17,6 +17,7 @@ from docker.types import CancellableStream
 from straybit.backends import BackendError
 from straybit.backends.containers.engine import Engine, EngineError
 from straybit.backends.exit_tracker import ExitTracker
+from straybit_faults.clock import RemoteClock
 
 GRACE_S = 3
 """Grace period between SIGTERM and SIGKILL."""
@@ -51,6 +52,8 @@ class Containers(ExitTracker):
         super().__init__(harness)
         self._engine = engine
         self._label = label
+        self.clock = RemoteClock()
+        """The engine's clock. Replace it with that of a proxy on the engine."""
         self._containers: dict[str, str] = {}  # the id of each container
         self._ports: dict[str, dict[int, int]] = {}  # by container: inner to published port
         self._reader: threading.Thread | None = None
@@ -103,7 +106,7 @@ class Containers(ExitTracker):
             filters["label"] = self._label
         # The engine replies just before the subscription takes effect.
         # Request past events too, so that none is missed.
-        since = int(time.time()) - 1
+        since = int(self.clock.unix_now()) - 1
         self._events = self._engine.ask(
             lambda api: api.events(since=since, filters=filters, decode=True),
             "events cannot be followed",
@@ -143,10 +146,8 @@ class Containers(ExitTracker):
             for event in events:
                 actor = event["Actor"]
                 name = names.get(actor["ID"], "")
-                age_s = max(0.0, time.time() - event["timeNano"] / 1e9)
-                self._handle_event(
-                    event["Action"], name, actor["Attributes"], time.monotonic() - age_s
-                )
+                t = self.clock.from_unix(event["timeNano"] / 1e9)
+                self._handle_event(event["Action"], name, actor["Attributes"], t)
         except Exception as error:
             reason = str(error)
         self.lose_engine(reason)
@@ -190,7 +191,7 @@ class Containers(ExitTracker):
     def log(
         self, name: str, *, after: float = 0.0, tail: int = MAX_LOG_LINES
     ) -> list[tuple[float, str]]:
-        """Return the last lines of a container's output, each with its Unix timestamp."""
+        """Return the last lines of a container's output, each with the engine's Unix time."""
         id = self._containers[name]
         data: bytes = self._engine.ask(
             lambda api: api.logs(id, since=int(after) or None, tail=tail, timestamps=True),

@@ -19,7 +19,7 @@ import docker.errors
 import msgspec
 import requests
 
-from straybit.backends import BackendError, clean_up_on_error
+from straybit.backends import BackendError
 from straybit.backends.threads import DeferredSignals
 
 OLDEST_COMPOSE = "2.24"
@@ -135,11 +135,10 @@ class Engine:
         self.api.close()
 
 
-def find_engine(*, any_clock: bool = False) -> Engine:
-    """Return the engine that the user's docker client would use. Raises EngineError with one line.
+def find_engine() -> Engine:
+    """Return the engine that the user's docker client would use.
 
-    An engine on another kernel is refused, because its clock differs.
-    Pass `any_clock` to accept it if no times will be compared.
+    Raises EngineError with one line.
     """
     address = locate_engine()
     try:
@@ -152,30 +151,7 @@ def find_engine(*, any_clock: bool = False) -> Engine:
         raise EngineError(
             _explain_no_connection(address.host, _message_of(error)), _message_of(error)
         ) from None
-    engine = Engine(client, address.host)
-    with clean_up_on_error(engine.close):
-        if not any_clock and (problem := explain_other_clock(engine.info())):
-            raise EngineError(problem)
-    return engine
-
-
-def explain_other_clock(info: Mapping[str, Any]) -> str:
-    """Describe a clock mismatch between this process and the engine that `info` describes.
-
-    Return an empty string if both use the same clock.
-    Every kernel counts its monotonic clock from its own boot.
-    An engine that does not report its kernel version is accepted.
-    """
-    engine_kernel = str(info.get("KernelVersion") or "")
-    own_kernel = os.uname().release
-    if engine_kernel in ("", own_kernel):
-        return ""
-    system = info.get("OperatingSystem") or "of an unknown system"
-    return (
-        f"the engine ({system}) runs on the kernel {engine_kernel}, "
-        f"straybit on {own_kernel}, and times of two kernels cannot be compared; "
-        "use an engine on this machine's own kernel, or --backend process"
-    )
+    return Engine(client, address.host)
 
 
 def explain_no_proxies(engine: Engine) -> str:

@@ -132,7 +132,7 @@ def _perform(action: Action) -> Sequence[str]:
         if isinstance(action, Removal):
             return _remove_run(action.run)
         if isinstance(action, Revival):
-            with closing(find_engine(any_clock=True)) as engine:
+            with closing(find_engine()) as engine:
                 return revive(engine, action)
         if isinstance(action, ComposeCall):
             _compose(action)
@@ -147,7 +147,7 @@ def _perform(action: Action) -> Sequence[str]:
 
 def _remove_run(run: str) -> list[str]:
     errors: list[str] = []
-    with closing(find_engine(any_clock=True)) as engine:
+    with closing(find_engine()) as engine:
         for leftover in find_leftovers(engine):
             if leftover.run == run:
                 errors += remove(engine, leftover)

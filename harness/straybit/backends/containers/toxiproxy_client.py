@@ -27,6 +27,7 @@ from straybit_faults.client import (
     ProxyError,
     ProxyInfo,
     ProxyServer,
+    ProxySilentError,
     Stream,
     ToxicInfo,
     error_text,
@@ -164,13 +165,15 @@ class ToxiproxyServer(ProxyServer):
         except requests.HTTPError as error:
             raise ProxyError(f"{prefix}: {error}") from None
         except requests.Timeout as error:
-            raise ProxyError(f"{prefix}: no answer within {self._timeout_s:g} s") from error
+            raise ProxySilentError(f"{prefix}: no answer within {self._timeout_s:g} s") from error
         except (requests.JSONDecodeError, msgspec.MsgspecError) as error:
             raise ProxyError(
                 f"{prefix}: the answer does not match Toxiproxy's API ({error})"
             ) from error
         except requests.RequestException as error:
-            raise ProxyError(f"{prefix}: cannot be reached ({error}); is it running?") from error
+            raise ProxySilentError(
+                f"{prefix}: cannot be reached ({error}); is it running?"
+            ) from error
 
 
 class _Requests:

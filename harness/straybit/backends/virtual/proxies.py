@@ -7,6 +7,7 @@ from typing import Any, TypeVar
 
 from straybit.backends.virtual.line import VirtualLine
 from straybit_faults.client import ProxyError, ProxyInfo, ProxyServer, Stream, ToxicInfo
+from straybit_faults.clock import RemoteClock
 from straybit_faults.proxy.bodies import DIRECTIONS
 from straybit_faults.proxy.editor import Editor
 from straybit_faults.proxy.events import Event, EventLog, Log
@@ -42,6 +43,7 @@ class VirtualProxies(ProxyServer):
     ) -> None:
         self.host = "sim"
         self.port = 0
+        self.clock = RemoteClock()
         self.links: dict[str, VirtualLink] = {}
         self._names = names
         self._rearm = rearm

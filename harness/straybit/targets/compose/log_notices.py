@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import time
-
 from straybit.quoting.complaints import SERVICE_LOGS, Complaint, KnownComplaints
 from straybit.target import Notice
 from straybit.targets.compose.services import ComposeServices
@@ -53,7 +51,8 @@ class LogNotices:
         """Return the new lines of named checks, and the complaints of unknown kinds."""
         rejections = []
         complaints = []
-        for service, at, line in self._services.new_lines():
+        for service, logged_at, line in self._services.new_lines():
+            at = self._services.clock.from_unix(logged_at)
             for check, detector in self._checks.items():
                 if rejection := detector.detect(line, service, at=at):
                     rejections.append(_as_notice(rejection, check, is_single=True))
@@ -66,11 +65,10 @@ class LogNotices:
 
 
 def _as_notice(complaint: Complaint, check: str, *, is_single: bool = False) -> Notice:
-    age_s = max(0.0, time.time() - complaint.at)
     return Notice(
         by=check,
         service=complaint.service,
-        at=time.monotonic() - age_s,
+        at=complaint.at,
         about=complaint.brief,
         is_single=is_single,
     )

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import time
 from collections import Counter
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from contextlib import suppress
@@ -46,6 +45,7 @@ class ComposeServices(Containers):
         self.application = application
         self.hints = hints
         self.proxies = proxies
+        self.clock = proxies.server.clock
         self.baseline_states: dict[str, BaselineLines] = {}
         """The output of each service's `state` command after a baseline run."""
         self._shells = ContainerShells(self)
@@ -116,10 +116,9 @@ class ComposeServices(Containers):
             return ""
         with suppress(EngineError):
             lines = self.log(exit.service, tail=MAX_LINES_AFTER_EXIT)
-            # Skip lines logged after a restart. Logs use wall-clock time, so convert the exit time.
-            exited_at = time.time() - (time.monotonic() - exit.t)
             for logged_at, line in reversed(lines):
-                if line.strip() and logged_at <= exited_at:
+                is_before_restart = self.clock.from_unix(logged_at) <= exit.t
+                if line.strip() and is_before_restart:
                     return gate.mask(line.strip())[:MAX_BRIEF_LENGTH]
         return ""
 

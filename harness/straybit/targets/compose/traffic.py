@@ -9,7 +9,7 @@ from typing import Any
 from straybit.capture.messages import Capture, CapturedMessage
 from straybit.capture.proxy_links import OBSERVE, ProxyLinks
 from straybit.target import Address
-from straybit_faults.client import ProxyServer
+from straybit_faults.client import ProxyError, ProxyServer
 from straybit_faults.proxy.address import format_address
 from straybit_faults.receipt import Receipt
 from straybit_faults.traffic import TrafficEvent
@@ -58,6 +58,7 @@ class ComposeTraffic:
         self._is_quiet = False
         """Whether the links were quiet when they were last read."""
         self.server = server
+        self._clock_offset = server.clock.adjust()
         self.receipt: Receipt | None = None
         """The receipt of the flip that the last `exchange` removed, if it was delivered."""
 
@@ -70,7 +71,7 @@ class ComposeTraffic:
     def exchange(self) -> Capture:
         """Wait until the links are quiet, and return everything since the last call.
 
-        An armed flip is removed.
+        An armed flip is removed. Raises ProxyError, also if the engine's clock has jumped.
         """
         is_armed = self._links.armed is not None
         if is_armed and not self._links.has_fired():
@@ -79,7 +80,15 @@ class ComposeTraffic:
         self.receipt = self._links.receipt() if is_armed else None
         if events or not self._is_quiet:
             events += self._await_quiet()
+        self._check_clock()
         return self._links.read(events)
+
+    def _check_clock(self) -> None:
+        """Refuse to go on after a jump, which can hide log lines and exits, or cause timeouts."""
+        clock = self.server.clock
+        if jump := clock.explain_jump(self._clock_offset):
+            raise ProxyError(f"{jump}, so the last run has no verdict. Try again.")
+        self._clock_offset = clock.adjust()
 
     def _await_quiet(self) -> list[TrafficEvent]:
         events: list[TrafficEvent] = []

@@ -142,7 +142,9 @@ class ReferenceCluster(Cluster, ClusterMethods):
         self.proxy = proxy
         self.network = network or proxy
         log_files = {name: self.logs / f"{name}.ndjson" for name in controls}
-        self.observers = observers or Observers(Follower(log_files), clock)
+        self.observers = observers or Observers(Follower(log_files, written_on=proxy.clock), clock)
+        for control in controls.values():
+            control.node_clock = proxy.clock
         self.clock = clock
         self.serials = itertools.count()
 

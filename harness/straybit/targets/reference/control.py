@@ -10,6 +10,7 @@ import urllib3
 from prometheus_client.parser import text_string_to_metric_families
 
 from straybit.targets.reference.beliefs import Announcement, Entry
+from straybit_faults.clock import RemoteClock
 
 CONNECT_TIMEOUT_S = 1.0
 REPLY_TIMEOUT_S = 2.0
@@ -165,6 +166,7 @@ class Control:
 
     Thread-safe. Every call can raise ControlError.
     `answer_s` is the time limit for calls that the node answers at once.
+    Times in replies are converted from `node_clock` to our own.
     """
 
     def __init__(
@@ -173,6 +175,7 @@ class Control:
         self.name = name
         self.address = address
         self.token = token
+        self.node_clock = RemoteClock()
         self._answer_s = answer_s
         self._pool = self._new_pool()
 
@@ -214,11 +217,17 @@ class Control:
 
     def view(self) -> View:
         """Return what the node knows about every member, and how busy it is."""
-        return self._call("GET", "/view", _VIEW)
+        view = self._call("GET", "/view", _VIEW)
+        return msgspec.structs.replace(view, now=self.node_clock.from_monotonic(view.now))
 
     def frames(self, since: int = 0) -> ReceivedFrames:
         """Return the received frames, starting at number `since` (at most the last 4,096)."""
-        return self._call("GET", f"/frames?since={since}", _FRAMES)
+        received = self._call("GET", f"/frames?since={since}", _FRAMES)
+        frames = tuple(
+            msgspec.structs.replace(frame, t=self.node_clock.from_monotonic(frame.t))
+            for frame in received.frames
+        )
+        return ReceivedFrames(received.next, frames)
 
     def exchange(self, peer: str) -> ExchangeResult:
         """Make the node exchange state with `peer` now, whether its timers are on or off."""

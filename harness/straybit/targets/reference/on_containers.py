@@ -87,6 +87,7 @@ class DockerBackend(ClusterBackend):
             polling = {"budget_s": self.start_s, "every_s": POLL_INTERVAL_S}
             await_proxy(cluster.network, FRONT, containers, **polling)
             await_proxy(cluster.proxy, BACK, containers, **polling)
+            cluster.proxy.follow_clock()
             make_ready(cluster, containers, **polling)
         return cluster
 
@@ -127,6 +128,7 @@ def _connect(spec: Spec, containers: ClusterContainers, token: str) -> Reference
         port=containers.port,
     )
     cluster.run = containers.run
+    containers.clock = cluster.proxy.clock
     containers.follow(cluster.observers.exited)
     return cluster
 

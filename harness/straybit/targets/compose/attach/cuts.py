@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import itertools
-import time
 from collections.abc import Callable, Collection, Iterator
 from contextlib import contextmanager
 
@@ -100,7 +99,7 @@ class _Cut:
                 try:
                     self._sidecars.hub.ask(sidecar.name, "cut", self._number, *ends)
                 finally:  # an interrupted call may have added the rules
-                    self._cut_since.setdefault(sidecar.name, time.time())
+                    self._cut_since.setdefault(sidecar.name, self._sidecars.hub.clock.unix_now())
         self._owners = dict(book.owners)
 
     def _other_ends(self, service: str) -> tuple[set[str], set[str]]:

@@ -22,6 +22,7 @@ class DivertingServer(ProxyServer):
         self, hub: ProxyServer, taps: DatagramTaps, wire_for: Callable[[str, str], str]
     ) -> None:
         super().__init__()
+        self.clock = hub.clock
         self._hub = hub
         self._taps = taps
         self._wire_for = wire_for

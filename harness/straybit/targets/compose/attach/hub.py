@@ -22,7 +22,7 @@ from straybit_faults.attach.frames import (
     read_frame,
     write_frame,
 )
-from straybit_faults.client import ProxyError, ProxyServer
+from straybit_faults.client import ProxyError, ProxyServer, ProxySilentError
 
 CALL_TIMEOUT_S = 20.0
 """Time limit for one call. Answers pass through the engine, and may have 64 MiB of traffic."""
@@ -63,8 +63,9 @@ class HubConnection(ProxyServer):
         self._reader.start()
 
     def await_start(self) -> None:
-        """Wait until the hub answers. Raises ProxyError."""
+        """Wait until the hub answers, and measure its clock. Raises ProxyError."""
         self.ask("", "count", timeout_s=START_TIMEOUT_S)
+        self.follow_clock()
 
     def ask(
         self, sidecar: str, method: str, *arguments: object, timeout_s: float = CALL_TIMEOUT_S
@@ -74,17 +75,19 @@ class HubConnection(ProxyServer):
         replies = self._waiting[call.id] = SimpleQueue()
         try:
             if self.failure:
-                raise ProxyError(self.failure)
+                raise ProxySilentError(self.failure)
             assert self._client.stdin is not None
             with self._write_lock, suppress(OSError, ValueError):  # `_read` will report the exit
                 write_frame(self._client.stdin, call)
             reply = replies.get(timeout=timeout_s)
         except Empty:
-            raise ProxyError(f"the proxy did not answer within {timeout_s:g} s") from None
+            raise ProxySilentError(f"the proxy did not answer within {timeout_s:g} s") from None
         finally:
             del self._waiting[call.id]
+        if reply.error and self.failure:
+            raise ProxySilentError(self.failure)
         if reply.error:
-            raise ProxyError(self.failure or f"the proxy failed: {reply.error}")
+            raise ProxyError(f"the proxy failed: {reply.error}")
         return reply.result
 
     def fail(self, reason: str) -> None:

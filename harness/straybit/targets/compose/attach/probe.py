@@ -8,7 +8,7 @@ from contextlib import closing
 from functools import partial
 
 from straybit.backends import BackendError
-from straybit.backends.containers.engine import Engine, explain_no_proxies, explain_other_clock
+from straybit.backends.containers.engine import Engine, explain_no_proxies
 from straybit.backends.containers.guardian import DockerCall, Guardian, Removal
 from straybit.backends.containers.owner import OWNER, RUN, this_owner
 from straybit.backends.doctor import Finding
@@ -34,10 +34,7 @@ def check_attaching(engine: Engine, say: Callable[[str], None]) -> Finding:
             "with a compose file, straybit falls back to creating the services again"
         )
         return finding(False, f"cannot attach: {error}", fallback)
-    supported = "`straybit follow` and trials work"
-    if explain_other_clock(engine.info()):
-        supported = "`straybit follow` works, but no trials"
-    return finding(True, supported, "; ".join(limits))
+    return finding(True, "`straybit follow` and trials work", "; ".join(limits))
 
 
 def _try_attaching(engine: Engine, say: Callable[[str], None]) -> list[str]:

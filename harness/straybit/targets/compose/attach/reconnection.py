@@ -79,7 +79,8 @@ class Reconnection:
         self._closed: Counter[ComposeLink] = Counter()
         self._failures = 0
         self._limit_s = BASELINE_LIMIT_S
-        self._created_at = time.time()
+        self._clock = attachment.server.clock
+        self._created_at = self._clock.unix_now()
         self._fragile: set[str] = set()
         self._arrange_revival((), jobs_may_finish=True)
 
@@ -138,7 +139,7 @@ class Reconnection:
 
     def _is_starting(self) -> bool:
         for sidecar, ports in self._attachment.sidecars.ask_each("listening"):
-            age_s = time.time() - sidecar.started_at
+            age_s = self._clock.unix_now() - sidecar.started_at
             is_new = not self._was_running and age_s < STARTING_S
             is_silent = sidecar.declares_ports and not ports and age_s < NOT_LISTENING_S
             # Otherwise a service that keeps restarting would always be new.

@@ -101,18 +101,19 @@ class Sidecars:
 
         Raises CannotAttachError.
         """
-        filters = {"type": "container", "event": ["start", "die"]}
-        if self._application.label:
-            filters["label"] = self._application.label
-        since = int(time.time())  # the engine replies before the subscription takes effect
-        self._events = self._engine.ask(
-            lambda api: api.events(since=since, filters=filters, decode=True),
-            "events cannot be followed",
-        )
         try:
             self.hub.await_start()
         except ProxyError as error:
             raise CannotAttachError(str(error)) from None
+        filters = {"type": "container", "event": ["start", "die"]}
+        if self._application.label:
+            filters["label"] = self._application.label
+        # The engine replies before the subscription takes effect.
+        since = int(self.hub.clock.unix_now())
+        self._events = self._engine.ask(
+            lambda api: api.events(since=since, filters=filters, decode=True),
+            "events cannot be followed",
+        )
         self._start_thread(self._serve_routes)
         self.update()
         self._start_thread(self._follow_events)

@@ -25,8 +25,10 @@ class ProxyServers(ProxyServer):
         self._next_event = dict.fromkeys(self._servers, 0)
         self._owners: dict[str, ProxyServer] = {}
         for server in self._servers:
+            server.clock = self.clock  # they all run on one engine
             self._owners |= dict.fromkeys(server.proxies(), server)
         self._receipt_numbers: dict[tuple[str, int], int] = {}
+        self.follow_clock()
 
     def proxies(self) -> dict[str, ProxyInfo]:
         """See ProxyServer."""

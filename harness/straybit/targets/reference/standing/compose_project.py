@@ -17,19 +17,24 @@ from straybit.backends.containers.containers import SERVICE, Containers
 from straybit.backends.containers.engine import (
     Engine,
     EngineError,
-    explain_other_clock,
     find_engine,
 )
 from straybit.backends.containers.owner import RUN
-from straybit.backends.readiness import await_call
+from straybit.backends.readiness import await_call, await_proxy
 from straybit.targets.reference.cluster import ReferenceCluster, Spec
 from straybit.targets.reference.containers import RESTART_TIMEOUT_S
 from straybit.targets.reference.control import Control, NodeSilentError
-from straybit.targets.reference.on_containers import HOST, POLL_INTERVAL_S, connect_cluster
+from straybit.targets.reference.on_containers import (
+    HOST,
+    POLL_INTERVAL_S,
+    DockerBackend,
+    connect_cluster,
+)
 from straybit.targets.reference.service_names import service_names
 from straybit.targets.reference.standing.cluster_file import NoClusterError
 from straybit.targets.reference.system import ClusterSystem
-from straybit_nodes.contained import BACK, CONTROL, DATA, FRONT, layout_from, node_config
+from straybit_faults.client import ProxyServer
+from straybit_nodes.contained import API, BACK, CONTROL, DATA, FRONT, layout_from, node_config
 
 DEFAULT_PROJECT = "straybit"
 """The `name` in compose.yaml."""
@@ -57,6 +62,10 @@ def attach_project(project: str) -> Iterator[ReferenceCluster]:
         engine = stack.enter_context(closing(_find_engine_of(project)))
         containers = stack.enter_context(closing(ProjectContainers(engine, project)))
         containers.find()
+        proxy = ProxyServer("127.0.0.1", containers.port(BACK, API))
+        await_proxy(proxy, BACK, containers, budget_s=DockerBackend.start_s)
+        proxy.follow_clock()
+        containers.clock = proxy.clock
         containers.watch()
         folder = Path(stack.enter_context(TemporaryDirectory(prefix="straybit-")))
         yield stack.enter_context(_connect(containers, folder))
@@ -68,7 +77,7 @@ def _find_engine_of(project: str) -> Engine:
     Raises NoClusterError if the project has no running cluster.
     """
     try:
-        engine = find_engine(any_clock=True)
+        engine = find_engine()
     except EngineError:
         raise NoClusterError("no Docker engine answers") from None
     with ExitStack() as on_error:
@@ -82,8 +91,6 @@ def _find_engine_of(project: str) -> Engine:
         any_running = "running" in states.values()
         if not (has_proxies and any_running):
             raise NoClusterError(f"the compose project {project} runs no cluster")
-        if clock_problem := explain_other_clock(engine.info()):
-            raise EngineError(clock_problem)
         for proxy in (FRONT, BACK):
             if states[proxy] != "running":
                 problem = f"{proxy} of the compose project {project} is {states[proxy]}"
@@ -161,6 +168,7 @@ def _connect(containers: ProjectContainers, folder: Path) -> ReferenceCluster:
     cluster = connect_cluster(
         spec, folder, services=containers, controls=containers.controls, port=containers.port
     )
+    cluster.proxy.follow_clock()
     cluster.system = ClusterSystem(cluster)
     return cluster
 

@@ -12,6 +12,7 @@ import subprocess
 import sys
 import time
 from collections.abc import Mapping
+from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
@@ -30,7 +31,7 @@ from straybit.targets.reference.standing.cluster_file import (
     remove_card,
 )
 from straybit.targets.reference.system import ClusterSystem
-from straybit_faults.client import ProxyServer
+from straybit_faults.client import ProxyError, ProxyServer
 
 CALL_TIMEOUT_S = 60.0
 """Time limit for the slowest calls.
@@ -172,17 +173,21 @@ def attach(folder: Path) -> ReferenceCluster:
     }
     logs = {name: folder / "logs" / f"{name}.ndjson" for name in controls}
     keys = card.access_key, card.secret_key
+    proxy = ProxyServer(*card.proxy)
+    if card.run:
+        with suppress(ProxyError):  # `status` also describes a cluster whose proxy has exited
+            proxy.follow_clock()
     cluster = ReferenceCluster(
         Spec(topology=settings.topology, defences=settings.defences, seed=settings.seed, keys=keys),
         folder,
         backend=settings.backend,
         services=Remote(card, controls),
         controls=controls,
-        proxy=ProxyServer(*card.proxy),
+        proxy=proxy,
         network=_connect_toxiproxy(*card.network) if card.network else None,
         run=card.run,
         endpoints=card.endpoints,
-        observers=Observers(Follower(logs, news=True)),
+        observers=Observers(Follower(logs, news=True, written_on=proxy.clock)),
     )
     cluster.system = ClusterSystem(cluster)
     cluster.restart_s = card.restart_s

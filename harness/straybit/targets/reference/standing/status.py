@@ -71,7 +71,8 @@ def read_status(cluster: ReferenceCluster) -> Status:
         _node_status(service, views.get(service.name), wrong_counts[service.name])
         for service in cluster.topology.services()
     )
-    logged_alarms = read_alarms(cluster.logs, service_names(cluster.topology), time.monotonic())
+    now_in_logs = time.monotonic() + cluster.proxy.clock.offset_s
+    logged_alarms = read_alarms(cluster.logs, service_names(cluster.topology), now_in_logs)
     alarms = (*logged_alarms, *_balancer_alarms(cluster))
     disagreements = cluster.disagreements(tolerate_away=True)
 
@@ -90,7 +91,7 @@ def read_status(cluster: ReferenceCluster) -> Status:
 def read_alarms(logs: Path, services: Iterable[str], now: float) -> tuple[RaisedAlarm, ...]:
     """Return the alarms at the end of the logs, one per name and culprit.
 
-    `now` is on the monotonic clock.
+    `now` is on the nodes' monotonic clock.
     """
     files = {service: logs / f"{service}.ndjson" for service in services}
     observers = Observers(Follower(files, news=True, tail_bytes=TAIL_BYTES))
