@@ -11,6 +11,7 @@ from straybit.backends.containers import forwarder
 from straybit.backends.containers.bindings import outer_ports
 from straybit.backends.containers.engine import EngineError
 from straybit.backends.containers.ports import PortKeeper
+from straybit.backends.containers.route import PortRoute
 
 HOST = "127.0.0.1"
 
@@ -31,7 +32,9 @@ class Web:
     def __init__(self):
         self.listen()
         self.said = []
-        self.keeper = PortKeeper("web", lambda: details_with(self.port), self.said.append)
+        self.keeper = PortKeeper(
+            "web", lambda: details_with(self.port), self.said.append, PortRoute()
+        )
         self.first = self.keeper.address(80)
 
     def listen(self, port=0):
@@ -142,9 +145,9 @@ def test_udp_and_ports_of_another_machine_cannot_be_kept():
     """A port of another machine is recognised by being free on this one."""
     with socket.create_server((HOST, 0)) as server:
         port = server.getsockname()[1]
-        local = PortKeeper("web", lambda: details_with(port), print)
-        udp = PortKeeper("web", lambda: details_with(port, name="80/udp"), print)
-    remote = PortKeeper("web", lambda: details_with(port), print)
+        local = PortKeeper("web", lambda: details_with(port), print, PortRoute())
+        udp = PortKeeper("web", lambda: details_with(port, name="80/udp"), print, PortRoute())
+    remote = PortKeeper("web", lambda: details_with(port), print, PortRoute())
     assert [len(keeper.lost_by_restart()) for keeper in (local, udp, remote)] == [0, 1, 1]
     with pytest.raises(EngineError, match="does not publish its port 80"):
         udp.address(80)

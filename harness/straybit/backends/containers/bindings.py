@@ -16,6 +16,7 @@ class PortBinding:
 
     If `is_fixed` is false, the engine chooses the outer port anew at every start.
     `ordinal` tells bindings apart that are otherwise equal.
+    `is_public` means that it is published on all addresses of the engine's host.
     """
 
     inner: int
@@ -23,6 +24,7 @@ class PortBinding:
     host: str
     is_fixed: bool
     ordinal: int = 0
+    is_public: bool = False
 
     def __str__(self) -> str:
         return f"{self.inner}/{self.protocol}"
@@ -46,8 +48,9 @@ def outer_ports(details: Mapping[str, Any]) -> dict[PortBinding, int]:
                 protocol=protocol,
                 host=host,
                 is_fixed=is_fixed,
-                ordinal=seen[host, is_fixed],
+                ordinal=seen[entry["HostIp"], is_fixed],
+                is_public=entry["HostIp"] in _LOOPBACK_FOR,
             )
-            seen[host, is_fixed] += 1
+            seen[entry["HostIp"], is_fixed] += 1
             ports[binding] = int(entry["HostPort"])
     return ports

@@ -10,13 +10,16 @@ import time
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from datetime import datetime
+from functools import partial
 from typing import Any
 
 from docker.types import CancellableStream
 
 from straybit.backends import BackendError
 from straybit.backends.containers.engine import Engine, EngineError
+from straybit.backends.containers.route import HOST, PortRoute
 from straybit.backends.exit_tracker import ExitTracker
+from straybit.target import Exit
 from straybit_faults.clock import RemoteClock
 
 GRACE_S = 3
@@ -56,6 +59,8 @@ class Containers(ExitTracker):
         """The engine's clock. Replace it with that of a proxy on the engine."""
         self._containers: dict[str, str] = {}  # the id of each container
         self._ports: dict[str, dict[int, int]] = {}  # by container: inner to published port
+        self._opened: dict[tuple[str, int], int] = {}  # the published ports that `port` has opened
+        self.route = PortRoute()
         self._reader: threading.Thread | None = None
         self._events: CancellableStream[dict[str, Any]] | None = None
 
@@ -86,8 +91,18 @@ class Containers(ExitTracker):
             named[name] = summary
         return named
 
+    def use_route(self, route: PortRoute) -> None:
+        """Reach ports through `route`, and close it at the end. Its trouble is the host's."""
+        self.route = route
+        route.on_trouble = partial(self.lose, "docker")
+
+    def exits(self) -> tuple[Exit, ...]:
+        """See Services.exits. A route that hangs must not look like a service that does."""
+        self.route.settle()
+        return super().exits()
+
     def port(self, name: str, inner: int) -> int:
-        """Return the port on 127.0.0.1 at which a container's port is published.
+        """Return the port on 127.0.0.1 that leads to a container's published port.
 
         Raises BackendError.
         """
@@ -96,7 +111,12 @@ class Containers(ExitTracker):
                 f"{name} does not publish its port {inner}; its last output:\n"
                 f"{self.last_output(name)}"
             )
-        return self._ports[name][inner]
+        published = self._ports[name][inner]
+        before_restart = self._opened.get((name, inner))
+        self._opened[name, inner] = published
+        if before_restart is not None and before_restart not in self._opened.values():
+            self.route.shut(HOST, before_restart)
+        return self.route.open(HOST, published)
 
     def watch(self) -> None:
         """Follow the engine's events until `close`, and record exits that already happened."""
@@ -123,12 +143,13 @@ class Containers(ExitTracker):
                 self._check_exit(names[summary["Id"]])
 
     def close(self) -> None:
-        """Stop following the engine's events."""
+        """Stop following the engine's events, and close the route."""
         self.closing()
         if self._events is not None:
             self._events.close()
         if self._reader is not None:
             self._reader.join(EVENTS_CLOSE_TIMEOUT_S)
+        self.route.close()
 
     def _check_exit(self, name: str) -> None:
         """Check whether one container has exited, in case its event does not arrive."""

@@ -12,7 +12,6 @@ from collections.abc import Callable, Mapping, Sequence
 from contextlib import ExitStack, suppress
 from pathlib import Path
 from typing import Any, TypeVar
-from urllib.parse import urlsplit
 
 import docker
 import docker.errors
@@ -100,6 +99,8 @@ class Engine:
     def __init__(self, client: docker.APIClient, host: str) -> None:
         self.api = client
         self.host = host
+        self.shares_loopback: bool | None = None
+        """Whether its published ports are on our loopback; None until that has been tried."""
 
     def ask(self, call: Callable[[docker.APIClient], T], what: str) -> T:
         """Call `call` with the SDK's client. `what` is the prefix of any error message."""
@@ -156,10 +157,6 @@ def find_engine() -> Engine:
 
 def explain_no_proxies(engine: Engine) -> str:
     """Return why this engine cannot create services again behind proxies; empty if it can."""
-    if urlsplit(engine.host).hostname not in (None, "localhost", "127.0.0.1", "::1"):
-        return (
-            "the engine is on another host, where the proxies cannot be reached; run straybit there"
-        )
     if "podman" in str(engine.version()).lower():
         return "Podman has no `links`, which lead services to the proxies; use Docker"
     return ""

@@ -21,6 +21,18 @@ def tcp_socket(host: str) -> socket.socket:
     return socket.socket(socket.AF_INET6 if ":" in host else socket.AF_INET)
 
 
+def reserve_port(host: str, port: int) -> socket.socket:
+    """Return a socket that is bound to a port, and does not listen yet. Raises OSError."""
+    sock = tcp_socket(host)
+    try:
+        sock.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+        sock.bind((host, port))
+    except OSError:
+        sock.close()
+        raise
+    return sock
+
+
 class PortForwarder:
     """Reserves a port, which refuses connections until `forward` is called. Raises OSError.
 
@@ -30,13 +42,7 @@ class PortForwarder:
 
     def __init__(self, host: str, port: int) -> None:
         self._host = host
-        self._listener = tcp_socket(host)
-        try:
-            self._listener.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-            self._listener.bind((host, port))
-        except OSError:
-            self._listener.close()
-            raise
+        self._listener = reserve_port(host, port)
         self._stop_reader, self._stop_writer = socket.socketpair()
         self._acceptor: threading.Thread | None = None
         self._connections: dict[socket.socket, socket.socket] = {}

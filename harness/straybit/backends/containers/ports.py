@@ -20,6 +20,8 @@ from typing import Any
 from straybit.backends.containers.bindings import PortBinding, outer_ports
 from straybit.backends.containers.engine import EngineError
 from straybit.backends.containers.forwarder import PortForwarder, tcp_socket
+from straybit.backends.containers.mirror import PortMirror
+from straybit.backends.containers.route import PortRoute
 
 
 @dataclass
@@ -63,11 +65,17 @@ class PortKeeper:
     """
 
     def __init__(
-        self, name: str, inspect: Callable[[], Mapping[str, Any]], say: Callable[[str], None]
+        self,
+        name: str,
+        inspect: Callable[[], Mapping[str, Any]],
+        say: Callable[[str], None],
+        route: PortRoute,
     ) -> None:
         self._name = name
         self._inspect = inspect
         self._say = say
+        self._route = route
+        self._mirror = PortMirror(name, route, say)
         self._first: dict[PortBinding, _FirstPort] = {}
         self._announced: set[str] = set()
         self._lock = threading.RLock()
@@ -88,15 +96,15 @@ class PortKeeper:
                 return port.binding.host, port.number
         raise EngineError(
             f"Port {inner} of {self._name} has no lasting address on this machine. "
-            "Publish it on 127.0.0.1, and run straybit on the engine's host."
+            "Publish it on 127.0.0.1."
         )
 
     def lost_by_restart(self) -> list[PortBinding]:
         """Return the bindings that would move, and whose first address cannot be kept."""
         with self._lock:
             moving = [port for port in self._first.values() if not port.binding.is_fixed]
-        kept = {str(port.binding) for port in moving if port.can_be_kept}
-        lost = [port.binding for port in moving if not port.can_be_kept]
+        kept = {str(port.binding) for port in moving if self._stays_for_clients(port)}
+        lost = [port.binding for port in moving if not self._stays_for_clients(port)]
         # The engine also lists an IPv6 address on a machine whose loopback has none.
         return [binding for binding in lost if binding.host != "::1" or str(binding) not in kept]
 
@@ -106,10 +114,12 @@ class PortKeeper:
             if self._is_closed:
                 return
             details = self._inspect()
-            current = outer_ports(details)
+            published = outer_ports(details)
+            here = self._mirror.update(published)
+            current = published | here
             for binding, number in current.items():
                 if binding not in self._first:
-                    is_local = binding.protocol == "tcp" and _is_taken(binding.host, number)
+                    is_local = binding in here and _is_taken(binding.host, number)
                     self._first[binding] = _FirstPort(binding, number, is_local)
             for binding, port in self._first.items():
                 if not binding.is_fixed:
@@ -121,6 +131,10 @@ class PortKeeper:
             self._is_closed = True
             for port in self._first.values():
                 port.release()
+
+    def _stays_for_clients(self, port: _FirstPort) -> bool:
+        # Clients may call a public port of another machine by its name, as Testcontainers does.
+        return port.can_be_kept and (self._route.is_direct or not port.binding.is_public)
 
     def _follow(self, port: _FirstPort, current: int | None, container: str) -> None:
         move = (
@@ -144,7 +158,7 @@ class PortKeeper:
 
 
 def _is_taken(host: str, port: int) -> bool:
-    """Return whether a TCP port is in use here. An engine on another machine leaves it free."""
+    """Return whether a TCP port is in use here. The engine may list one that is not."""
     try:
         with tcp_socket(host) as probe:
             probe.bind((host, port))

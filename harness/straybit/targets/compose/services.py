@@ -11,6 +11,7 @@ from straybit.backends.clock import LIVE
 from straybit.backends.containers.containers import Containers, service_of
 from straybit.backends.containers.engine import EngineError
 from straybit.backends.containers.ports import PortKeeper
+from straybit.backends.containers.route import PortRoute
 from straybit.quoting import gate
 from straybit.quoting.complaints import MAX_BRIEF_LENGTH, SERVICE_LOGS, Complaint
 from straybit.state.lines import BaselineLines
@@ -40,6 +41,7 @@ class ComposeServices(Containers):
         hints: Hints,
         proxies: ApplicationProxies,
         say: Callable[[str], None],
+        route: PortRoute,
     ) -> None:
         super().__init__(application.engine, application.label)
         self.application = application
@@ -51,8 +53,11 @@ class ComposeServices(Containers):
         self._shells = ContainerShells(self)
         self._say = say
         self._signalled: set[str] = set()
+        self.use_route(route)
         self.find()
-        self._keepers = {name: PortKeeper(name, partial(self.inspect, name), say) for name in self}
+        self._keepers = {
+            name: PortKeeper(name, partial(self.inspect, name), say, route) for name in self
+        }
         self._stop_rules = self._find_stop_rules()
         self.watch()
         self.names = list(self._containers)

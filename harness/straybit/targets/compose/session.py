@@ -10,6 +10,8 @@ from typing import TypeVar
 from straybit.backends import clean_up_on_error
 from straybit.backends.containers.engine import EngineError
 from straybit.backends.containers.guardian import Guardian, Removal
+from straybit.backends.containers.reach import open_route
+from straybit.backends.containers.route import PortRoute
 from straybit.experiment.command import CommandRunner
 from straybit.quoting import gate
 from straybit.targets.compose import ownership
@@ -96,9 +98,10 @@ def behind_proxies(
         _check_namespaces(application, say)
 
         show_progress("Attaching proxies to the running containers.")
-        setup = _Setup(application, hints, image, guardian, was_running, say)
-        with setup.attach_or_fall_back(run_test) as session:
-            yield session
+        with closing(open_route(application.engine, image)) as route:
+            setup = _Setup(application, hints, image, guardian, route, was_running, say)
+            with setup.attach_or_fall_back(run_test) as session:
+                yield session
     guardian.close()
 
 
@@ -110,6 +113,7 @@ class _Setup:
     hints: Hints
     image: str
     guardian: Guardian
+    route: PortRoute
     was_running: bool
     say: Say
 
@@ -136,7 +140,7 @@ class _Setup:
         with (
             closing(attachment),
             closing(
-                ComposeServices(self.application, self.hints, attachment, self.say)
+                ComposeServices(self.application, self.hints, attachment, self.say, self.route)
             ) as services,
         ):
             reconnection = Reconnection(
@@ -157,9 +161,17 @@ class _Setup:
             "with proxies only on the links that the compose file shows."
         )
         proxies = recreate_behind_proxies(
-            application, self.hints, self.image, self.guardian, was_running=self.was_running
+            application,
+            self.hints,
+            self.image,
+            self.guardian,
+            route=self.route,
+            say=self.say,
+            was_running=self.was_running,
         )
-        with closing(ComposeServices(application, self.hints, proxies, self.say)) as services:
+        with closing(
+            ComposeServices(application, self.hints, proxies, self.say, self.route)
+        ) as services:
             yield ProxiedApplication(services, proxies)
 
 

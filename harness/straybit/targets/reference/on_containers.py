@@ -17,7 +17,9 @@ import msgspec
 from straybit.backends import BackendError, clean_up_on_error
 from straybit.backends.containers.engine import Engine, compose_version, find_engine
 from straybit.backends.containers.guardian import Guardian
-from straybit.backends.containers.images import require_images
+from straybit.backends.containers.images import images, require_images
+from straybit.backends.containers.reach import open_route
+from straybit.backends.containers.route import HOST
 from straybit.backends.containers.toxiproxy_client import ToxiproxyServer
 from straybit.backends.folders import cluster_folder
 from straybit.backends.readiness import await_proxy
@@ -40,7 +42,6 @@ The estimate is for two cores, under the load of the July scenario.
 """
 POLL_INTERVAL_S = 0.2
 """Polling interval during the start. Polling a container costs more than polling a process."""
-HOST = "127.0.0.1"
 
 
 class DockerBackend(ClusterBackend):
@@ -82,6 +83,7 @@ class DockerBackend(ClusterBackend):
         )
         with clean_up_on_error(partial(containers.clean, keep=False)):
             containers.up(text, _environment(spec, token))
+            containers.use_route(open_route(engine, images()["STRAYBIT_IMAGE"]))
             cluster = _connect(spec, containers, token)
         with clean_up_on_error(cluster.close):
             polling = {"budget_s": self.start_s, "every_s": POLL_INTERVAL_S}

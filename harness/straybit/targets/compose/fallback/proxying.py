@@ -6,12 +6,15 @@ A helper process, the `Guardian`, makes each change and undoes it even if this p
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 
+from straybit.backends.containers.bindings import outer_ports
 from straybit.backends.containers.engine import EngineError
 from straybit.backends.containers.guardian import DockerCall, Guardian, Removal
+from straybit.backends.containers.mirror import PortMirror
 from straybit.backends.containers.owner import OWNER, RUN, this_owner
+from straybit.backends.containers.route import HOST, PortRoute
 from straybit.backends.readiness import await_proxy
 from straybit.capture.allowlist import HostAllowlist
 from straybit.targets.compose.application import Application
@@ -59,7 +62,14 @@ class FallbackProxies:
 
 
 def recreate_behind_proxies(
-    application: Application, hints: Hints, image: str, guardian: Guardian, *, was_running: bool
+    application: Application,
+    hints: Hints,
+    image: str,
+    guardian: Guardian,
+    *,
+    route: PortRoute,
+    say: Callable[[str], None],
+    was_running: bool,
 ) -> FallbackProxies:
     """Route the known links through proxies, until `guardian` is closed.
 
@@ -69,7 +79,9 @@ def recreate_behind_proxies(
     check_settings(application, allowlist)
     override = _plan_override(application, image)
     check_recreation(application, override.changed, hints.may_restart)
-    server = _insert_proxies(application, override, guardian, was_running=was_running)
+    server = _insert_proxies(
+        application, override, guardian, route=route, say=say, was_running=was_running
+    )
     return FallbackProxies(server, application, allowlist, override.changed)
 
 
@@ -97,7 +109,13 @@ def _plan_override(application: Application, image: str) -> Override:
 
 
 def _insert_proxies(
-    application: Application, override: Override, guardian: Guardian, *, was_running: bool
+    application: Application,
+    override: Override,
+    guardian: Guardian,
+    *,
+    route: PortRoute,
+    say: Callable[[str], None],
+    was_running: bool,
 ) -> ProxyServers:
     """Stop the services that change, start the proxies, and recreate those services."""
     running = application.summaries("running")
@@ -121,7 +139,10 @@ def _insert_proxies(
         undo=[unpause, stop, Removal(application.run_label)],
     )
     containers = application.containers()
-    addresses = [("127.0.0.1", containers.port(name, API)) for name in override.proxies]
+    containers.use_route(route)
+    for name in override.proxies:  # they have taken over the ports that the test calls
+        PortMirror(name, route, say).update(outer_ports(containers.inspect(name)))
+    addresses = [(HOST, containers.port(name, API)) for name in override.proxies]
     for name, address in zip(override.proxies, addresses, strict=True):
         await_proxy(ProxyServer(*address), name, containers, budget_s=READY_S)
 

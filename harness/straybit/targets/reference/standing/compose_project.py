@@ -20,12 +20,13 @@ from straybit.backends.containers.engine import (
     find_engine,
 )
 from straybit.backends.containers.owner import RUN
+from straybit.backends.containers.reach import open_route
+from straybit.backends.containers.route import HOST
 from straybit.backends.readiness import await_call, await_proxy
 from straybit.targets.reference.cluster import ReferenceCluster, Spec
 from straybit.targets.reference.containers import RESTART_TIMEOUT_S
 from straybit.targets.reference.control import Control, NodeSilentError
 from straybit.targets.reference.on_containers import (
-    HOST,
     POLL_INTERVAL_S,
     DockerBackend,
     connect_cluster,
@@ -62,7 +63,8 @@ def attach_project(project: str) -> Iterator[ReferenceCluster]:
         engine = stack.enter_context(closing(_find_engine_of(project)))
         containers = stack.enter_context(closing(ProjectContainers(engine, project)))
         containers.find()
-        proxy = ProxyServer("127.0.0.1", containers.port(BACK, API))
+        containers.use_route(open_route(engine, containers.inspect(BACK)["Image"]))
+        proxy = ProxyServer(HOST, containers.port(BACK, API))
         await_proxy(proxy, BACK, containers, budget_s=DockerBackend.start_s)
         proxy.follow_clock()
         containers.clock = proxy.clock
@@ -123,7 +125,9 @@ class ProjectContainers(Containers):
 
     def control_address(self, name: str) -> tuple[str, int]:
         """Return the address of a node's control port."""
-        return HOST, self._ports[name].get(CONTROL, NO_PORT)
+        if CONTROL not in self._ports[name]:
+            return HOST, NO_PORT
+        return HOST, self.port(name, CONTROL)
 
     def start(self, name: str) -> None:
         """See Services.start.
