@@ -32,6 +32,8 @@ class ClusterTest:
 
     `options` repeat the test, and `replay` repeats its last trial.
     `about` has the members of a journal's `RunStarted` that describe the cluster.
+    `pace` is the factor of slow motion; the budgets in records are already multiplied by it.
+    `earlier_attempts` says why each earlier attempt had no verdict.
     """
 
     options: dict[str, str]
@@ -41,6 +43,8 @@ class ClusterTest:
     about: dict[str, Any] = field(default_factory=dict)
     failure: str = ""
     unproven: bool = False
+    pace: float = 1.0
+    earlier_attempts: list[str] = field(default_factory=list)
 
     @property
     def needs_whole_test(self) -> bool:
