@@ -6,7 +6,7 @@ x-agent: &agent
   image: straybit-serf:bookworm
   pull_policy: never # gossip-1 builds it
   command: serf agent -config-file /etc/serf.json
-  volumes: ["./serf.json:/etc/serf.json:ro"]
+  configs: [{source: serf, target: /etc/serf.json}]
   networks: [cluster]
   dns: 127.0.0.1 # do not look outside for the name of a service that is down
   init: true
@@ -31,7 +31,7 @@ services:
     init: true
   lb:
     image: nginx:alpine
-    volumes: ["./nginx.conf:/etc/nginx/nginx.conf:ro"]
+    configs: [{source: nginx, target: /etc/nginx/nginx.conf}]
     ports: ["127.0.0.1::80"]
     networks: [cluster, public]
     dns: 127.0.0.1
@@ -43,6 +43,43 @@ services:
 networks:
   cluster: {internal: true} # a flipped address leads nowhere
   public: {}
+
+configs: # not bind mounts, because an engine such as docker:dind may not see our files
+  serf:
+    content: |
+      {
+        "interface": "eth0",
+        "profile": "local",
+        "tags": {"role": "storage"},
+        "retry_join": ["gossip-1", "gossip-2", "gossip-3"],
+        "retry_interval": "1s",
+        "reconnect_interval": "1s"
+      }
+  nginx:
+    content: |
+      error_log stderr;
+      events {}
+
+      http {
+          access_log off;
+
+          # Docker's name server. `storage` may have another address after a restart.
+          resolver 127.0.0.11 valid=1s ipv6=off;
+          resolver_timeout 1s;
+
+          server {
+              listen 80;
+              client_max_body_size 0;
+
+              location / {
+                  set $$storage storage:8333; # without a variable, nginx resolves the name only once
+                  proxy_pass http://$$storage;
+                  proxy_http_version 1.1;
+                  proxy_set_header Host $$http_host; # S3 signs this header
+                  proxy_connect_timeout 1s;
+              }
+          }
+      }
 
 x-straybit:
   s3:

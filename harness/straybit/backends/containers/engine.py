@@ -93,6 +93,22 @@ class EngineAddress(msgspec.Struct, frozen=True):
     env: dict[str, str | None]
 
 
+class _EngineTls(docker.TLSConfig):
+    """TLS settings that hold even if REQUESTS_CA_BUNDLE or CURL_CA_BUNDLE is set.
+
+    requests prefers those variables to the engine's own authority, and would reject the engine.
+    """
+
+    def __init__(self, settings: docker.TLSConfig, host: str) -> None:
+        super().__init__(settings.cert, settings.ca_cert, settings.verify)
+        self._host = host
+
+    def configure_client(self, client: docker.APIClient) -> None:
+        super().configure_client(client)
+        client.trust_env = False
+        client.proxies = requests.utils.get_environ_proxies(self._host)
+
+
 class Engine:
     """A Docker engine's API, through the SDK. Every call may raise EngineError."""
 
@@ -144,8 +160,9 @@ def find_engine() -> Engine:
     address = locate_engine()
     try:
         _check_socket(address.host)
+        tls = _EngineTls(address.tls, address.host) if address.tls else False
         client = docker.APIClient(
-            base_url=address.host, tls=address.tls or False, version="auto", timeout=API_TIMEOUT_S
+            base_url=address.host, tls=tls, version="auto", timeout=API_TIMEOUT_S
         )
         client.ping()
     except (docker.errors.DockerException, requests.RequestException, OSError) as error:
@@ -315,7 +332,7 @@ def _run_client(argv: Sequence[str], env: dict[str, str], budget_s: float, what:
     except OSError as error:
         raise EngineError(f"{what}: {error.strerror}") from None
     if client.returncode:
-        reason = _last_line(stderr or stdout)
+        reason = last_error_line(stderr or stdout)
         raise EngineError(_format_error(what, reason), reason)
     return stdout
 
@@ -338,6 +355,11 @@ def _explain_no_connection(host: str, reason: str) -> str:
             f"there is a Docker engine at {host}, but this user may not access it: "
             "add yourself to the group that owns the socket (usually `docker`) and log in again"
         )
+    if "SSLError" in reason:
+        return (
+            f"the TLS handshake with the Docker engine at {host} failed; "
+            "check that DOCKER_CERT_PATH has its certificates, and that they name this host"
+        )
     return (
         f"no Docker engine answers at {host}; "
         "start it, or name another in DOCKER_HOST (`straybit doctor` has details)"
@@ -353,9 +375,11 @@ def _format_error(what: str, reason: str) -> str:
     return message
 
 
-def _last_line(text: str) -> str:
+def last_error_line(text: str) -> str:
     """Return the last line that is not empty, without colours, timestamp and log level."""
     for line in reversed(text.splitlines()):
+        if re.match(r"(See|Run) 'docker run --help'", line):
+            continue  # the client adds this to the engine's error
         if plain := re.sub(r"\x1b\[[0-9;]*m|^time=\S+ level=\w+ msg=", "", line).strip():
             return plain
     return ""

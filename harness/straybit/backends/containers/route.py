@@ -11,13 +11,14 @@ class PortRoute:
     """The direct way, for an engine whose loopback is ours. `PortTunnel` is the other one.
 
     `on_trouble` is told, on any thread, when the route itself may have failed a client.
-    `failure` says why the route has ended for good.
+    `failure` says why the route has ended for good, and `on_failure` is told of that.
     """
 
     is_direct = True
 
     def __init__(self) -> None:
         self.on_trouble: Callable[[str], None] = lambda _: None
+        self.on_failure: Callable[[str], None] = lambda _: None
         self.failure = ""
 
     def open(self, host: str, port: int) -> int:

@@ -20,7 +20,7 @@ from typing import TypeVar
 
 from straybit.backends import clean_up_on_error
 from straybit.backends.containers import multiplexer
-from straybit.backends.containers.engine import EngineError, client_environment
+from straybit.backends.containers.engine import EngineError, client_environment, last_error_line
 from straybit.backends.containers.forwarder import reserve_port
 from straybit.backends.containers.multiplexer import Multiplexer, reset
 from straybit.backends.containers.owner import OWNER, RUN, this_owner
@@ -161,9 +161,7 @@ class PortTunnel(PortRoute):
 
     def _last_error(self) -> str:
         self._errors.seek(0)
-        output = self._errors.read().decode(errors="replace")
-        lines = [line for line in output.splitlines() if line.strip() and "--help" not in line]
-        return lines[-1] if lines else ""
+        return last_error_line(self._errors.read().decode(errors="replace"))
 
     async def _ping(self) -> None:
         """Measure silence in pings, so that a pause of this process does not count."""
@@ -190,6 +188,7 @@ class PortTunnel(PortRoute):
         if not self.failure:
             self.failure = f"the tunnel to the engine's ports {reason}"
             self.on_trouble(self.failure)
+            self.on_failure(self.failure)
             self._near_end.close()
             self._is_settled.set()
 

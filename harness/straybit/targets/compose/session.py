@@ -23,6 +23,7 @@ from straybit.targets.compose.fallback.proxying import recreate_behind_proxies
 from straybit.targets.compose.group import STARTED, ContainerGroup
 from straybit.targets.compose.hints import Hints, hints_in, ignored_hints
 from straybit.targets.compose.image import proxy_image
+from straybit.targets.compose.mounts import explain_missing_mounts
 from straybit.targets.compose.proxies import ApplicationProxies
 from straybit.targets.compose.services import ComposeServices
 
@@ -91,18 +92,52 @@ def behind_proxies(
     guardian = ownership.lock(application, show_progress)
     with clean_up_on_error(guardian.close):
         was_running = bool(application.summaries(*STARTED))
-        if not was_running and isinstance(application, Application):
-            show_progress(f"Starting {application.project}.")
-            ownership.start(application, guardian)
-        application.await_health()
+        with _blaming_mounts(application, image):
+            if not was_running and isinstance(application, Application):
+                show_progress(f"Starting {application.project}.")
+                ownership.start(application, guardian)
+            application.await_health()
         _check_namespaces(application, say)
 
         show_progress("Attaching proxies to the running containers.")
-        with closing(open_route(application.engine, image)) as route:
+        with _route_to(application, image, say) as route:
             setup = _Setup(application, hints, image, guardian, route, was_running, say)
             with setup.attach_or_fall_back(run_test) as session:
                 yield session
     guardian.close()
+
+
+@contextmanager
+def _blaming_mounts(application: ContainerGroup, image: str) -> Iterator[None]:
+    """If the engine lacks a mounted file, begin the error of a start with that."""
+    try:
+        yield
+    except EngineError as error:
+        if cause := explain_missing_mounts(application.model, image):
+            raise EngineError(f"{cause} ({error})", error.reason) from None
+        raise
+
+
+@contextmanager
+def _route_to(application: ContainerGroup, image: str, say: Say) -> Iterator[PortRoute]:
+    """Open the route to the application's ports, and warn of what another machine lacks."""
+
+    def warn_of_mounts() -> None:
+        if warning := explain_missing_mounts(application.model, image):
+            say(warning)
+
+    with closing(open_route(application.engine, image)) as route:
+        if not route.is_direct:
+            say("The engine is on another machine. Forwarding the published ports to localhost.")
+            warn_of_mounts()
+        try:
+            yield route
+        except FailingTestError:
+            if route.failure:
+                raise EngineError(f"{route.failure}. Try again.") from None
+            if route.is_direct:  # the containers of a pod share a loopback, but no files
+                warn_of_mounts()
+            raise
 
 
 @dataclass(frozen=True)
@@ -143,6 +178,10 @@ class _Setup:
                 ComposeServices(self.application, self.hints, attachment, self.say, self.route)
             ) as services,
         ):
+            # Without the route, every later run would fail, and a fault would get the blame.
+            self.route.on_failure = attachment.sidecars.hub.fail
+            if self.route.failure:
+                raise EngineError(f"{self.route.failure}. Try again.")
             reconnection = Reconnection(
                 services, attachment, self.guardian, run_test, was_running=self.was_running
             )
