@@ -7,6 +7,8 @@ import os
 import re
 import signal
 import socket
+import sys
+from contextlib import closing
 from pathlib import Path
 
 import pytest
@@ -14,8 +16,10 @@ from hypothesis import HealthCheck, settings
 
 from straybit.backends import BackendError
 from straybit.backends.processes.host import STALL_S
+from straybit.backends.reserved_ports import ReservedPorts
 from straybit.backends.stalls import HostWatch
 from straybit.quoting import gate
+from straybit_faults.descriptors import raise_descriptor_limit
 
 TESTS = Path(__file__).parent
 SLOW_FOLDERS = {"docs", "plugin", "quality", "released"}
@@ -72,6 +76,7 @@ def pytest_configure(config):
     """Whoever starts the tests in the background has them ignore Ctrl-C,
     and children would inherit that.
     """
+    raise_descriptor_limit(1024)  # what Linux usually allows
     if signal.getsignal(signal.SIGINT) is signal.SIG_IGN:
         signal.signal(signal.SIGINT, signal.default_int_handler)
 
@@ -95,6 +100,8 @@ def pytest_collection_modifyitems(items):
             item.add_marker("slow")
         if item.get_closest_marker("docker") and item.get_closest_marker("long_in_containers"):
             item.add_marker("proof")
+        if sys.platform != "linux" and (mark := item.get_closest_marker("linux")):
+            item.add_marker(pytest.mark.skip(reason=f"it needs Linux's {mark.args[0]}"))
 
 
 def _judged():
@@ -139,7 +146,10 @@ def pytest_report_collectionfinish(config, items):
 
 
 def pytest_terminal_summary(terminalreporter, config):
-    """What a green run would hide: tests of containers that did not run."""
+    """What a green run would hide: tests of containers, or for Linux, that did not run."""
+    for report in terminalreporter.stats.get("skipped", ()):
+        if "linux" in getattr(report, "keywords", ()):
+            terminalreporter.write_line(f"{report.nodeid}: {report.longrepr[-1]}", yellow=True)
     why = config.stash.get(_WHY, "")
     if why:
         terminalreporter.section("tests of containers did not run", red=True)
@@ -162,6 +172,13 @@ def _forget_secrets():
     """There is one gate in a process, and it would keep masking the secrets of earlier tests."""
     yield
     gate.forget()
+
+
+@pytest.fixture
+def dead_port():
+    """A port of 127.0.0.1 that refuses connections, and that no other program gets."""
+    with closing(ReservedPorts()) as ports:
+        yield ports.reserve(1)[0]
 
 
 @pytest.fixture

@@ -20,6 +20,7 @@ def label(**changed):
     return "/".join({**words, **{name: str(word) for name, word in changed.items()}}.values())
 
 
+@pytest.mark.linux("/proc")
 def test_an_owner_is_alive_while_its_process_runs():
     """The label names host, process and its start,
     so that a later process with its number is another.
@@ -36,6 +37,7 @@ def test_an_owner_whose_process_has_ended_is_dead():
     assert is_alive(label(pid=process.pid, start=1)) is False
 
 
+@pytest.mark.linux("/proc")
 def test_a_zombie_is_dead():
     """A zombie counts as dead, although it keeps its pid and start time."""
     with subprocess.Popen(["sleep", "60"]) as process:
@@ -55,6 +57,7 @@ def test_an_owner_on_another_machine_boot_or_namespace_is_unknown(place):
     assert is_alive(label(**{place: "elsewhere"})) is None
 
 
+@pytest.mark.linux("/proc")
 def test_boot_and_namespace_are_in_the_label():
     """The label has the boot id and the pid namespace that the kernel reports."""
     assert this_owner().split("/")[3:] == [
@@ -71,6 +74,7 @@ def test_the_owner_of_an_incomplete_label_is_unknown():
     assert [is_alive(owner) for owner in (old, "", "by-hand", "a/b/c")] == [None] * 4
 
 
+@pytest.mark.linux("/proc")
 def test_an_owner_whose_process_is_hidden_is_unknown(monkeypatch):
     """The owner is unknown if its process exists but /proc hides it from this user."""
     owner = this_owner()

@@ -75,14 +75,9 @@ def command(server, tmp_path, monkeypatch):
 
 
 @pytest.fixture
-def closed():
+def closed(dead_port):
     """An address that refuses connections."""
-    with socket.socket() as refusing:
-        refusing.setsockopt(
-            socket.SOL_SOCKET, socket.SO_REUSEADDR, 1
-        )  # or it would count as a server
-        refusing.bind(("127.0.0.1", 0))
-        yield "{}:{}".format(*refusing.getsockname())
+    return f"127.0.0.1:{dead_port}"
 
 
 def run(words):

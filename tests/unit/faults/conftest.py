@@ -96,16 +96,6 @@ def local_proxy() -> Iterator[Callable[..., LocalProxy]]:
         one.close()
 
 
-@pytest.fixture
-def dead_port() -> Iterator[int]:
-    """A port that refuses connections:
-    it is bound, so no other program gets it, but nothing listens on it.
-    """
-    with socket.socket() as taken:
-        taken.bind(("127.0.0.1", 0))
-        yield taken.getsockname()[1]
-
-
 class Upstream:
     """A listening socket behind one proxy; `connect` gives both ends of a new connection."""
 

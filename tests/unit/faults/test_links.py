@@ -192,6 +192,7 @@ def test_a_name_that_cannot_be_resolved_ends_the_connection(
     )
 
 
+@pytest.mark.linux("127.0.0.2")
 def test_every_address_of_an_upstream_is_tried(
     local_proxy: Any, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -250,17 +251,13 @@ def test_the_client_calls_an_address_of_version_six(proxy: Any) -> None:
 @pytest.mark.skipif(
     not ipv6_loopback(), reason="this machine has no IPv6 loopback: many containers have none"
 )
-def test_localhost_may_be_of_version_six(proxy: Any) -> None:
+def test_localhost_may_be_of_version_six(proxy: Any, dead_port: int) -> None:
     """An upstream on `localhost` may listen on IPv6 only, as many development servers do."""
-    four = socket.socket()
-    four.bind(
-        ("127.0.0.1", 0)
-    )  # the proxy tries this address first, so no other test may listen there
-    far = socket.create_server(("::1", four.getsockname()[1]), family=socket.AF_INET6)
+    # The proxy tries 127.0.0.1 first, so no other test may listen there.
+    far = socket.create_server(("::1", dead_port), family=socket.AF_INET6)
     far.settimeout(5)
     address = proxy.create("client:local", f"localhost:{far.getsockname()[1]}").address
     with (
-        four,
         far,
         socket.create_connection(address, timeout=5) as client,
         far.accept()[0] as server,

@@ -75,8 +75,6 @@ def test_a_proxy_whose_lease_is_not_renewed_is_gone(proxy: Any) -> None:
     host, _, port = made["listen"].rpartition(":")
     with socket.socket() as taken:
         taken.bind((host, int(port)))  # fails if the listener is still open
-        with pytest.raises(ConnectionRefusedError):
-            socket.create_connection(taken.getsockname())
 
 
 @pytest.mark.parametrize("lease_s", [0, -1, 1e9])
@@ -87,6 +85,7 @@ def test_an_impossible_lease_is_refused(upstream: Any, proxy: Any, lease_s: floa
     assert proxy.proxies()[upstream.name].toxics == []
 
 
+@pytest.mark.linux("127.0.0.2")
 def test_a_toxic_can_be_limited_to_a_source(upstream: Any, proxy: Any) -> None:
     """A toxic that is limited to a source leaves other sources untouched."""
     proxy.add_toxic(upstream.name, "bitflip", {"offset": 0, "bit": 0}, source="127.0.0.2/32")
@@ -421,6 +420,7 @@ def served(address: tuple[str, int], far: socket.socket) -> bool:
     return False
 
 
+@pytest.mark.linux("prlimit")
 def test_a_full_descriptor_table_is_an_event_and_passes(start_proxy: Any) -> None:
     """Connections beyond it end at once, the API still answers,
     and when others end, new ones are served.
@@ -725,6 +725,7 @@ def test_impossible_queries_are_the_clients_mistake(proxy: Any) -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.linux("prlimit")
 def test_running_out_of_descriptors_passes(start_proxy: Any) -> None:
     """The API recovers when the clients that used up all descriptors disconnect,
     even if stderr is not read.

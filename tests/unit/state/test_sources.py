@@ -95,11 +95,9 @@ def test_a_command_s_output():
 
 
 @pytest.fixture
-def closed():
+def closed(dead_port):
     """An address that refuses connections."""
-    with socket.socket() as refusing:
-        refusing.bind(("127.0.0.1", 0))
-        yield "{}:{}".format(*refusing.getsockname())
+    return f"127.0.0.1:{dead_port}"
 
 
 def test_an_unreachable_server_is_one_line_without_its_password(closed):

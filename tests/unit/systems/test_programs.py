@@ -28,6 +28,7 @@ def test_the_error_says_how_to_install_it(tmp_path, monkeypatch, prints, error):
 
 
 @pytest.mark.slow
+@pytest.mark.linux("network namespaces")
 def test_an_isolated_process_has_only_loopback():
     code = (
         "import socket, straybit.systems.isolation as it; it.isolate(); "
