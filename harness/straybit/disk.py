@@ -21,6 +21,13 @@ class DiskFull(OSError):
         return f"the disk is full, so {what} could not be written; free some space and try again"
 
 
+def explain_full_disk(error: BaseException) -> str:
+    """Return the sentence for a full disk, or an empty string for any other error."""
+    if isinstance(error, OSError) and error.errno in NO_SPACE:
+        return str(DiskFull(error.errno, error.strerror, error.filename))
+    return ""
+
+
 def replace_file(path: Path, content: bytes) -> None:
     """Write one file whole or not at all; see `replace_files`."""
     replace_files(path.parent, {path.name: content})

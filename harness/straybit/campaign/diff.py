@@ -51,9 +51,14 @@ class Diff(msgspec.Struct, frozen=True):
         return any(change.more for change in self.changes)
 
 
+def map_file(path: Path) -> Path:
+    """Return the path of a map, given that path or a campaign's folder."""
+    return path / "map.json" if path.is_dir() else path
+
+
 def read_map(path: Path) -> Map:
     """Read a map.json, given its path or a campaign's folder. Raises MapError."""
-    file = path / "map.json" if path.is_dir() else path
+    file = map_file(path)
     try:
         data = read_json_bytes(file)
     except OSError as error:

@@ -16,6 +16,10 @@ from straybit.journal.result import RunResult, decide, fold
 from straybit.report.write import write_result
 from straybit.targets.reference.settings import describe_defences
 
+MAP_FILES = ("map.json", "map.txt", "map.html")
+ALL_FILES = (DATABASE, *MAP_FILES, "result.json", "report.html", "summary.md", "junit.xml")
+"""The files that each session replaces."""
+
 MAX_REPORTED_TRIALS = 10_000
 """The reports of a larger campaign list only its worst trials, to limit their memory."""
 

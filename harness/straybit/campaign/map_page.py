@@ -9,6 +9,7 @@ import msgspec
 
 from straybit.campaign import map_words
 from straybit.campaign.map import BitCell, FieldRow, Map
+from straybit.disk import replace_files
 from straybit.outcome import Outcome
 from straybit.report.template import template
 from straybit_faults.wire import Field
@@ -52,11 +53,13 @@ def map_html(bit_map: Map, *, replay: str = "") -> str:
 def write_map(bit_map: Map, folder: Path) -> Path:
     """Write map.html, map.json and map.txt, and return the page's path. Raises OSError."""
     encoded = msgspec.json.format(msgspec.json.encode(bit_map), indent=1)
-    (folder / "map.json").write_bytes(encoded + b"\n")
-    (folder / "map.txt").write_text(map_words.map_text(bit_map))
-    page = folder / "map.html"
-    page.write_text(map_html(bit_map, replay=f"straybit replay ID --run {folder}"))
-    return page
+    files = {
+        "map.json": encoded + b"\n",
+        "map.txt": map_words.map_text(bit_map).encode(),
+        "map.html": map_html(bit_map, replay=f"straybit replay ID --run {folder}").encode(),
+    }
+    replace_files(folder, files)
+    return folder / "map.html"
 
 
 def _height(bit_map: Map) -> int:

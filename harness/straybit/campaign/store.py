@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import errno
 import sqlite3
 from collections import Counter
 from collections.abc import Iterator
@@ -15,6 +16,7 @@ from straybit.campaign.map import Map
 from straybit.campaign.space import Plan
 from straybit.campaign.spec import TrialSpec
 from straybit.compat.campaigns import records_of
+from straybit.disk import DiskFull
 from straybit.journal.file import intact_records
 from straybit.journal.head import describe_run
 from straybit.journal.records import Campaign, Detail, JournalRecord, RunStarted, Trial, TrialKind
@@ -106,13 +108,24 @@ class Store:
         """
         new = folder / f"{DATABASE}.new"
         new.unlink(missing_ok=True)
-        with closing(sqlite3.connect(new)) as database, database:
+        try:
+            self._export(new)
+            for suffix in ("-wal", "-shm"):  # older versions of straybit leave these files
+                (folder / f"{DATABASE}{suffix}").unlink(missing_ok=True)
+            new.replace(folder / DATABASE)
+        except sqlite3.OperationalError as error:
+            if error.sqlite_errorcode == sqlite3.SQLITE_FULL:
+                raise DiskFull(errno.ENOSPC, str(error), str(folder / DATABASE)) from error
+            raise
+        finally:
+            new.unlink(missing_ok=True)
+
+    def _export(self, path: Path) -> None:
+        with closing(sqlite3.connect(path)) as database, database:
+            database.execute("PRAGMA journal_mode = OFF")  # after an error, the file is removed
             database.execute(_TABLE)
             rows = (_row(number, trial) for number, trial in sorted(self._trials.items()))
             database.executemany("INSERT INTO trials VALUES (?, ?, ?, ?, ?, ?, ?)", rows)
-        for suffix in ("-wal", "-shm"):  # older versions of straybit leave these files
-            (folder / f"{DATABASE}{suffix}").unlink(missing_ok=True)
-        new.replace(folder / DATABASE)
 
 
 def _row(number: int, trial: Trial) -> tuple[object, ...]:

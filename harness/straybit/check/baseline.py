@@ -11,6 +11,7 @@ from straybit.capture.candidates import Candidate, ValueKey, value_at
 from straybit.check.values import JudgedValue, Protection
 from straybit.compat.verdicts import Kept as StoredFlip
 from straybit.compat.verdicts import read_flips
+from straybit.disk import replace_file
 from straybit.inputs.files import read_json_bytes
 from straybit.quoting.gate import mask_data
 from straybit_faults.values import plausible_bits
@@ -150,7 +151,7 @@ def write_baseline(path: Path, values: Iterable[JudgedValue]) -> int:
     if noticed_by:
         content = msgspec.json.encode(mask_data(_BaselineFile(_sorted_values(noticed_by))))
         path.parent.mkdir(parents=True, exist_ok=True)
-        path.write_bytes(msgspec.json.format(content, indent=1) + b"\n")
+        replace_file(path, msgspec.json.format(content, indent=1) + b"\n")
     return len(noticed_by)
 
 

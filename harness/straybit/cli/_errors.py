@@ -11,6 +11,7 @@ import click
 from straybit.backends import BackendError
 from straybit.campaign.executors import ExecutorError
 from straybit.campaign.store import StoreError
+from straybit.disk import explain_full_disk
 from straybit.trial.errors import TargetError
 
 _USER_ERRORS = (
@@ -31,4 +32,5 @@ def one_line(*others: type[Exception]) -> Iterator[None]:
     try:
         yield
     except errors as error:
-        raise click.UsageError(" ".join(str(error).split())) from error
+        message = explain_full_disk(error) or str(error)
+        raise click.UsageError(" ".join(message.split())) from error

@@ -11,6 +11,7 @@ import click
 
 from straybit.backends import BackendError
 from straybit.backends.signals import Terminated, TimeLimitReached, chain, interruption
+from straybit.disk import explain_full_disk
 from straybit.quoting.gate import mask, quote, quote_lines
 
 NO_VERDICT = 2
@@ -54,7 +55,7 @@ def _print_traceback(error: BaseException) -> None:
 def _describe_error(error: BaseException) -> str:
     """Return the message of an expected error; report any other as a bug."""
     if isinstance(error, OSError | BackendError):
-        return str(error)
+        return explain_full_disk(error) or str(error)
     return f"a bug in straybit: {type(error).__name__}: {error}"
 
 

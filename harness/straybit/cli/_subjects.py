@@ -11,6 +11,10 @@ import click
 from straybit.backends.signals import interruption
 from straybit.cli._applications import application_options, may_restart_option
 from straybit.cli._options import F, convert, together
+from straybit.experiment.baseline_file import (
+    is_same_file,
+    refuse_to_overwrite,
+)
 from straybit.journal.file import Journal
 from straybit.journal.records import Error, Interrupted
 from straybit.quoting import gate
@@ -58,16 +62,19 @@ def subject_options(command: F) -> F:
     return options(command)
 
 
-def remove_old_files(folder: Path, names: Iterable[str], *, keep: Path | None) -> None:
-    """Remove the files of an earlier run, which could be mistaken for this run's result."""
-    for name in names:
-        if not is_same_file(folder / name, keep):
-            (folder / name).unlink(missing_ok=True)
+def remove_old_files(
+    folder: Path, names: Iterable[str], *, result: str, baseline: Path | None
+) -> None:
+    """Remove the files of an earlier run, which could be mistaken for this run's result.
 
-
-def is_same_file(path: Path, other: Path | None) -> bool:
-    """Return whether two paths name one file."""
-    return other is not None and path.resolve() == other.resolve()
+    The baseline stays. Raises ValueError if it has one of these names other than `result`.
+    """
+    others = [name for name in names if name != result]
+    refuse_to_overwrite(baseline, folder, others)
+    for name in others:
+        (folder / name).unlink(missing_ok=True)
+    if not is_same_file(folder / result, baseline):
+        (folder / result).unlink(missing_ok=True)
 
 
 @contextmanager

@@ -30,6 +30,7 @@ from straybit.cli._options import (
 )
 from straybit.cli._runs import record_run
 from straybit.cli._screen import busy
+from straybit.disk import replace_file
 from straybit.experiment.loop import ExperimentLimits
 from straybit.journal.file import JOURNAL, Journal
 from straybit.journal.head import command_line, describe_run, run_id
@@ -195,7 +196,7 @@ def _run_pass(
 
 def _report_agreement(comparison: Agreement, folder: Path, *, as_json: bool) -> None:
     encoded = msgspec.json.format(msgspec.json.encode(comparison), indent=2)
-    (folder / "agreement.json").write_bytes(encoded)
+    replace_file(folder / "agreement.json", encoded)
     if as_json:
         emit(comparison)
     for line in describe_agreement(comparison):

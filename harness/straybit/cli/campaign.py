@@ -12,8 +12,8 @@ import click
 from rich.console import Console
 
 from straybit.campaign.conduct import Tally, conduct, play_baseline_runs
-from straybit.campaign.diff import check_comparable, read_map
-from straybit.campaign.files import write_files
+from straybit.campaign.diff import check_comparable, map_file, read_map
+from straybit.campaign.files import ALL_FILES, write_files
 from straybit.campaign.map import Map
 from straybit.campaign.map_words import map_text
 from straybit.campaign.reference.record import record_message
@@ -41,6 +41,9 @@ from straybit.cli._options import (
     time_option,
 )
 from straybit.compat.commands import rebuild_option
+from straybit.experiment.baseline_file import (
+    refuse_to_overwrite,
+)
 from straybit.journal.head import command_line, run_id
 from straybit.journal.result import exit_code
 from straybit.quoting import gate
@@ -165,6 +168,8 @@ def command(
                 check_comparable(baseline_map, str(selector))
             folder = _make_folder(out, plan)
             store = Store(plan, backend)
+        if baseline is not None:
+            refuse_to_overwrite(map_file(baseline), folder, ALL_FILES)
 
         with (
             _write_files_on_error(folder, as_json=as_json),

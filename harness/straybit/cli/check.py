@@ -187,6 +187,7 @@ def command(
 
     folder = out if repeat is None else out / "repeat"
     with one_line(ProxyError, StateError):
+        remove_files(folder, baseline_file)
         journal = _open_journal(folder, settings)
         try:
             _run(settings, journal, judge)
@@ -214,7 +215,6 @@ def _arguments() -> tuple[str, ...]:
 
 
 def _open_journal(folder: Path, settings: CommandSettings) -> CheckJournal:
-    remove_files(folder)
     command_line = quote_command(["straybit", "check", *settings.arguments])
     started = describe_run(
         "check", command=command_line, id="", backend="", seed=settings.seed, target="command"

@@ -7,6 +7,7 @@ from pathlib import Path
 import click
 
 from straybit.cli._settings import read_size, size_options
+from straybit.disk import replace_file
 from straybit.targets.compose.image import build_context
 from straybit.targets.reference.compose_file import compose_yaml
 from straybit_nodes.topology import Topology
@@ -49,4 +50,4 @@ def command(
     if out is None:
         click.echo(content, nl=False)
     else:
-        out.write_bytes(content)
+        replace_file(out, content)

@@ -13,7 +13,7 @@ import click
 from straybit.cli._applications import say
 from straybit.cli._errors import one_line
 from straybit.cli._options import DURATION, is_given, seed_option, time_option
-from straybit.cli._subjects import is_same_file, recording_errors, remove_old_files, subject_options
+from straybit.cli._subjects import recording_errors, remove_old_files, subject_options
 from straybit.disrupt.errors import DisruptError, NoStateError
 from straybit.disrupt.explorer import explore
 from straybit.disrupt.files import ALL_FILES, REPORT_FILE, load_report, read_report, rewrite
@@ -24,11 +24,15 @@ from straybit.disrupt.results import DisruptReport
 from straybit.disrupt.subjects import open_subject
 from straybit.disrupt.text import format_report
 from straybit.experiment.allowance import TimeAllowance
+from straybit.experiment.baseline_file import (
+    is_same_file,
+    record_result_is_baseline,
+)
 from straybit.experiment.command import require_program
 from straybit.experiment.progress import RunProgress
 from straybit.journal.file import JOURNAL, Journal
 from straybit.journal.records import Verdict
-from straybit.journal.result import RunResult, exit_code
+from straybit.journal.result import exit_code
 from straybit.quoting import gate
 from straybit.report.write import as_json
 from straybit.targets.compose.choice import ApplicationChoice
@@ -128,17 +132,17 @@ def command(
         control=control,
     )
     with one_line():
-        remove_old_files(out, ALL_FILES, keep=baseline)
+        remove_old_files(out, ALL_FILES, result=REPORT_FILE, baseline=baseline)
         _check_options(options)
         earlier = None if baseline is None else read_report(baseline)
         out.mkdir(parents=True, exist_ok=True)
         try:
-            _run(options, out, earlier)
+            _run(options, out, earlier, baseline)
         except NoStateError as error:
             _print_proposal(error.proposal, options, to_stderr=prints_json)
             raise
         finally:  # an aborted run still reports the disruptions that it finished
-            result = _write_files(out, baseline)
+            result = rewrite(out)
             _print_report(out, prints_json=prints_json)
     if earlier is not None:
         for expectation in result.expectations:
@@ -160,12 +164,19 @@ def _check_options(options: DisruptOptions) -> None:
         )
 
 
-def _run(options: DisruptOptions, folder: Path, baseline: DisruptReport | None) -> None:
+def _run(
+    options: DisruptOptions,
+    folder: Path,
+    baseline: DisruptReport | None,
+    baseline_file: Path | None,
+) -> None:
     allowance = TimeAllowance(options.time_s)
     progress = RunProgress()
     progress.show("Running the test without a fault")
     with Journal(folder / JOURNAL) as journal:
         recorder = DisruptRecorder(journal, options, baseline)
+        if is_same_file(folder / REPORT_FILE, baseline_file):
+            record_result_is_baseline(journal, may_update=not options.control)
         try:
             with recording_errors(journal), progress.shown(), ExitStack() as cleanup:
                 with allowance.preparing():
@@ -176,19 +187,6 @@ def _run(options: DisruptOptions, folder: Path, baseline: DisruptReport | None) 
             raise DisruptError(f"The run broke off: {error}. Try again.") from error
         finally:
             recorder.end()
-
-
-def _write_files(folder: Path, baseline: Path | None) -> RunResult:
-    """Write the reports. Replace the baseline only after a whole run that passed."""
-    report_file = folder / REPORT_FILE
-    if not is_same_file(report_file, baseline):
-        return rewrite(folder)
-    saved = report_file.read_bytes()
-    result = rewrite(folder)
-    report = load_report(folder)
-    if report is None or report.untried or result.verdict is not Verdict.MET:
-        report_file.write_bytes(saved)
-    return result
 
 
 def _print_proposal(commands: dict[str, str], options: DisruptOptions, *, to_stderr: bool) -> None:

@@ -16,13 +16,16 @@ from straybit.cli._applications import say
 from straybit.cli._errors import one_line
 from straybit.cli._options import DURATION, is_given, seed_option, time_option
 from straybit.cli._subjects import (
-    is_same_file,
     option_by_service,
     recording_errors,
     remove_old_files,
     subject_options,
 )
 from straybit.experiment.allowance import TimeAllowance
+from straybit.experiment.baseline_file import (
+    is_same_file,
+    record_result_is_baseline,
+)
 from straybit.experiment.command import require_program
 from straybit.experiment.progress import RunProgress
 from straybit.follow.baseline import LATE_S
@@ -36,7 +39,7 @@ from straybit.follow.text import format_route
 from straybit.follow.tracer import ValueTracer
 from straybit.journal.file import JOURNAL, Journal
 from straybit.journal.records import Verdict
-from straybit.journal.result import RunResult, exit_code
+from straybit.journal.result import exit_code
 from straybit.quoting import gate
 from straybit.report.write import as_json
 from straybit.targets.compose.choice import ApplicationChoice
@@ -119,7 +122,7 @@ def command(
     if repeat and not is_given("out"):
         out = REPEAT_FOLDER
     with one_line():
-        remove_old_files(out, ALL_FILES, keep=baseline)
+        remove_old_files(out, ALL_FILES, result=ROUTE_FILE, baseline=baseline)
         options = FollowOptions(
             test=test,
             application=ApplicationChoice(files, containers, labels),
@@ -135,10 +138,10 @@ def command(
         out.mkdir(parents=True, exist_ok=True)
         other_values: list[str] = []
         try:
-            with _recording(out, options, earlier) as recorder:
+            with _recording(out, options, earlier, baseline) as recorder:
                 other_values = _follow(options, recorder, time_s, earlier)
         finally:  # an aborted run still reports the hops that it finished
-            result = _write_files(out, baseline)
+            result = rewrite(out)
             _print_route(out, other_values, prints_json=prints_json)
     for warning in recorder.warnings:
         say(f"Warning: {warning}")
@@ -166,11 +169,13 @@ def _check_options(options: FollowOptions, baseline: Path | None) -> None:
 
 @contextmanager
 def _recording(
-    folder: Path, options: FollowOptions, baseline: Route | None
+    folder: Path, options: FollowOptions, baseline: Route | None, baseline_file: Path | None
 ) -> Iterator[BaselineRecorder]:
     """Yield a recorder for the run's journal. Record any error that the block raises."""
     with Journal(folder / JOURNAL) as journal:
         recorder = BaselineRecorder(journal, options)
+        if is_same_file(folder / ROUTE_FILE, baseline_file):
+            record_result_is_baseline(journal, may_update=True)
         try:
             with recording_errors(journal):
                 yield recorder
@@ -240,19 +245,6 @@ def _open_subject(
         return through_servers(options.test, options.through, allowlist, say)
     late_s = LATE_S if options.late_s is None else options.late_s
     return through_containers(options.test, options.application, options.hints, say, late_s=late_s)
-
-
-def _write_files(folder: Path, baseline: Path | None) -> RunResult:
-    """Write the reports. If way.json is the baseline, replace it only after a run that passed."""
-    route_file = folder / ROUTE_FILE
-    if not is_same_file(route_file, baseline):
-        return rewrite(folder)
-    saved = route_file.read_bytes()
-    result = rewrite(folder)
-    route = load_route(folder)
-    if route is None or not route.finished or result.verdict is not Verdict.MET:
-        route_file.write_bytes(saved)
-    return result
 
 
 def _print_route(folder: Path, other_values: Sequence[str], *, prints_json: bool) -> None:

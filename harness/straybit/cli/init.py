@@ -14,6 +14,7 @@ from straybit.backends.bundled import bundled_path
 from straybit.backends.containers.engine import find_engine
 from straybit.cli._applications import say
 from straybit.cli._errors import one_line
+from straybit.disk import replace_files
 from straybit.targets.compose.application import Application
 from straybit.targets.compose.hints import KEY
 from straybit.targets.compose.scaffold.draft import SuiteDraft
@@ -96,7 +97,6 @@ def _refuse_existing(folder: Path, names: Iterable[str]) -> None:
 def _write_files(folder: Path, contents: Mapping[str, bytes]) -> None:
     _refuse_existing(folder, contents)
     folder.mkdir(parents=True, exist_ok=True)
-    for name, content in contents.items():
-        with (folder / name).open("xb") as file:
-            file.write(content)
+    replace_files(folder, contents)
+    for name in contents:
         click.echo(f"Wrote {folder / name}")

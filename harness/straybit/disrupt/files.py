@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from contextlib import suppress
 from pathlib import Path
 from typing import Any
@@ -10,14 +11,17 @@ import msgspec
 
 from straybit.disk import replace_files
 from straybit.disrupt.page import report_html, report_markdown
-from straybit.disrupt.results import DisruptReport, OrderVerdict
+from straybit.disrupt.results import Disruption, DisruptReport, OrderVerdict
 from straybit.disrupt.text import describe_call, describe_untried
+from straybit.experiment.baseline_file import (
+    may_write_result,
+)
 from straybit.inputs.files import read_json_bytes
 from straybit.journal.file import JOURNAL, JournalRefused, intact_records
-from straybit.journal.records import Detail
+from straybit.journal.records import Detail, Verdict
 from straybit.journal.result import RunResult
 from straybit.quoting import gate
-from straybit.report.ci import junit_xml
+from straybit.report.run_junit import RunCase, run_junit_xml, without_verdict
 from straybit.report.write import as_json, load_result
 
 DETAIL_OF = "disrupt"
@@ -39,17 +43,15 @@ def rewrite(folder: Path) -> RunResult:
     result = gate.mask_data(load_result(folder))
     files = {}
     if report is not None:
-        unclear = [
-            f"{describe_call(one)}: {one.reason}"
-            for one in report.disruptions
-            if one.verdict is OrderVerdict.UNCLEAR
-        ]
+        unclear = [f"{describe_call(call)}: {call.reason}" for call in _unclear(report)]
         result = msgspec.structs.replace(result, not_tested=(*unclear, *describe_untried(report)))
-        files[REPORT_FILE] = as_json(report)
+        has_passed = result.verdict is Verdict.MET and not (unclear or report.untried)
+        if may_write_result(folder / REPORT_FILE, has_passed_in_full=has_passed):
+            files[REPORT_FILE] = as_json(report)
     files["result.json"] = as_json(result)
     files["report.html"] = report_html(report, result).encode()
     files["summary.md"] = report_markdown(report, result).encode()
-    files["junit.xml"] = junit_xml(result)
+    files["junit.xml"] = run_junit_xml(result, _unjudged(report) if report else ())
     replace_files(folder, files)
     return result
 
@@ -81,3 +83,16 @@ def read_report(path: Path) -> DisruptReport:
     except msgspec.DecodeError as error:
         message = f"{path} is not the output of `straybit disrupt --json`: {error}"
         raise ValueError(message) from error
+
+
+def _unclear(report: DisruptReport) -> list[Disruption]:
+    return [call for call in report.disruptions if call.verdict is OrderVerdict.UNCLEAR]
+
+
+def _unjudged(report: DisruptReport) -> Iterator[RunCase]:
+    for disruption in _unclear(report):
+        yield without_verdict(f"fault {disruption.id}", disruption.reason, disruption.repeat)
+    for call in report.untried:
+        yield without_verdict(f"fault {call.id}", f"not tried, because {call.reason}", call.repeat)
+    for part in report.unread:
+        yield without_verdict(f"traffic on {part.link}", part.reason, part.advice)

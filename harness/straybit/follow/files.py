@@ -9,15 +9,18 @@ from pathlib import Path
 import msgspec
 
 from straybit.disk import replace_files
+from straybit.experiment.baseline_file import (
+    may_write_result,
+)
 from straybit.follow.hops import HopVerdict, Route
 from straybit.follow.page import route_html, route_markdown, route_svg
 from straybit.follow.text import describe_hop
 from straybit.inputs.files import read_json_bytes
 from straybit.journal.file import JOURNAL, JournalRefused, intact_records
-from straybit.journal.records import Detail
+from straybit.journal.records import Detail, Verdict
 from straybit.journal.result import RunResult
 from straybit.quoting import gate
-from straybit.report.ci import junit_xml
+from straybit.report.run_junit import RunCase, run_junit_xml, without_verdict
 from straybit.report.write import as_json, load_result
 from straybit.targets.compose.unread import describe_unread
 
@@ -50,12 +53,14 @@ def rewrite(folder: Path) -> RunResult:
     files = {}
     if route is not None:
         result = msgspec.structs.replace(result, not_tested=tuple(_not_tested(route)))
-        files[ROUTE_FILE] = as_json(route)
+        has_passed = route.finished and result.verdict is Verdict.MET
+        if may_write_result(folder / ROUTE_FILE, has_passed_in_full=has_passed):
+            files[ROUTE_FILE] = as_json(route)
         files["way.svg"] = route_svg(route).encode()
     files["result.json"] = as_json(result)
     files["report.html"] = route_html(route, result).encode()
     files["summary.md"] = route_markdown(route, result).encode()
-    files["junit.xml"] = junit_xml(result)
+    files["junit.xml"] = run_junit_xml(result, _unjudged(route) if route else ())
     replace_files(folder, files)
     return result
 
@@ -86,3 +91,11 @@ def _not_tested(route: Route) -> Iterator[str]:
         if hop.verdict is HopVerdict.UNSEEN:
             yield f"the hop {describe_hop(hop)}: {hop.noticed_by}"
     yield from describe_unread(route.unread)
+
+
+def _unjudged(route: Route) -> Iterator[RunCase]:
+    for hop in route.hops:
+        if hop.verdict is HopVerdict.UNSEEN:
+            yield without_verdict(f"hop {describe_hop(hop)}", hop.noticed_by, hop.repeat)
+    for part in route.unread:
+        yield without_verdict(f"traffic on {part.link}", part.reason, part.advice)

@@ -46,6 +46,14 @@ def test_the_files_are_made_again_from_the_journal_alone(tmp_path):
     assert {name: (tmp_path / name).read_bytes() for name in REPORTS} == written
 
 
+def test_a_flip_that_was_not_delivered_is_skipped_in_junit(tmp_path):
+    """It has no verdict, and the check passes without it."""
+    write_files(result_with(repetition(), repetition(FlipResult.INVALID)), tmp_path, STARTED)
+    xml = (tmp_path / "junit.xml").read_text()
+    assert 'failures="0" errors="0" skipped="1"' in xml
+    assert "no verdict: the flip was not delivered" in xml
+
+
 def test_a_journal_without_an_end_has_the_finished_flips(tmp_path):
     """Of a check that is killed, the findings so far are reported, without a verdict."""
     journal = CheckJournal(tmp_path, STARTED)

@@ -145,14 +145,14 @@ def test_tests_are_not_repeated_on_somebody_elses_server(network, listening):
     assert list(network.forbidden) == [f"127.0.0.1:{server.getsockname()[1]}"]
 
 
-def test_connections_lead_through_the_proxy(network, listening, refusing):
+def test_connections_lead_through_the_proxy(dead_port, network, listening):
     """Connections use the proxy without client configuration,
     and a port without a server still refuses them.
     """
     server = listening()
     assert connect(server) != server.getsockname()[1]
     with pytest.raises(ConnectionRefusedError):
-        socket.create_connection(refusing.getsockname())
+        socket.create_connection(("127.0.0.1", dead_port))
 
 
 def test_a_repeated_test_reaches_only_servers_that_unharmed_runs_used(network, listening):

@@ -167,6 +167,19 @@ def test_traffic_that_was_not_read_is_listed(disrupt, tmp_path, audit_url, sent,
     assert sentence in done.stdout
     for name in ("report.html", "summary.md", "result.json"):
         assert sentence in (tmp_path / "out" / name).read_text()
+    skipped = [case.get("message") for case in ET.parse("out/junit.xml").iter("skipped")]
+    assert any(message.startswith(f"no verdict: {reason}") for message in skipped)
+    assert "no verdict: not tried, because --only or --repeat left it out" in skipped
+
+
+@pytest.mark.slow
+def test_a_control_does_not_replace_the_baseline(disrupt, tmp_path):
+    """It passes without a finding, so the known ones would be forgotten."""
+    disrupt("--only", "reply lost", TRIES="2")
+    baseline = tmp_path / "out" / "disruptions.json"
+    known = baseline.read_text()
+    assert disrupt("--control", f"--baseline={baseline}", TRIES="2").exit_code == 0
+    assert baseline.read_text() == known
 
 
 @pytest.mark.slow

@@ -363,6 +363,7 @@ def test_a_receipt_of_a_connection_that_ended_at_once_becomes_delivered(
         assert time.monotonic() < deadline
 
 
+@pytest.mark.linux("loopback, which delivers before `send` returns")
 def test_a_receipt_of_bytes_that_were_read_before_a_reset_becomes_delivered(
     upstream: Any, proxy: Any
 ) -> None:

@@ -19,7 +19,9 @@ from straybit_faults.proxy.poller import EpollPoller, SelectorPoller
 from straybit_faults.proxy.server import Server
 
 
-@pytest.fixture(params=[EpollPoller, SelectorPoller])
+@pytest.fixture(
+    params=[pytest.param(EpollPoller, marks=pytest.mark.linux("epoll")), SelectorPoller]
+)
 def server(request: pytest.FixtureRequest) -> Iterator[Server]:
     """A server whose data thread runs here."""
     loop = Loop(request.param())

@@ -199,6 +199,7 @@ def test_a_run_that_fails_does_not_replace_its_baseline(shop, tmp_path):
         protected = run("--json").stdout
     with shop() as run:
         assert run("--baseline", str(tmp_path / "out" / "way.json")).returncode == 1
+    rewrite(tmp_path / "out")  # as `straybit report` does
     assert (tmp_path / "out" / "way.json").read_text() == protected
 
 

@@ -24,6 +24,7 @@ from straybit.check.report.reader import RecordedCheck
 from straybit.check.report.terminal import result_lines, unread_lines
 from straybit.check.report.writer import CheckJournal
 from straybit.check.result import CheckResult, merge
+from straybit.disk import explain_full_disk
 from straybit.journal.head import describe_run
 from straybit.quoting.gate import (
     known_secrets,
@@ -66,6 +67,7 @@ class CheckPlugin:
         self._journal: CheckJournal | None = None
         self._is_interrupted = False
         self._recorded: RecordedCheck | None = None
+        self._write_error = ""
 
     @pytest.hookimpl(wrapper=True)
     def pytest_runtest_call(self, item: pytest.Item) -> Generator[None, object, object]:
@@ -86,15 +88,12 @@ class CheckPlugin:
         hook_result = yield
         if self._network is None:
             return hook_result  # xdist's controller
-        if not self._is_worker:
-            self._journal = CheckJournal(self._settings.folder, self._started)
-        progress = Progress(self._config)
-        with running_clock():
-            check = SuiteCheck(
-                self._settings, self._network, self._network_tests, progress, self._journal
-            )
-            self._outcomes.append(check.outcome)
-            check.run(session)
+        try:
+            self._check(session)
+        except OSError as error:
+            if not (trouble := explain_full_disk(error)):
+                raise
+            self._outcomes.append(ProcessResult(trouble=trouble))
         return hook_result
 
     def pytest_keyboard_interrupt(self) -> None:
@@ -126,10 +125,14 @@ class CheckPlugin:
 
         results = [outcome.result for outcome in self._outcomes if outcome.result is not None]
         result = merge(results) if results else None
-        gates = self._judge(result)
-        if result is None:
-            result = CheckResult(seed=self._settings.seed, targets=(), repetitions=())
-        self._recorded = self._write_files(result, gates)
+        try:
+            gates = self._judge(result)  # this may write the first baseline
+            if result is None:
+                result = CheckResult(seed=self._settings.seed, targets=(), repetitions=())
+            self._recorded = self._write_files(result, gates)
+        except OSError as error:
+            self._write_error = explain_full_disk(error) or str(error)
+            gates = Gates(trouble=self._write_error)
 
         is_met = all(expectation.met for expectation in gates.expectations)
         if gates.trouble and session.exitstatus != pytest.ExitCode.INTERNAL_ERROR:
@@ -139,6 +142,8 @@ class CheckPlugin:
 
     def pytest_terminal_summary(self, terminalreporter: pytest.TerminalReporter) -> None:
         """Print the table, the worst findings and the gates, or the reason for no verdict."""
+        if self._write_error:
+            terminalreporter.write_line(quote(f"straybit: no verdict: {self._write_error}"))
         if self._recorded is None:
             return
         terminalreporter.section("straybit: would anyone notice a flipped bit?")
@@ -159,6 +164,18 @@ class CheckPlugin:
         if self._network is not None:
             self._config.stash[FORK_SERVER].close()
             self._network.close()
+
+    def _check(self, session: pytest.Session) -> None:
+        assert self._network is not None
+        if not self._is_worker:
+            self._journal = CheckJournal(self._settings.folder, self._started)
+        progress = Progress(self._config)
+        with running_clock():
+            check = SuiteCheck(
+                self._settings, self._network, self._network_tests, progress, self._journal
+            )
+            self._outcomes.append(check.outcome)
+            check.run(session)
 
     def _judge(self, result: CheckResult | None) -> Gates:
         """Compare the result with the limits, or say why that is not possible."""

@@ -61,7 +61,7 @@ class CheckSettings:
         self.folder = report_folder(config)
         if self.repeat is not None:
             self.folder /= "repeat"
-        _prepare_folder(self.folder)
+        _prepare_folder(self.folder, self.baseline_file)
 
     def _parse_limit(self, text: str) -> float | None:
         if not text:
@@ -121,10 +121,10 @@ def _parse_flip(text: str) -> Flip | None:
         raise ValueError(f"--straybit-repeat: {error}") from error
 
 
-def _prepare_folder(path: Path) -> None:
+def _prepare_folder(path: Path, baseline: Path | None) -> None:
     """Create and clear the report's folder, so that an unusable path fails before the check."""
     try:
-        remove_files(path)
+        remove_files(path, baseline)
     except OSError as error:
         raise ValueError(
             f"--straybit-report: cannot create the folder {path}: {error.strerror}"

@@ -2,26 +2,37 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from pathlib import Path
 
 import msgspec
 
+from straybit.capture.candidates import PlannedFlip
+from straybit.check.report.coverage import row_name
 from straybit.check.report.page import check_html
 from straybit.check.report.reader import RecordedCheck, read_check
 from straybit.check.report.summary import check_markdown
 from straybit.check.report.writer import CheckJournal
 from straybit.check.result import CheckResult
+from straybit.check.values import Protection
+from straybit.disk import replace_files
+from straybit.experiment.baseline_file import (
+    refuse_to_overwrite,
+)
 from straybit.journal.file import JOURNAL
 from straybit.journal.records import Expectation, RunStarted
 from straybit.journal.result import RunResult
-from straybit.report.ci import junit_xml
+from straybit.report.run_junit import RunCase, run_junit_xml, without_verdict
 
 _FILES = (JOURNAL, "result.json", "report.html", "summary.md", "junit.xml")
 
 
-def remove_files(folder: Path) -> None:
-    """Create `folder`, and delete the files of an earlier check there. Raises OSError."""
+def remove_files(folder: Path, baseline: Path | None = None) -> None:
+    """Create `folder`, and delete the files of an earlier check there.
+
+    Raises OSError, and ValueError if the baseline is one of these files.
+    """
+    refuse_to_overwrite(baseline, folder, _FILES)
     folder.mkdir(parents=True, exist_ok=True)
     for name in _FILES:
         (folder / name).unlink(missing_ok=True)
@@ -35,11 +46,13 @@ def rewrite(folder: Path) -> RunResult:
 def write_reports(folder: Path) -> RecordedCheck:
     """Write the four files from the folder's journal, and return the check. Raises OSError."""
     check = read_check(folder)
-    result_json = msgspec.json.format(msgspec.json.encode(check.run), indent=2)
-    _replace_file(folder / "result.json", result_json)
-    _replace_file(folder / "report.html", check_html(check).encode())
-    _replace_file(folder / "summary.md", check_markdown(check).encode())
-    _replace_file(folder / "junit.xml", junit_xml(check.run))
+    files = {
+        "result.json": msgspec.json.format(msgspec.json.encode(check.run), indent=2),
+        "report.html": check_html(check).encode(),
+        "summary.md": check_markdown(check).encode(),
+        "junit.xml": run_junit_xml(check.run, _unjudged(check)),
+    }
+    replace_files(folder, files)
     return check
 
 
@@ -62,8 +75,24 @@ def write_files(
     return write_reports(folder)
 
 
-def _replace_file(path: Path, content: bytes) -> None:
-    """Replace a file in one step, so that readers never see a partial report."""
-    partial = path.with_name(f"{path.name}.part")
-    partial.write_bytes(content)
-    partial.replace(path)
+def _unjudged(check: RecordedCheck) -> Iterator[RunCase]:
+    for line in check.run.log:
+        if line.what == "skipped":
+            yield without_verdict(line.service, str(line.fields["why"]))
+    for flip in check.flips:
+        if not flip.repetition.evidence.delivered:
+            flip_id = str(flip.repetition.planned.flip)
+            yield without_verdict(f"fault {flip.id}", "the flip was not delivered", flip_id)
+    result = CheckResult(seed=check.run.seed, targets=(), repetitions=tuple(check.repetitions))
+    planned_by_key = {flip.planned.value_key: flip.planned for flip in result.repetitions}
+    for key in result.unjudged():
+        yield _value_case(planned_by_key[key], "all its flips were inconclusive")
+    for value in check.coverage.values:
+        if value.verdict is Protection.UNCLEAR:
+            yield _value_case(value.planned, "it is unclear whether a check protects it")
+    for part in check.unread:
+        yield without_verdict(f"traffic on {part.link}", part.reason, part.advice)
+
+
+def _value_case(planned: PlannedFlip, reason: str) -> RunCase:
+    return without_verdict(f"value {planned.value} in {row_name(planned)}", reason)
