@@ -10,7 +10,7 @@ permissions:
 jobs:
   chaos:
     runs-on: ubuntu-latest
-    timeout-minutes: 20
+    timeout-minutes: 30
     steps:
       - uses: actions/checkout@v4
       - uses: actions/setup-python@v5
@@ -18,9 +18,10 @@ jobs:
           python-version: "3.13"
       - run: pip install straybit
       - run: straybit image
-      - run: pytest chaos-tests --straybit-backend=docker --straybit-report="$PWD/straybit-out/chaos"
+      # pytest is stopped before the job's time limit, so that it can write its report.
+      - run: timeout 20m pytest chaos-tests --straybit-backend=docker --straybit-forbid-skip --straybit-report="$PWD/straybit-out/chaos"
       - run: cat straybit-out/chaos/summary.md >> "$GITHUB_STEP_SUMMARY"
-        if: always()
+        if: always() && hashFiles('straybit-out/chaos/summary.md') != ''
       - uses: actions/upload-artifact@v4
         if: always()
         with:

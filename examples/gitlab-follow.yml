@@ -12,3 +12,4 @@ follow:
   artifacts:
     when: always
     paths: [straybit-out]
+    reports: {junit: straybit-out/follow/junit.xml}
