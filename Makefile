@@ -10,8 +10,7 @@ BACKEND ?= process
 IMAGE_FOR_BACKEND := $(if $(filter docker,$(BACKEND)),image)
 CHAOS_OUT := $(abspath $(OUT))/chaos
 REAL_OUT := $(abspath $(OUT))/chaos-real
-# A test is repeated only if the machine was too busy for a verdict.
-CHAOS_OPTIONS := --reruns 2 --only-rerun 'INVALID: (the machine stalled|other programs took|the processors were)' -rfER -p no:cacheprovider
+CHAOS_OPTIONS := -rfE -p no:cacheprovider
 DEMO ?=
 PYTEST_ARGS ?=
 # A test runs again only if it has no verdict because the machine was too busy. The summary lists it as RERUN.

@@ -36,9 +36,10 @@ settings.load_profile(os.environ.get("STRAYBIT_PROPERTIES", "straybit"))
 # and each full collection would look at all of it.
 gc.set_threshold(20_000, 10, 10)
 
-LEAN = "-p no:hypothesispytest -p no:valkey -p no:anyio"
-"""Options for the pytest runs that tests start:
-importing these plugins would take most of their time.
+LEAN = "-p no:hypothesispytest -p no:valkey -p no:anyio -o straybit_slow_motion=1"
+"""Options for the pytest runs that tests start.
+
+Importing these plugins would take most of their time, and slow motion would change their output.
 """
 
 _BUSY = re.compile(

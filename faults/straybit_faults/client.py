@@ -35,6 +35,8 @@ TIMEOUT_S = 20.0
 """Time limit for one call. A proxy answers in milliseconds, unless it gets no processor."""
 MAX_IDLE_S = 5.0
 """A connection is not reused after this long. The server closes it after 10 s, even mid-call."""
+MAX_IDLE_CONNECTIONS = 8
+"""Several threads call a server at once. urllib3 logs a warning for each connection beyond this."""
 _ONCE = urllib3.Retry(0, read=False)
 LOOPBACK = frozenset({"127.0.0.1", "::1", "localhost"})
 """Hosts that are always called directly; for all others, the environment's proxy settings apply."""
@@ -129,7 +131,9 @@ class ProxyServer:
         self.port = port
         self.clock = RemoteClock()
         between = None if host in LOOPBACK or proxy_bypass(host) else getproxies().get("http")
-        self._http = urllib3.PoolManager() if between is None else urllib3.ProxyManager(between)
+        self._http = urllib3.PoolManager(maxsize=MAX_IDLE_CONNECTIONS)
+        if between is not None:
+            self._http = urllib3.ProxyManager(between, maxsize=MAX_IDLE_CONNECTIONS)
         weakref.finalize(self, self._http.clear)  # urllib3 1.26 would leave the sockets open
         self._last_call = time.monotonic()
 

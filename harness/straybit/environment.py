@@ -212,6 +212,8 @@ class Managed:
 
     User-defined systems are called through a `Guard`, one trial at a time.
     """
+    slow_motion = 1
+    """The factor for all times in a trial. Only the model of S3 can run in slow motion."""
     check_advice: Mapping[str, str] = {}
     """What to look into if a check seems to have missed a flip, by the name of the check."""
     first_probe_s = 0.0
@@ -249,6 +251,10 @@ class Managed:
 
         Return an empty string if the check is able to detect the flips.
         """
+        return ""
+
+    def why_no_alarm(self) -> str:
+        """Return why no alarm is possible in this trial, or an empty string."""
         return ""
 
     def replay_command(self, flips: Sequence[Flip], budgets: Mapping[str, float]) -> str:

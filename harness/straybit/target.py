@@ -220,7 +220,7 @@ class System(Managed):
         clock = self.backend.clock
         began = clock.now()
         for step in range(1, _STEPS_PER_QUIET_PERIOD + 1):
-            due = began + step * QUIET_S / _STEPS_PER_QUIET_PERIOD
+            due = began + step * QUIET_S * self.slow_motion / _STEPS_PER_QUIET_PERIOD
             clock.pause(max(0.0, due - clock.now()))
             yield None
 

@@ -17,6 +17,7 @@ import tenacity
 from straybit.backends.stalls import HostWatch
 from straybit.backends.threads import Workers
 from straybit.workload import load
+from straybit_faults.client import ProxyServer
 
 T = TypeVar("T")
 
@@ -48,9 +49,9 @@ class Clock:
         """Return a pool of `size` workers. The caller must close it."""
         return Workers(size, name)
 
-    def watch_host(self, stall_s: float) -> HostWatch:
+    def watch_host(self, stall_s: float, proxy: ProxyServer | None = None) -> HostWatch:
         """Return an unstarted monitor that reports machine stalls of more than `stall_s`."""
-        return HostWatch(stall_s)
+        return HostWatch(stall_s, proxy=proxy)
 
     def wait_until(
         self, done: Callable[[], bool], within_s: float, *, every_s: float = 0.05

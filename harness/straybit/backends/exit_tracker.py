@@ -10,6 +10,9 @@ from dataclasses import dataclass
 
 from straybit.target import Exit
 
+ENGINE = "docker"
+"""The service in an `Exit` which says that the way to all containers has failed."""
+
 EXTERNAL_SIGNALS = frozenset(
     {signal.SIGKILL, signal.SIGTERM, signal.SIGINT, signal.SIGHUP, signal.SIGQUIT}
 )
@@ -226,4 +229,4 @@ class ExitTracker:
                 return
             self.lost = True
             self._changed.notify_all()
-        self.lose("docker", f"the Docker engine is gone ({why})")
+        self.lose(ENGINE, f"the Docker engine is gone ({why})")

@@ -5,10 +5,12 @@ from __future__ import annotations
 import threading
 import time
 from collections.abc import Callable
+from contextlib import suppress
 from typing import Self
 
 from straybit.backends.processor_time import MIN_IDLE_SHARE, measure_time
 from straybit.compat.clusters import WatchAttributes
+from straybit_faults.client import ProxyError, ProxyServer
 
 TICK_S = 0.02
 """How often the watching thread wakes up."""
@@ -20,6 +22,10 @@ MAX_SHARE_OF_OTHER_PROGRAMS = 0.3
 """Share of processor time above which other programs may cause timeouts."""
 OVERLOAD_AFTER_S = 3.0
 """How long the processors must be fully busy for the machine to count as overloaded."""
+PING_INTERVAL_S = 0.25
+"""How often the proxy is called."""
+MAX_PING_S = 0.5
+"""A slower answer is a stall. Shorter delays also occur while a proxy relays large messages."""
 
 
 def describe_stall(seconds: float) -> str:
@@ -34,6 +40,8 @@ class HostWatch(WatchAttributes):
     `taken` is the largest share of the processors that other programs took between two samples.
     Samples are `look_s` seconds apart.
     `full_s` is the longest time without idle processors.
+    `proxy` can stall without this process, since the engine may be another machine.
+    That counts as a stall of this one.
     `sleep` waits up to the given seconds and returns whether to stop; `clock` returns seconds.
     Tests replace `sleep` and `clock`.
     """
@@ -42,6 +50,7 @@ class HostWatch(WatchAttributes):
         self,
         stall_s: float,
         *,
+        proxy: ProxyServer | None = None,
         look_s: float = SAMPLE_INTERVAL_S,
         sleep: Callable[[float], bool] | None = None,
         clock: Callable[[], float] = time.monotonic,
@@ -53,17 +62,24 @@ class HostWatch(WatchAttributes):
         self._clock = clock
         self._due = 0.0
         self._thread = threading.Thread(target=self._watch, name="straybit-host-watch", daemon=True)
+        self._proxy = proxy
+        self._pinged_at: float | None = None
+        self._pinger = threading.Thread(target=self._ping, name="straybit-ping", daemon=True)
         self.late_s = 0.0
         self.taken = 0.0
         self.full_s = 0.0
 
     def __enter__(self) -> Self:
         self._thread.start()
+        if self._proxy is not None:
+            self._pinger.start()
         return self
 
     def __exit__(self, *_: object) -> None:
         self._stop.set()
         self._thread.join()
+        if self._proxy is not None:
+            self._pinger.join(MAX_PING_S)
 
     @property
     def excuse(self) -> str:
@@ -103,6 +119,13 @@ class HostWatch(WatchAttributes):
             previous = sample
             sampled_at = now
 
+    def _ping(self) -> None:
+        while self._proxy is not None and not self._stop.wait(PING_INTERVAL_S):
+            self._pinged_at = self._clock()
+            with suppress(ProxyError):  # whoever uses the proxy will report that
+                self._proxy.version()
+            self._pinged_at = None
+
     def _tick(self) -> float:
         """Measure the delay since the last call, and return the time.
 
@@ -111,5 +134,8 @@ class HostWatch(WatchAttributes):
         """
         now = self._clock()
         self.late_s = max(self.late_s, now - self._due)
+        pinged_at = self._pinged_at
+        if pinged_at is not None and now - pinged_at > MAX_PING_S:
+            self.late_s = max(self.late_s, now - pinged_at)
         self._due = now + TICK_S
         return now

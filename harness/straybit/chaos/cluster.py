@@ -18,9 +18,18 @@ from straybit.target import System, Time
 from straybit.trial.budgets import budgets_with
 from straybit.trial.errors import UnsupportedError
 from straybit.trial.recovery import Probes, expect_recovery, find_budget, to_seconds
+from straybit.trial.slow_motion import slow_down_toxic
 from straybit.trial.trial import Trial
 from straybit.trial.trials import Trials
-from straybit.workload.s3_clients import CHECKSUMS, DEFAULT_CHECKSUM, MODES, S3, Mode, checksum_name
+from straybit.workload.s3_clients import (
+    CHECKSUMS,
+    DEFAULT_CHECKSUM,
+    MODES,
+    S3,
+    Mode,
+    Reply,
+    checksum_name,
+)
 from straybit_faults.client import Stream
 from straybit_faults.flip import Flip
 
@@ -36,6 +45,14 @@ class Cluster(ABC):
     A method raises ValueError for an unknown name, and for what its target cannot do.
     A time is a number of seconds, or text such as `"10ms"`.
     """
+
+    slow_motion = 1
+    """The factor by which the model of S3 is slowed down; always 1 for your own system.
+
+    Times that you pass to the cluster are multiplied by it. Do the same for your own waits.
+    """
+    last_reply: Reply | None = None
+    """The reply to the latest request of any client that `s3` has returned."""
 
     def __init__(
         self,
@@ -111,7 +128,7 @@ class Cluster(ABC):
             self._trials.system.backend,
             self._probes(),
             test=self._trials.id,
-            budget_s=budget_s,
+            budget_s=budget_s * self.slow_motion,
             fault_ended=self._timeline.recovering_since,
             on_measured=self._trials.add_recovery,
         )
@@ -151,6 +168,7 @@ class Cluster(ABC):
 
         For example: `toxic("latency", "lb-1:storage-1", latency=200)`.
         """
+        attributes = slow_down_toxic(kind, attributes, self.slow_motion)
 
         @contextmanager
         def applied() -> Iterator[tuple[ListedToxic, ...]]:
@@ -199,7 +217,13 @@ class Cluster(ABC):
         name = checksum_name(checksum)
         if mode not in MODES:
             raise ValueError(f"unknown mode {mode!r}; pass a checksum such as checksum='md5'")
-        return self._connect(balancer, MODES[mode] if name == DEFAULT_CHECKSUM else CHECKSUMS[name])
+        chosen = MODES[mode] if name == DEFAULT_CHECKSUM else CHECKSUMS[name]
+        client = self._connect(balancer, chosen)
+        client.on_reply = self._keep_reply
+        return client
+
+    def _keep_reply(self, reply: Reply) -> None:
+        self.last_reply = reply
 
     @abstractmethod
     def endpoint(self, balancer: str) -> str:

@@ -18,7 +18,7 @@ from typing import TYPE_CHECKING, Any
 import pytest
 
 from straybit.check.pytest.options import CHECK_OPTIONS, SEED, dest, is_on, setting
-from straybit.pytest_plugin import reports, summary
+from straybit.pytest_plugin import attempts, reports, summary
 from straybit.pytest_plugin.announcements import show_announcements
 from straybit.pytest_plugin.reports import (
     CLUSTER_FIXTURE,
@@ -71,6 +71,11 @@ OPTIONS = (
         "budgets",
         "",
         "Time limits for the phases of a trial, such as detected=2s,recovered=5s; 10ms sets all.",
+    ),
+    (
+        "slow-motion",
+        "auto",
+        "Factor by which the reference cluster and its budgets slow down; auto follows the load.",
     ),
     ("replay-file", "straybit-out/replay.txt", "File for the commands that repeat failed trials."),
     (
@@ -137,6 +142,7 @@ def pytest_configure(config: pytest.Config) -> None:
     """Choose the seed once; xdist's workers get it from the controller."""
     config.pluginmanager.register(reports, "straybit-reports")
     config.pluginmanager.register(summary, "straybit-summary")
+    config.pluginmanager.register(attempts, "straybit-attempts")
     show_announcements(config)
     from_controller = getattr(config, "workerinput", {})
     seed = from_controller.get("straybit_seed", setting(config, "seed"))
@@ -217,6 +223,12 @@ def straybit_budgets(pytestconfig: pytest.Config) -> dict[str, float]:
         return budgets_with(item for item in items if item)
     except ValueError as error:
         pytest.fail(f"straybit_budgets: {error}", pytrace=False)
+
+
+@pytest.fixture
+def straybit_slow_motion(pytestconfig: pytest.Config) -> str | int:
+    """Factor by which the reference cluster slows down, as for `--straybit-slow-motion`."""
+    return setting(pytestconfig, "slow-motion")
 
 
 @pytest.fixture
@@ -345,6 +357,7 @@ def cluster(
     straybit_defences: str,
     straybit_seed: int,
     straybit_budgets: dict[str, float],
+    straybit_slow_motion: str | int,
     straybit_workload: Any,  # noqa: ANN401 - None or a user's own traffic
     straybit_steady: Any,  # noqa: ANN401 - None or a user's own probe
 ) -> Iterator[Cluster]:
@@ -353,6 +366,7 @@ def cluster(
     `with cluster.trial(flip) as trial:` flips a bit in it.
     """
     from straybit.pytest_plugin import starting  # noqa: PLC0415 - imported only if the fixture is used
+    from straybit.pytest_plugin.speed import find_speed  # noqa: PLC0415 - as above
     from straybit.report.pytest_run import OWN_DEFENCES  # noqa: PLC0415 - as above
     from straybit.targets.cluster import Overrides  # noqa: PLC0415 - as above
     from straybit.targets.reference import Topology  # noqa: PLC0415 - as above
@@ -371,11 +385,22 @@ def cluster(
         }
     )
     request.node.stash[CLUSTER_TEST] = test
+    tries = attempts.attempts_of(request.node)
+    test.earlier_attempts = list(tries.earlier)
     running: Cluster
     system: System
     if isinstance(straybit_target, Topology):
+        tries.speed = find_speed(request.config, straybit_backend, straybit_slow_motion)
+        test.pace = tries.speed.factor
+        if tries.speed.factor > 1:
+            test.options["slow-motion"] = str(tries.speed.factor)
         running = starting.get_cluster(
-            straybit_systems, straybit_target, straybit_backend, straybit_defences, straybit_seed
+            straybit_systems,
+            straybit_target,
+            straybit_backend,
+            straybit_defences,
+            straybit_seed,
+            tries,
         )
         system = ClusterSystem(running, traffic=straybit_workload, steady=straybit_steady)
         running.use_system(system)
@@ -392,6 +417,8 @@ def cluster(
             else ""
         )
         changed = _changed_settings(defences=straybit_defences, backend=straybit_backend)
+        if str(straybit_slow_motion) not in ("auto", "1"):
+            changed["slow-motion"] = str(straybit_slow_motion)
         starting.check_model_settings(request.config, changed, is_named=is_named)
         system = starting.get_system(straybit_systems, straybit_target, name, straybit_seed)
         running = cluster_of(system, Overrides(workload=straybit_workload, steady=straybit_steady))
@@ -407,6 +434,8 @@ def cluster(
     system.trials = trials
     test.trials = trials
     trials.unnamed = {}
+    tries.trials = trials
+    tries.watch = starting.watch_for_starvation(system, running)
     yield running
     request.node.user_properties += _junit_properties(trials)
 

@@ -12,15 +12,19 @@ from pathlib import Path
 import pytest
 
 from straybit.backends import BackendError
+from straybit.chaos.cluster import Cluster
 from straybit.check.pytest.options import dest
+from straybit.pytest_plugin.attempts import Attempts
 from straybit.target import System, Target
 from straybit.targets.announce import announce
 from straybit.targets.compose.target import Compose
 from straybit.targets.reference import Topology
 from straybit.targets.reference.cluster import ReferenceCluster
 from straybit.targets.reference.clusters import Clusters, cluster_config
+from straybit.targets.reference.control import NodeSilentError
 from straybit.targets.start import start_reusable
-from straybit.trial.errors import TargetError
+from straybit.trial.errors import InvalidTrial, Retry, TargetError
+from straybit.trial.starvation import StarvationWatch
 
 _ANNOUNCED: pytest.StashKey[set[str]] = pytest.StashKey()
 
@@ -72,7 +76,7 @@ def get_system(
 
 
 def get_cluster(
-    clusters: Clusters, target: Topology, backend: str, defences: str, seed: int
+    clusters: Clusters, target: Topology, backend: str, defences: str, seed: int, attempts: Attempts
 ) -> ReferenceCluster:
     """Return a cluster.
 
@@ -80,10 +84,18 @@ def get_cluster(
     """
     if not isinstance(seed, int) or seed < 0:
         pytest.fail(f"straybit_seed is {seed!r}; it must be 0 or a positive integer", pytrace=False)
+    factor = attempts.speed.factor if attempts.speed else 1
     try:
-        return clusters.cluster(cluster_config(backend, target, defences, seed))
+        return clusters.cluster(cluster_config(backend, target, defences, seed, slow_motion=factor))
     except ValueError as error:
         reason = f"straybit_defences: {error}"
     except BackendError as error:
+        if error.slow:
+            attempts.consider(InvalidTrial(str(error), retry=Retry.SLOWER))
         reason = f"straybit: {error}"
     pytest.fail(reason, pytrace=False)
+
+
+def watch_for_starvation(system: System, cluster: Cluster) -> StarvationWatch:
+    """Return the watch for the test that is about to use a cluster."""
+    return StarvationWatch(system.backend, lambda: cluster.last_reply, (NodeSilentError,))

@@ -52,12 +52,12 @@ def _expand_bare_durations(changes: Iterable[str]) -> Iterator[str]:
             yield text
 
 
-def wait_for(budgets: Mapping[str, float], name: str) -> float:
+def wait_for(budgets: Mapping[str, float], name: str, slow_motion: int = 1) -> float:
     """Return how long to wait for a phase.
 
     The wait is never shorter than the default budget, so that an overrun can still be measured.
     """
-    return max(budgets[name], BUDGETS[name])
+    return max(budgets[name], BUDGETS[name] * slow_motion)
 
 
 def format_budgets(budgets: Mapping[str, float]) -> list[str]:

@@ -5,7 +5,23 @@ A trial *fails* if an expectation was not met. It ends with an *error* if it pro
 
 from __future__ import annotations
 
+from enum import Enum, auto
+
 from straybit_faults.flip import FlipIdError
+
+
+class Retry(Enum):
+    """Whether a test without a verdict may be tried again."""
+
+    NEVER = auto()
+    """The machine is not to blame."""
+    SLOWER = auto()
+    """The system did badly on a busy machine.
+
+    Another attempt at the same speed could pass by luck, so it takes slower motion.
+    """
+    AGAIN = auto()
+    """The machine spoiled the trial, whatever the system did."""
 
 
 class _TrialError(Exception):
@@ -25,6 +41,10 @@ class InvalidTrial(_TrialError):
 
     This is an error and not a failure, so `pytest.raises(TrialFailed)` does not accept it.
     """
+
+    def __init__(self, message: str, replay: str = "", *, retry: Retry = Retry.NEVER) -> None:
+        super().__init__(message, replay)
+        self.retry = retry
 
 
 class TargetError(InvalidTrial):

@@ -59,6 +59,8 @@ class Collector:
         self.not_read_by: set[str] = set()
         """The receivers that report not having read their message, as of the last `all_read`."""
         self._notices: list[Notice] = []
+        self.clock_jump = ""
+        """How the engine's clock has jumped, as of the last `host_problems`."""
         self._start = _Start()
         self._end: _End | None = None
 
@@ -296,8 +298,10 @@ class Collector:
 
     def _clock_problem(self) -> str:
         """Return why the times of the proxy cannot be compared with ours, or an empty string."""
-        if jump := self._backend.proxy.clock.explain_jump(self._start.clock_offset):
-            return jump
+        clock = self._backend.proxy.clock
+        self.clock_jump = self.clock_jump or clock.explain_jump(self._start.clock_offset)
+        if self.clock_jump:
+            return self.clock_jump
         sent_at = self.delivery.first_sent_at
         if self._system.is_stepped or sent_at == math.inf:
             return ""

@@ -10,7 +10,7 @@ import msgspec
 from straybit.compat.clusters import accepts_cluster
 from straybit.journal import records
 from straybit.target import Answer, Links, System, Time
-from straybit.trial.answers import describe_damage, is_misled
+from straybit.trial.answers import describe_damage
 from straybit.trial.budgets import budgets_with, wait_for
 from straybit.trial.errors import InvalidTrial
 from straybit.trial.evidence import Collector
@@ -68,6 +68,7 @@ class Phases:
         replay: str = "",
         raises: bool = True,
         other_faults: OtherFaults | None = None,
+        asserts_recovery: bool = True,
     ) -> None:
         self._others = other_faults or OtherFaults()
         if not flips and not self._others.names:
@@ -84,18 +85,25 @@ class Phases:
         self.flips = flips
         self.faults = (*map(str, flips), *self._others.names)
         """The ids of the flips, and the host faults."""
-        self.budgets = budgets_with(budgets or {})
+        slow_motion = self._system.slow_motion
+        self.budgets = {
+            name: seconds * slow_motion for name, seconds in budgets_with(budgets or {}).items()
+        }
         self._options = _Options(drive=drive, aftershock=aftershock, start=start, raises=raises)
 
         # These change as the trial runs.
         self.begun = False
         self.record: records.Trial | None = None
         self._state = TrialState(
-            budgets=self.budgets, title=title, replay=replay, host_faults=self._others.names
+            budgets=self.budgets,
+            title=title,
+            replay=replay,
+            host_faults=self._others.names,
+            asserts_recovery=asserts_recovery,
         )
 
         receivers = sorted({flip.receiver for flip in flips} or set(self._others.hosts))
-        self._toxics = TrialToxics(backend, flips)
+        self._toxics = TrialToxics(backend, flips, slow_motion)
         self._collector = Collector(self._system, self._toxics.by_name, receivers)
         self._validity = Validity(
             self._system, self._toxics, self._collector, self._state, backend.watch_host()
@@ -155,6 +163,7 @@ class Phases:
         for service in self._collector.spread.silent:
             problems.append(f"the state of {service} is not known")
         if problems:
+            self._state.was_unsteady = True
             self.doubt(f"the system was not steady before the flip: {problems[0]}")
 
         try:
@@ -178,7 +187,7 @@ class Phases:
         Only the reference cluster waits beyond the budget, so that overruns can be measured.
         """
         if self._system.is_own:
-            return wait_for(self.budgets, budget)
+            return wait_for(self.budgets, budget, self._system.slow_motion)
         return self.budgets[budget]
 
     # -- during the fault --------------------------------------------------------------------------
@@ -201,7 +210,7 @@ class Phases:
         """Wait for the flips to be delivered, then send traffic and compare state for this long."""
         if seconds <= 0 or not self.wait_delivered(self._system.sent_within_s):
             return
-        deadline = self._clock.now() + seconds
+        deadline = self._clock.now() + seconds * self._system.slow_motion
         while self._clock.now() < deadline:
             for link in self._collector.delivery.links:
                 self._collector.answers.drive(link)
@@ -306,7 +315,7 @@ class Phases:
             state.mark_not_recovered((*away, *state.problems))
 
         self._check_stored_data()
-        if may_hide_damage and not self._is_harm_proven():
+        if may_hide_damage and not self._validity.is_harm_proven:
             self.doubt(f"cannot tell whether there is damage: {'; '.join(away)}")
 
     def _await_recovery(self, began: float | None) -> bool:
@@ -325,6 +334,7 @@ class Phases:
                 self._recovery_problems,
                 self._clock,
                 budget_s=self._recovery_timeout_s(),
+                every_s=EVERY_S * self._system.slow_motion,
                 for_s=self._system.steady_s,
             )
         except NotSteadyError as error:
@@ -338,7 +348,7 @@ class Phases:
     def _recovery_timeout_s(self) -> float:
         budget = self._state.recovery_budget
         if not self.flips:
-            return 2 * wait_for(self.budgets, budget)
+            return 2 * wait_for(self.budgets, budget, self._system.slow_motion)
         if self.look():
             return self.budgets[budget]
         # An undamaged system gets more time, so that a slow recovery can still be measured.
@@ -377,14 +387,6 @@ class Phases:
         self._state.sticky = True
         self._state.mark_not_recovered(
             f"{answer.request} {describe_damage(answer)}" for answer in damaged
-        )
-
-    def _is_harm_proven(self) -> bool:
-        return bool(
-            self._validity.has_damage
-            or any(map(is_misled, self._collector.answers.driven))
-            or self._collector.crashed()
-            or self._state.hung
         )
 
     def aftershock(self) -> None:
@@ -451,6 +453,7 @@ class Phases:
         if sticky is not None:
             self._state.sticky = sticky
         self._collector.end()
+        self._state.excused_by = self._validity.excuse_late_recovery()
         if reason := self._validity.why_invalid():
             self.doubt(reason, host=bool(self._validity.blame_host()))
         self.record = make_record(self.id, self.flips, self._state, self._collector)

@@ -36,6 +36,8 @@ class TrialState(msgspec.Struct, kw_only=True):
     """Why the trial proves nothing, even if its flips were delivered."""
     host: bool = False
     """Whether the machine is to blame for `doubt`."""
+    was_unsteady: bool = False
+    """Whether something was wrong before the flips were armed."""
     delivered_late: bool = False
     """Whether the trial stopped waiting before every flip was delivered."""
 
@@ -48,6 +50,10 @@ class TrialState(msgspec.Struct, kw_only=True):
     """The end of the first fault that the test applied and removed while the trial ran."""
     why_untimed: str = ""
     """Why `recovered_s` says nothing about the trial's host faults."""
+    asserts_recovery: bool = True
+    """False in a test, where the time of the recovery is left to `expect_recovered`."""
+    excused_by: str = ""
+    """The load on the machine because of which a late recovery does not change the outcome."""
     recovery_budget: str = "recovered"
     """The name of the budget that limits `recovered_s`."""
     problems: tuple[str, ...] = ()
@@ -178,7 +184,7 @@ def trial_record(
 
 def _evidence(state: TrialState, collector: Collector, detections: Sequence[Detection]) -> Evidence:
     exceeded_budgets = []
-    if state.recovered_late:
+    if state.recovered_late and not state.excused_by:
         exceeded_budgets.append(
             f"recovered after {state.recovered_s:.2f} s, "
             f"over the budget of {state.recovery_limit_s:g} s"
@@ -235,7 +241,10 @@ def _reasons(state: TrialState, collector: Collector, evidence: Evidence) -> Ite
     if not evidence.recovered:
         yield f"did not recover: {state.describe_problems()}"
     if evidence.detected_by:
-        yield f"detected by {', '.join(evidence.detected_by)}, and no wrong value was accepted"
+        reason = f"detected by {', '.join(evidence.detected_by)}, and no wrong value was accepted"
+        if state.excused_by:
+            reason += f"; the recovery was late, but {state.excused_by}"
+        yield reason
     for answer in collector.lost_requests:
         yield f"{answer.request or 'a client'} got no answer"
     if state.host_faults and not collector.delivery.receipts:

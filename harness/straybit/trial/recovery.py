@@ -10,7 +10,7 @@ from straybit.inputs.units import is_duration, parse_duration
 from straybit.journal.records import Recovery
 from straybit.trial.budgets import BUDGETS
 from straybit.trial.durations import format_duration
-from straybit.trial.errors import InvalidTrial, TrialFailed, UnknownCheckError
+from straybit.trial.errors import InvalidTrial, Retry, TrialFailed, UnknownCheckError
 from straybit.trial.steady import EVERY_S, NotSteadyError, await_steady
 
 HealthCheck = Callable[[], Iterable[str]]
@@ -34,6 +34,7 @@ class Probes:
     `absent` names what is stopped or cut off. That is never the symptom of a fault:
     it ends together with the fault, and would make any recovery look instant.
     `steady_s` is how long nothing may be wrong. `advice` says how to make a fault visible.
+    `slow_motion` is the system's factor, by which every wait for it is longer.
     """
 
     def __init__(
@@ -42,12 +43,18 @@ class Probes:
         absent: HealthCheck = tuple,
         steady_s: float = 0.0,
         advice: str = "",
+        slow_motion: int = 1,
     ) -> None:
         self._checks = checks
         self._suspect = checks[0]
         self._absent = absent
         self.steady_s = steady_s
         self.advice = advice
+        self.slow_motion = slow_motion
+
+    def symptom_timeout_s(self, budget_s: float) -> float:
+        """Return how long to wait for a fault to show."""
+        return max(PROBLEM_TIMEOUT_S * self.slow_motion, budget_s)
 
     def symptoms(self) -> tuple[str, ...]:
         """Return the problems of the first check that finds any."""
@@ -120,30 +127,28 @@ def expect_recovery(
     problem = await_symptom(probes, backend.clock, budget_s)
     if not problem:  # any budget would be met
         raise InvalidTrial(
-            f"INVALID: nothing went wrong within {max(PROBLEM_TIMEOUT_S, budget_s):g} s, "
+            f"INVALID: nothing went wrong within {probes.symptom_timeout_s(budget_s):g} s, "
             "so there is no recovery to measure; "
             "apply the fault before `expect_recovery`, and repair it inside the block. "
             f"{probes.advice}".strip()
         )
     budget = format_duration(budget_s)
+    if probes.slow_motion > 1:
+        budget += f" in slow motion by {probes.slow_motion}"
     clock_offset = backend.proxy.clock.adjust()
     with backend.watch_host() as host:
         began = backend.clock.now()
-        try:
-            yield
-        except TrialFailed as failed:
-            if host.excuse:
-                raise InvalidTrial(f"INVALID: {host.excuse}; {failed}") from None
-            raise
+        yield
         if (ended_at := fault_ended()) is not None:
             began = min(began, ended_at)
         # Wait beyond the budget, so that a failure can say how long the recovery really took.
-        wait_s = 2 * max(budget_s, BUDGETS["recovered"])
+        wait_s = 2 * max(budget_s, BUDGETS["recovered"] * probes.slow_motion)
         try:
             steady = await_steady(
                 probes.repeat_failed,
                 backend.clock,
                 budget_s=wait_s,
+                every_s=EVERY_S * probes.slow_motion,
                 for_s=probes.steady_s,
                 confirm=probes.confirm,
             )
@@ -157,10 +162,10 @@ def expect_recovery(
             took_s = round(steady.proven_at - began, 6)
             failure = f"recovery took {format_duration(took_s)}; the budget is {budget}"
     if jump := backend.proxy.clock.explain_jump(clock_offset):
-        raise InvalidTrial(f"INVALID: {jump}")
+        raise InvalidTrial(f"INVALID: {jump}", retry=Retry.AGAIN)
     recovery = Recovery(test=test, problem=problem, took_s=took_s, budget_s=budget_s)
     if excuse := _blame_host(recovery, host):
-        raise InvalidTrial(f"INVALID: {excuse}; {failure}")
+        raise InvalidTrial(f"INVALID: {excuse}; {failure}", retry=Retry.SLOWER)
     on_measured(recovery)
     if not recovery.is_in_time:
         raise TrialFailed(failure)
@@ -174,7 +179,9 @@ def await_symptom(probes: Probes, clock: Time, budget_s: float) -> str:
         symptoms.extend(probes.symptoms())
         return bool(symptoms)
 
-    clock.wait_until(is_broken, max(PROBLEM_TIMEOUT_S, budget_s), every_s=EVERY_S)
+    clock.wait_until(
+        is_broken, probes.symptom_timeout_s(budget_s), every_s=EVERY_S * probes.slow_motion
+    )
     return symptoms[0] if symptoms else ""
 
 

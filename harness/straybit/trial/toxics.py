@@ -5,8 +5,11 @@ from __future__ import annotations
 from collections.abc import Collection, Sequence
 from contextlib import suppress
 
+import msgspec
+
 from straybit.target import Backend
 from straybit.trial.flips import toxic_of
+from straybit.trial.slow_motion import slow_down_toxic
 from straybit_faults.client import ProxyError
 from straybit_faults.flip import Flip
 
@@ -14,7 +17,8 @@ from straybit_faults.flip import Flip
 class TrialToxics:
     """One toxic for each flip, under a name that no other trial on this backend uses."""
 
-    def __init__(self, backend: Backend, flips: Sequence[Flip]) -> None:
+    def __init__(self, backend: Backend, flips: Sequence[Flip], slow_motion: int = 1) -> None:
+        self._slow_motion = slow_motion
         self._backend = backend
         serial = next(backend.serials)
         self.by_name = {
@@ -29,7 +33,8 @@ class TrialToxics:
         for name, toxic in self.by_name.items():
             # Record the name first: the proxy may add the toxic even if the request times out.
             self._armed.append(name)
-            toxic.arm(self._backend.proxy, name)
+            attributes = slow_down_toxic(toxic.kind, toxic.attributes, self._slow_motion)
+            msgspec.structs.replace(toxic, attributes=attributes).arm(self._backend.proxy, name)
 
     def disarm(self, unsent: Collection[str]) -> None:
         """Remove every toxic; safe to call twice. `unsent` names the toxics that never matched.

@@ -12,7 +12,13 @@ import msgspec
 from straybit.journal import records
 from straybit.outcome import DANGEROUS, Outcome, describe_outcome
 from straybit.trial.answers import is_misled
-from straybit.trial.errors import InvalidTrial, TrialFailed, UnknownCheckError, UnsupportedError
+from straybit.trial.errors import (
+    InvalidTrial,
+    Retry,
+    TrialFailed,
+    UnknownCheckError,
+    UnsupportedError,
+)
 from straybit.trial.phases import POLL_INTERVAL_S, Phases
 from straybit.trial.record import NO_STATE
 from straybit.trial.recovery import to_seconds
@@ -34,6 +40,7 @@ class Trial(Phases):
     `start` is the zero point of the times in the record,
     by default the time at which the flips are armed.
     With `raises=False`, a dangerous outcome does not raise an exception.
+    With `asserts_recovery=False`, a late recovery on a busy machine does not void a detection.
     `ended_by` is the type of the exception that ended the `with` block.
     Raises ValueError if there are no flips or two are the same,
     and FlipIdError for an impossible flip.
@@ -106,7 +113,7 @@ class Trial(Phases):
             within_s = self.budgets["detected"]
             timeout_s = self._timeout_s("detected")
         else:
-            within_s = to_seconds(within_s)
+            within_s = self._stretched(within_s)
             timeout_s = within_s
         if self.record is None and self.wait_delivered(self._system.sent_within_s):
             self.wait_detected(timeout_s, by)
@@ -170,10 +177,16 @@ class Trial(Phases):
             raise UnsupportedError(
                 "only the model of S3 has alarms; use expect_detected(by=NAME) for your own checks"
             )
-        within_s = to_seconds(within_s)
+        within_s = self._stretched(within_s)
+        obstacle = self._system.why_no_alarm()
         if self.record is None and self.wait_delivered(self._system.sent_within_s):
-            self._clock.wait_until(self._drive_until_alarm, within_s, every_s=POLL_INTERVAL_S)
+            if obstacle:
+                self.wait_felt(self._timeout_s("detected"))
+            else:
+                self._clock.wait_until(self._drive_until_alarm, within_s, every_s=POLL_INTERVAL_S)
         self._require_valid()
+        if obstacle:
+            self._fail(f"no alarm was raised\n{obstacle}")
         if not self.alarms:
             self._fail_time_limit(f"no alarm was raised within {within_s:g} s", merely_late=False)
         return self.alarms[0]
@@ -220,7 +233,7 @@ class Trial(Phases):
         Raises TrialFailed, or InvalidTrial if the trial could not observe the recovery.
         """
         self._require_ended()
-        within_s = self.budgets["recovered"] if within_s is None else to_seconds(within_s)
+        within_s = self.budgets["recovered"] if within_s is None else self._stretched(within_s)
         took_s = self._state.recovered_s
         if took_s is None:
             result = "did not recover"
@@ -318,7 +331,19 @@ class Trial(Phases):
                 "An earlier flip in the same system may be the cause: "
                 f"nobody noticed {earlier_flips[-1]}."
             )
+        if self._depends_on_timing(record.outcome):
+            self._fail_time_limit("\n".join(lines), merely_late=bool(self._state.excused_by))
         self._fail("\n".join(lines))
+
+    def _depends_on_timing(self, outcome: Outcome) -> bool:
+        """Return whether an idle machine could have given the expected outcome instead."""
+        if outcome is Outcome.DEGRADED:
+            return bool(self._collector.lost_requests)
+        could_be_degraded = outcome is Outcome.DETECTED and bool(self._state.excused_by)
+        return could_be_degraded and Outcome.DEGRADED in self._expected
+
+    def _stretched(self, within_s: float | str) -> float:
+        return to_seconds(within_s) * self._system.slow_motion
 
     def _require_flips(self, method: str) -> None:
         if not self.flips:
@@ -335,7 +360,7 @@ class Trial(Phases):
 
     def _require_valid(self) -> None:
         if reason := self._validity.why_invalid():
-            raise InvalidTrial(self._with_context(f"INVALID: {reason}"), self._state.replay)
+            self._void(reason, self._validity.retry())
 
     def _fail_time_limit(self, message: str, *, merely_late: bool) -> NoReturn:
         """Raise TrialFailed for a timeout, or InvalidTrial if the machine may be to blame.
@@ -343,10 +368,12 @@ class Trial(Phases):
         `merely_late` means that the awaited event did happen.
         """
         if cause := self._validity.explain_delay(merely_late=merely_late):
-            raise InvalidTrial(
-                self._with_context(f"INVALID: {cause}; {message}"), self._state.replay
-            )
+            self._void(f"{cause}; {message}", Retry.SLOWER)
         self._fail(message)
+
+    def _void(self, reason: str, retry: Retry) -> NoReturn:
+        message = self._with_context(f"INVALID: {reason}")
+        raise InvalidTrial(message, self._state.replay, retry=retry)
 
     def _fail(self, message: str) -> NoReturn:
         raise TrialFailed(self._with_context(message), self._state.replay)

@@ -70,6 +70,7 @@ class Trials:
             title=title or self.id,
             replay=replay,
             other_faults=other_faults,
+            asserts_recovery=False,
         )
         self.made += (trial,)
         return trial

@@ -7,8 +7,11 @@ from dataclasses import dataclass
 
 from straybit.backends.stalls import describe_stall
 from straybit.target import QUIET_S, System, Watch
+from straybit.trial.answers import is_misled
+from straybit.trial.errors import Retry
 from straybit.trial.evidence import Collector
 from straybit.trial.record import TrialState
+from straybit.trial.recovery import MAX_SLOWDOWN
 from straybit.trial.toxics import TrialToxics
 from straybit_faults.receipt import undone
 
@@ -27,6 +30,33 @@ class Validity:
     def has_damage(self) -> bool:
         """Whether a service held a wrong value, or clients read one back."""
         return bool(self.collector.spread.all_damage or self.state.stored)
+
+    @property
+    def is_harm_proven(self) -> bool:
+        """Whether there was wrong data, a crash or a hang."""
+        return bool(
+            self.has_damage
+            or any(map(is_misled, self.collector.answers.driven))
+            or self.collector.crashed()
+            or self.state.hung
+        )
+
+    @property
+    def _has_stalled(self) -> bool:
+        """Whether the machine stood still for as long as a trial watches for damage."""
+        return self.host.late_s > QUIET_S * self.system.slow_motion
+
+    def retry(self) -> Retry:
+        """Return whether an invalid trial may be tried again."""
+        state = self.state
+        if self.collector.crashed():
+            return Retry.NEVER
+        if self._has_stalled or self.collector.clock_jump:
+            did_badly = self.is_harm_proven or state.problems or self.collector.hung_requests
+            return Retry.SLOWER if did_badly else Retry.AGAIN
+        if self.collector.delivery.unsent and not state.was_unsteady:
+            return Retry.NEVER  # load delays a message, but it is the aim that misses it
+        return Retry.SLOWER if self.explain_delay(merely_late=True) else Retry.NEVER
 
     def why_invalid(self) -> str:
         """Return why the trial proves nothing, or an empty string if it is valid."""
@@ -87,26 +117,44 @@ class Validity:
         In the reference cluster, damage always counts, because a slow machine cannot cause it.
         In other systems, a stall can make servers mark each other as failed, which changes state.
         """
+        if self.collector.clock_jump:
+            return self.collector.clock_jump
         if self.collector.crashed() or self.system.is_stepped:
             return ""
         if self.system.is_own and self.has_damage:
             return ""
 
-        if self.host.late_s > QUIET_S:
+        if self._has_stalled:
             stall = describe_stall(self.host.late_s)
             if self.has_damage:
                 return f"{stall}, which may have caused the damage"
             return f"{stall}, which may have hidden a short-lived wrong value"
+        return self._blame_recovery()
 
+    def _blame_recovery(self) -> str:
         state = self.state
         is_unhealthy = bool(state.hung or (state.problems and not state.away))
-        if state.recovered_late:
+        if state.recovered_late and not self._is_about_detection():
             cause = self.explain_delay(merely_late=state.recovered_within_twice_the_budget)
         elif is_unhealthy and not state.sticky:
             cause = self.explain_delay(merely_late=False)
         else:
             return ""
         return f"{cause}, which may have delayed the recovery" if cause else ""
+
+    def _is_about_detection(self) -> bool:
+        """Return whether the trial proves something, however long its recovery took."""
+        return not self.state.asserts_recovery and bool(self.collector.detections())
+
+    def excuse_late_recovery(self) -> str:
+        """Return the load that explains a late recovery after a detection, or an empty string."""
+        state = self.state
+        if not state.recovered_late or not self._is_about_detection():
+            return ""
+        assert state.recovered_s is not None
+        if state.recovered_s > MAX_SLOWDOWN * state.recovery_limit_s + self.host.late_s:
+            return ""
+        return self.explain_delay(merely_late=state.recovered_within_twice_the_budget)
 
     def explain_delay(self, *, merely_late: bool) -> str:
         """Return how the machine may have caused a delay, or an empty string.

@@ -179,6 +179,7 @@ class S3:
         answer: Callable[[AWSPreparedRequest], AWSResponse] | None = None,
     ) -> None:
         self.mode = mode
+        self.on_reply: Callable[[Reply], None] = lambda _: None
         if not all(keys):
             keys = PLACEHOLDER_KEYS
         self._client = _boto3_client(endpoint, mode, deadline_s, keys, region)
@@ -236,6 +237,11 @@ class S3:
         self._client.close()
 
     def _call(self, call: Callable[[], Any]) -> Reply:
+        reply = self._reply_to(call)
+        self.on_reply(reply)
+        return reply
+
+    def _reply_to(self, call: Callable[[], Any]) -> Reply:
         from botocore.exceptions import BotoCoreError, ClientError, FlexibleChecksumError  # noqa: PLC0415 - slow
         from botocore.parsers import ResponseParserError  # noqa: PLC0415 - with botocore
         from urllib3.exceptions import HTTPError  # noqa: PLC0415 - with botocore

@@ -188,6 +188,7 @@ class FakeCluster:
         self.proxy = FakeProxy(self.clock)
         self.serials = itertools.count()
         self.struck = []
+        self.slow_motion = 1
         self.defences = frozenset({"gossip-crc", "value-bounds"})
         self.dead = set()
         self.flows = True

@@ -84,15 +84,14 @@ def test_the_wait_is_twice_the_budget_or_the_default_budget(measure, budget_s, w
         measure(100, budget_s=budget_s)
 
 
-@pytest.mark.parametrize(("host", "error"), [({}, TrialFailed), (BUSY, InvalidTrial)])
-def test_a_repair_that_fails_on_a_busy_machine_has_no_verdict(measure, host, error):
-    """Its own time limits may be the cause."""
+def test_a_failure_inside_the_block_stays_a_failure(measure):
+    """A busy machine excuses only the time of the recovery."""
 
     def repair():
-        raise TrialFailed("the restore failed")
+        raise TrialFailed("the damage spread")
 
-    with pytest.raises(error, match="the restore failed"):
-        measure(0.5, repair=repair, **host)
+    with pytest.raises(TrialFailed, match="the damage spread"):
+        measure(0.5, repair=repair, **BUSY)
 
 
 def test_a_fault_that_ended_before_the_block_counts_from_its_end(measure, cluster):

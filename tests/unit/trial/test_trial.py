@@ -285,6 +285,7 @@ def test_a_part_of_several_names_suggests_all_of_them(cluster):
 
 def test_a_time_limit_may_be_text(cluster):
     """Expectations accept a duration such as `10ms`."""
+    cluster.defences |= {"gossip-alarm"}
     with trial(cluster) as one:
         with pytest.raises(TrialFailed, match="within 0.01 s"):
             one.expect_detected(within_s="10ms")

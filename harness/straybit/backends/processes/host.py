@@ -254,7 +254,7 @@ class ProcessHost(Processes):
 
     def watch_host(self) -> HostWatch:
         """See Backend."""
-        return HostWatch(STALL_S)
+        return HostWatch(STALL_S, proxy=self.proxy)
 
     def close(self) -> None:
         """Stop every service and the proxy; safe to call twice."""

@@ -118,7 +118,7 @@ class ComposeHost:
 
     def watch_host(self) -> HostWatch:
         """See Backend."""
-        return HostWatch(STALL_S)
+        return HostWatch(STALL_S, proxy=self.proxy)
 
     def kill(self, name: str) -> None:
         """See Host."""

@@ -13,7 +13,7 @@ from straybit.backends import BackendError
 from straybit.backends.clock import LIVE, Clock
 from straybit.backends.threads import DeferredSignals
 from straybit.targets.reference.cluster import ReferenceCluster, Spec
-from straybit.targets.reference.control import ControlError
+from straybit.targets.reference.control import ControlError, NodeSilentError
 from straybit.targets.reference.system import ClusterSystem
 from straybit_faults.client import ProxyError
 from straybit_nodes.topology import Topology
@@ -72,7 +72,9 @@ class ClusterBackend(ABC):
         try:
             cluster = self._launch(spec, folder)
         except (ControlError, ProxyError, OSError) as error:
-            raise BackendError(f"the cluster did not start: {error}") from error
+            failure = BackendError(f"the cluster did not start: {error}")
+            failure.slow = isinstance(error, NodeSilentError)
+            raise failure from error
         cluster.system = ClusterSystem(cluster)
         self._clusters = [earlier for earlier in self._clusters if not earlier.closed]
         self._clusters.append(cluster)

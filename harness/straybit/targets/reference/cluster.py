@@ -58,6 +58,7 @@ class Spec(msgspec.Struct, frozen=True, kw_only=True):
 
     `ticks` turns the nodes' timers on. `keep` keeps their data after the cluster is closed.
     `keys` are the S3 access key and secret key.
+    `slow_motion` is the factor by which `rules` were slowed; trials stretch their times to match.
     """
 
     topology: Topology
@@ -67,6 +68,7 @@ class Spec(msgspec.Struct, frozen=True, kw_only=True):
     ticks: bool = True
     keep: bool = False
     keys: tuple[str, str] = ("", "")
+    slow_motion: int = 1
 
 
 class Closeable(Protocol):
@@ -135,6 +137,7 @@ class ReferenceCluster(Cluster, ClusterMethods):
         clock: Clock = LIVE,
     ) -> None:
         self.spec = spec
+        self.slow_motion = spec.slow_motion
         self.topology = spec.topology
         self.folder = folder
         self.backend = backend
@@ -145,6 +148,7 @@ class ReferenceCluster(Cluster, ClusterMethods):
         self.observers = observers or Observers(Follower(log_files, written_on=proxy.clock), clock)
         for control in controls.values():
             control.node_clock = proxy.clock
+            control.slow_motion = spec.slow_motion
         self.clock = clock
         self.serials = itertools.count()
 
@@ -192,7 +196,7 @@ class ReferenceCluster(Cluster, ClusterMethods):
         return self.system.with_checksum(checksum)
 
     def _probes(self) -> Probes:
-        return Probes(self.system.recovery_problems)
+        return Probes(self.system.recovery_problems, slow_motion=self.slow_motion)
 
     def _flips_of(self, balancer: FaultyBalancer) -> tuple[Flip, ...]:
         return balancer.flips(self.topology)
@@ -286,7 +290,8 @@ class ReferenceCluster(Cluster, ClusterMethods):
 
     def watch_host(self) -> HostWatch:
         """Return a context manager that detects machine stalls long enough to cause timeouts."""
-        return self.clock.watch_host(MAX_STALL_FRACTION * self.spec.rules.connect_timeout_s)
+        stall_s = MAX_STALL_FRACTION * self.spec.rules.connect_timeout_s
+        return self.clock.watch_host(stall_s, self.proxy)
 
     def endpoints(self) -> dict[str, str]:
         """Return the endpoint of every balancer that is in service and was not taken out."""

@@ -8,15 +8,24 @@ from straybit.targets.pool import Pool
 from straybit.targets.reference.backends import ClusterBackend, open_backend
 from straybit.targets.reference.cluster import ReferenceCluster, Spec
 from straybit_nodes.defences import parse_defences
+from straybit_nodes.gossip.rules import Rules
 from straybit_nodes.topology import Topology
 
 ClusterConfig = tuple[str, Spec]
 """The name of a backend, and the specification of a cluster on it."""
 
 
-def cluster_config(backend: str, topology: Topology, defences: str, seed: int) -> ClusterConfig:
+def cluster_config(
+    backend: str, topology: Topology, defences: str, seed: int, *, slow_motion: int = 1
+) -> ClusterConfig:
     """Return the argument for `Clusters.cluster`. Raises ValueError for an unknown defence."""
-    return backend, Spec(topology=topology, defences=parse_defences(defences), seed=seed)
+    return backend, Spec(
+        topology=topology,
+        defences=parse_defences(defences),
+        rules=Rules().slowed(slow_motion),
+        seed=seed,
+        slow_motion=slow_motion,
+    )
 
 
 class Clusters(Pool):

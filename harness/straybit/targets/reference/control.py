@@ -167,6 +167,7 @@ class Control:
     Thread-safe. Every call can raise ControlError.
     `answer_s` is the time limit for calls that the node answers at once.
     Times in replies are converted from `node_clock` to our own.
+    Time limits and delays are multiplied by `slow_motion`.
     """
 
     def __init__(
@@ -176,6 +177,7 @@ class Control:
         self.address = address
         self.token = token
         self.node_clock = RemoteClock()
+        self.slow_motion = 1
         self._answer_s = answer_s
         self._pool = self._new_pool()
 
@@ -282,7 +284,8 @@ class Control:
 
         Return old and new settings.
         """
-        return self._call("POST", "/disk", _DICT, {"delay_ms": delay_ms, "free": free})
+        settings = {"delay_ms": delay_ms * self.slow_motion, "free": free}
+        return self._call("POST", "/disk", _DICT, settings)
 
     def clock(self, offset_s: int) -> dict[str, Any]:
         """Set a storage node's clock ahead or back, and return the setting before and after."""
@@ -327,7 +330,10 @@ class Control:
         body: dict[str, Any] | None = None,
         wait_s: float | None = None,
     ) -> bytes:
-        timeout = urllib3.Timeout(connect=CONNECT_TIMEOUT_S, read=wait_s or self._answer_s)
+        timeout = urllib3.Timeout(
+            connect=CONNECT_TIMEOUT_S * self.slow_motion,
+            read=(wait_s or self._answer_s) * self.slow_motion,
+        )
         headers = dict(self._pool.headers)
         content = None
         if body is not None:  # urllib3 1.26 has no argument `json`

@@ -23,7 +23,7 @@ from straybit.targets.reference.service_names import service_names
 from straybit.targets.reference.settings import Settings
 from straybit.targets.reference.traffic import CustomerTraffic, traffic_for
 from straybit.targets.reference.trial_logs import TrialLogs
-from straybit.trial.errors import TrialFailed, UnsupportedError
+from straybit.trial.errors import InvalidTrial, Retry, TrialFailed, UnsupportedError
 from straybit.trial.recovery import to_seconds
 from straybit.trial.trials import Trials
 from straybit.workload.s3_clients import CHECKSUMS, DEFAULT_CHECKSUM, explain_unsent
@@ -58,6 +58,9 @@ class ClusterSystem(OperatedSystem):
         keys: str = "",
     ) -> None:
         self.backend = cluster
+        self.slow_motion = cluster.slow_motion
+        self.sent_within_s *= self.slow_motion
+        self.restart_within_s *= self.slow_motion
         # Custom traffic can report checks of any name, so leave the list empty in that case.
         self.checks = () if traffic else (*DEFENCES, *LUCK, "client:checksum", "md5", *ALGORITHMS)
         self.trials = Trials(self)
@@ -86,12 +89,16 @@ class ClusterSystem(OperatedSystem):
 
     def restore(self, *, batch: int, within_s: float | str) -> None:
         """See `ReferenceCluster.restore`."""
-        try:
-            restore(self._cluster, "staged", budget_s=to_seconds(within_s), batch=batch)
-        except RestoreError as error:
-            raise TrialFailed(
-                f"the restore failed at the stage {error.stages[-1].name!r}: {error}"
-            ) from None
+        budget_s = to_seconds(within_s) * self.slow_motion
+        with self._cluster.watch_host() as host:
+            try:
+                restore(self._cluster, "staged", budget_s=budget_s, batch=batch)
+            except RestoreError as error:
+                failure = f"the restore failed at the stage {error.stages[-1].name!r}: {error}"
+                if host.excuse:
+                    message = f"INVALID: {host.excuse}; {failure}"
+                    raise InvalidTrial(message, retry=Retry.SLOWER) from None
+                raise TrialFailed(failure) from None
 
     def recovery_problems(self) -> tuple[str, ...]:
         """Return the reasons why the cluster has not recovered yet.
@@ -181,6 +188,16 @@ class ClusterSystem(OperatedSystem):
         if self._targets_gossip:
             for line in self._logs.alarms():
                 yield str(line.fields["defence"]), str(line.fields["culprit"])
+
+    def why_no_alarm(self) -> str:
+        """See Managed."""
+        defences = []
+        if self._monitor is not None:
+            defences.append("bad-digest-alarm")
+        if self._targets_gossip:
+            defences.append("gossip-alarm")
+        reasons = [self.why_blind(defence) for defence in defences]
+        return " ".join(reasons) if all(reasons) else ""
 
     def why_blind(self, check: str) -> str:
         """Return why `check` could not detect anything in this trial, or "" if it could."""

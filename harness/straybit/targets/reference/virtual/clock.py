@@ -8,6 +8,7 @@ from straybit.backends.clock import Clock
 from straybit.backends.stalls import HostWatch
 from straybit.backends.virtual.loop import VirtualLoop
 from straybit.backends.virtual.tasks import Tasks, VirtualEvent, VirtualWorkers
+from straybit_faults.client import ProxyServer
 from straybit_nodes.topology import GENERATION
 
 
@@ -37,6 +38,6 @@ class SimClock(Clock):
         """See Clock."""
         return VirtualWorkers(self.tasks, size)
 
-    def watch_host(self, stall_s: float) -> HostWatch:
+    def watch_host(self, stall_s: float, proxy: ProxyServer | None = None) -> HostWatch:
         """Return an inactive watch: if the machine stalls, virtual time stops too."""
         return HostWatch(stall_s, sleep=lambda _: True)

@@ -188,7 +188,11 @@ class SimControl(Control):
         ask = Ask({**dict(parse_qsl(url.query)), **(body or {})})
         try:
             return self._services.ask(
-                self.name, method, url.path, ask, within_s=wait_s or REPLY_TIMEOUT_S
+                self.name,
+                method,
+                url.path,
+                ask,
+                within_s=(wait_s or REPLY_TIMEOUT_S) * self.slow_motion,
             )
         except BadCommandError as error:
             message = f"{self.name}: {method} {path} was refused with {error.status}: {error}"
