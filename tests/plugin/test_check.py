@@ -821,3 +821,29 @@ def test_a_checksum_protects_a_random_price(check, pytester):
     tables = json.loads(next(pytester.path.rglob("result.json")).read_text())["tables"]
     rows = next(table["rows"] for table in tables if table["name"] == "values")
     assert [row[2] for row in rows if row[1] == "price"] == ["protected", "protected"]
+
+
+def test_a_baseline_is_not_deleted_with_the_last_report(check, checked_sealed, pytester):
+    """It has the name of a report, and lies in the folder for reports."""
+    original = checked_sealed[1] / "baseline.json"
+    copy = shutil.copy(original, pytester.mkdir("out") / "result.json")
+    result = check(SEALED, "--straybit-report=out", "--straybit-baseline=out/result.json")
+    assert (result.ret, copy.read_text()) == (pytest.ExitCode.USAGE_ERROR, original.read_text())
+
+
+def test_a_full_disk_gives_no_verdict(check, pytester):
+    """The user gets a sentence instead of pytest's internal error."""
+    pytester.makeconftest(
+        """
+        import errno
+        from straybit.journal.file import Journal
+
+        def refuse(*_):
+            raise OSError(errno.ENOSPC, "No space left on device")
+
+        Journal.write = refuse
+        """
+    )
+    result = check(SHOP)
+    assert result.ret == 2
+    result.stdout.fnmatch_lines(["straybit: no verdict: the disk is full, *"])

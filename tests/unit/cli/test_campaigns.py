@@ -82,7 +82,7 @@ def test_every_command_has_a_help_text(straybit, command):
         (["campaign", "--census", STATE, "--lanes", "0"], "0 is not in the range"),
         (["campaign", "--census", STATE, "--backend", "moon"], "'moon' is not one of"),
         (["campaign", "--resume", "nowhere"], "nowhere has no journal of a campaign"),
-        (["campaign", "--census", STATE, "--out", "/proc/nope/c"], "/proc/nope"),
+        (["campaign", "--census", STATE, "--out", "/dev/null/nope/c"], "/dev/null/nope"),
         (["campaign", "moon", "--census", STATE], "there is no target 'moon'; pass MODULE:ATTR"),
         (["diff", "a", "b"], "a cannot be read (No such file or directory)"),
         (["agree", "--backends", "sim"], "expected at least two backends"),
