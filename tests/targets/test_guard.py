@@ -285,7 +285,7 @@ def test_a_system_is_used_again_unless_something_is_wrong_with_it(forks):
 @pytest.mark.parametrize(
     ("changes", "says"),
     [
-        ({"client": "date +%N"}, "date .* printed '.*', but earlier '.*'"),
+        ({"client": "sh -c 'echo $$'"}, "sh .* printed '.*', but earlier '.*'"),
         (
             {"client": "sleep 9", "client_within_s": 0.1},
             "sleep 9 was killed: it did not exit within 0.1 s",
