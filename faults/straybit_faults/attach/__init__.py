@@ -6,6 +6,7 @@ connections to itself. For each one, it connects to the service and passes both 
 *hub*. A socket stays in the namespace in which it was created, so the hub needs neither a network
 nor privileges. It runs the proxy for all links, and toxics and receipts outlast any restart.
 
+For new connections, see `admission`; for those that are older than the sidecar, see `resets`.
 Datagrams reach the hub only while a toxic needs them; see `diversion`. For partitions, see `cuts`.
 
     straybit --stdin, stdout-- hub --Unix socket-- sidecar (one for each container)

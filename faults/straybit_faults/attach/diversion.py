@@ -7,7 +7,6 @@ sends the result through a raw socket, with the original addresses and ports. It
 loopback, which the rules ignore. Of all other datagrams, the hub only gets a few copies.
 
 `redirect` would miss flows that exist already, and `tproxy` misses connected sockets.
-`log` needs CONFIG_NFT_LOG and CONFIG_NETFILTER_NETLINK_LOG, which WSL 2 and LinuxKit have.
 """
 
 from __future__ import annotations
@@ -19,7 +18,7 @@ import struct
 from contextlib import suppress
 from enum import StrEnum
 
-from straybit_faults.attach.nflog import LOG_GROUP, MAX_LOGGED, subscribe
+from straybit_faults.attach.nflog import MAX_LOGGED, LogGroup, subscribe
 from straybit_faults.attach.nftables import NFT_TABLE, HostSet, NftTable
 
 SAMPLES_PER_S = 10
@@ -44,7 +43,7 @@ class Treatment(StrEnum):
 
 def open_tap() -> dict[str, int]:
     """Return the descriptors for a `DatagramTap` in this namespace, by name. Raises OSError."""
-    fds = {"log": subscribe().detach(), **_open_family(socket.AF_INET, "")}
+    fds = {"log": subscribe(LogGroup.DATAGRAMS).detach(), **_open_family(socket.AF_INET, "")}
     with suppress(OSError):  # the kernel may have no IPv6
         fds |= _open_family(socket.AF_INET6, "6")
     return fds
@@ -122,7 +121,7 @@ def _sampling_chain(treatment: Treatment) -> list[str]:
 
 
 def _log(treatment: Treatment) -> str:
-    return f'log prefix "{treatment}" group {LOG_GROUP}'
+    return f'log prefix "{treatment}" group {LogGroup.DATAGRAMS}'
 
 
 def _refill(chain: str, rules: list[str]) -> list[str]:

@@ -6,15 +6,15 @@ import os
 import socket
 import struct
 from collections.abc import Iterator
+from enum import IntEnum
 from typing import NamedTuple
 
 from straybit_faults.attach.nftables import NETLINK_NETFILTER
 
-LOG_GROUP = 0x5B17
 MAX_LOGGED = 65_531
 """The size of the largest packet that the kernel logs completely."""
 BUFFER_BYTES = 16 << 20
-"""Limits the packets that wait for the hub. Each takes at least a page."""
+"""Limits the packets that wait to be read. Each takes at least a page."""
 
 _MESSAGE = struct.Struct("=IH10x")  # length and type
 _ATTRIBUTE = struct.Struct("=HH")
@@ -30,17 +30,25 @@ _SETTINGS = {
 }
 
 
+class LogGroup(IntEnum):
+    """The groups that rules log to. Each has one reader."""
+
+    DATAGRAMS = 0x5B17
+    OPENING = 0x5B18
+    CLOSING = 0x5B19
+
+
 class LoggedPacket(NamedTuple):
-    """An IP packet, with the prefix of its rule and the index of its incoming interface."""
+    """An IP packet, with the prefix of its rule and the index of its incoming interface, or 0."""
 
     prefix: str
     interface: int
     data: bytes
 
 
-def subscribe() -> socket.socket:
-    """Return a socket that receives the packets of `LOG_GROUP`. Raises OSError."""
-    body = _GROUP.pack(LOG_GROUP)
+def subscribe(group: LogGroup) -> socket.socket:
+    """Return a socket that receives the packets of a group. Raises OSError."""
+    body = _GROUP.pack(group)
     for kind, value in _SETTINGS.items():
         body += _ATTRIBUTE.pack(_ATTRIBUTE.size + len(value), kind) + value + bytes(-len(value) % 4)
     header = struct.pack("=IHH8x", _MESSAGE.size + len(body), _CONFIG_MESSAGE, _REQUEST_WITH_ACK)
@@ -57,13 +65,22 @@ def subscribe() -> socket.socket:
         return sock.dup()
 
 
+def receive_log(sock: socket.socket) -> list[LoggedPacket]:
+    """Return the next packets without waiting, for a reader that can ignore lost ones."""
+    try:
+        return list(parse_log(sock.recv(2 * MAX_LOGGED, socket.MSG_DONTWAIT)))
+    except OSError:  # EAGAIN or ENOBUFS
+        return []
+
+
 def parse_log(data: bytes) -> Iterator[LoggedPacket]:
     """Yield the packets in what one read of the socket has returned."""
     for kind, body in _records(data, _MESSAGE):
         if kind == _PACKET_MESSAGE:
             attributes = dict(_records(body[_GROUP.size :], _ATTRIBUTE))
-            prefix = attributes[_PREFIX].rstrip(b"\0").decode()
-            yield LoggedPacket(prefix, int.from_bytes(attributes[_INTERFACE]), attributes[_PAYLOAD])
+            prefix = attributes.get(_PREFIX, b"").rstrip(b"\0").decode()
+            interface = int.from_bytes(attributes.get(_INTERFACE, b""))
+            yield LoggedPacket(prefix, interface, attributes[_PAYLOAD])
 
 
 def _records(data: bytes, header: struct.Struct) -> Iterator[tuple[int, bytes]]:

@@ -19,10 +19,12 @@ from ipaddress import ip_address
 from typing import Any
 
 from straybit_faults.attach import sockets
+from straybit_faults.attach.admission import SynGate
 from straybit_faults.attach.cuts import CutRules
 from straybit_faults.attach.diversion import DiversionRules, open_tap
-from straybit_faults.attach.nftables import HostSet, NftTable, RulesError
+from straybit_faults.attach.nftables import HostSet, NftTable
 from straybit_faults.attach.packets import HUB_SOCKET, LINGER_S, Packet, receive_packet, send_packet
+from straybit_faults.attach.resets import can_reset, reset_connections
 from straybit_faults.attach.rules import RedirectRules
 
 BACKLOG = 4_096
@@ -34,7 +36,7 @@ _ORIGINAL_DESTINATION = 80
 
 
 class Redirector:
-    """Hands the incoming connections of this network namespace to the hub. Raises RulesError."""
+    """Hands the incoming connections of this network namespace to the hub. Raises OSError."""
 
     def __init__(self, hub: socket.socket) -> None:
         self._hub = hub
@@ -46,7 +48,10 @@ class Redirector:
         self._relay.setblocking(False)
         self._relay_port = self._relay.getsockname()[1]
         self.table = NftTable()
-        self.rules = RedirectRules(self.table, self._relay_port)
+        self._gate = SynGate(self._relay)
+        self.rules = RedirectRules(
+            self.table, relay_port=self._relay_port, closed_port=self._gate.closed_port
+        )
         self.cuts = CutRules(self.table)
         self.diversion = DiversionRules(self.table)
 
@@ -64,12 +69,13 @@ class Redirector:
     def run(self) -> None:
         """Serve until the hub closes the connection."""
         with selectors.DefaultSelector() as selector:
-            selector.register(self._relay, selectors.EVENT_READ)
+            selector.register(self._gate.log, selectors.EVENT_READ, self._gate.admit)
+            selector.register(self._relay, selectors.EVENT_READ, self._accept)
             selector.register(self._hub, selectors.EVENT_READ)
             while True:
                 for key, _ in selector.select():
-                    if key.fileobj is self._relay:
-                        self._accept()
+                    if key.fileobj is not self._hub:
+                        key.data()
                         continue
                     call, _ = receive_packet(self._hub)
                     if call is None:
@@ -120,20 +126,22 @@ class Redirector:
         counts = Counter((sock.peer, sock.port) for sock in self._direct_sockets())
         return [(caller, port, count) for (caller, port), count in counts.items()]
 
+    def _do_translated(self) -> list[tuple[str, int]]:
+        """Return the callers and ports that bypass the hub through the container's own NAT."""
+        return sorted(self.rules.translated())[:MAX_DESTINATIONS]
+
     def _do_close_direct(self) -> None:
-        """Close the connections that bypass the hub, if the kernel can."""
-        sockets.close_sockets(self._direct_sockets())
+        """Close the connections that bypass the hub."""
+        reset_connections(self.table, self._direct_sockets())
 
     def _do_can_close(self) -> bool:
-        """Return whether the kernel can close connections."""
-        return sockets.can_close()
+        """Return whether connections can be closed."""
+        return can_reset(self.table)
 
     def _do_disconnect(self, addresses: list[str]) -> None:
         """Close the connections to a container that has exited and can no longer do so."""
         connections = sockets.outgoing(sockets.read_sockets())
-        sockets.close_sockets(
-            [sock for sock in connections if sock.peer in addresses and sock.state in sockets.OPEN]
-        )
+        reset_connections(self.table, [sock for sock in connections if sock.peer in addresses])
 
     def _do_destinations(self) -> dict[str, int]:
         """Return the addresses that the service has called, each with its lowest port."""
@@ -219,7 +227,7 @@ def main(name: str) -> None:
         hub.connect(HUB_SOCKET)
         try:
             sidecar = Redirector(hub)
-        except RulesError as error:
+        except OSError as error:
             send_packet(hub, {"kind": "failed", "name": name, "error": str(error)})
             return
         try:

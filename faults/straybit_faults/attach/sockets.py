@@ -1,12 +1,9 @@
-"""The sockets of a network namespace; see proc_net(5) and ss(8)."""
+"""The sockets of a network namespace; see proc_net(5)."""
 
 from __future__ import annotations
 
 import re
-import socket
-import subprocess
 from collections.abc import Iterable, Iterator, Sequence
-from contextlib import suppress
 from ipaddress import ip_address
 from pathlib import Path
 from typing import NamedTuple
@@ -16,8 +13,6 @@ UDP_TABLES = (Path("/proc/net/udp"), Path("/proc/net/udp6"))
 LISTENING = "0A"
 OPEN = ("01", "03")
 """The states ESTABLISHED and SYN_RECV."""
-MAX_CLOSED_AT_ONCE = 100
-"""Limits the length of a filter for `ss`."""
 
 _IPV4_IN_IPV6 = bytes(10) + b"\xff\xff"
 
@@ -97,28 +92,3 @@ def count_accepted() -> int:
     lines = Path("/proc/net/snmp").read_text().splitlines()
     names, values = (line.split() for line in lines if line.startswith("Tcp:"))
     return int(values[names.index("PassiveOpens")])
-
-
-def close_sockets(sockets: Sequence[TcpSocket]) -> None:
-    """Reset these connections. A kernel without CONFIG_INET_DIAG_DESTROY silently keeps them."""
-    filters = []
-    for sock in sockets:
-        peer = f"[{sock.peer}]" if ":" in sock.peer else sock.peer
-        filters.append(f"( sport = :{sock.port} and dst {peer}:{sock.peer_port} )")
-    for start in range(0, len(filters), MAX_CLOSED_AT_ONCE):
-        any_of_them = " or ".join(filters[start : start + MAX_CLOSED_AT_ONCE])
-        with suppress(FileNotFoundError):  # without `ss`, they stay open as well
-            subprocess.run(
-                ["ss", "--kill", "--tcp", "-n", any_of_them], capture_output=True, check=False
-            )
-
-
-def can_close() -> bool:
-    """Return whether `close_sockets` works, by trying it on a connection of this process."""
-    with (
-        socket.create_server(("127.0.0.1", 0)) as server,
-        socket.create_connection(server.getsockname()) as client,
-    ):
-        address, port = client.getsockname()
-        close_sockets([TcpSocket(address, port, address, server.getsockname()[1], OPEN[0])])
-        return client.getsockopt(socket.SOL_SOCKET, socket.SO_ERROR) != 0

@@ -4,6 +4,7 @@ Port 8000 takes commands as lines of JSON. Port 7000 receives datagrams and conn
 and port 7001 echoes datagrams. Port 7002 has a UDP socket that is never read.
 """
 
+import contextlib
 import json
 import socket
 import socketserver
@@ -11,6 +12,8 @@ import threading
 
 UDP_SEGMENT = 103
 arrived = []
+servers = {}
+held = []
 
 
 def udp_socket(port):
@@ -57,6 +60,44 @@ def call(host, text, timeout_s=10, port=7000):
     with socket.create_connection((host, port), timeout_s) as sock:
         sock.sendall(text.encode())
         sock.recv(1)
+
+
+def listen(port, host="::"):
+    family = socket.AF_INET6 if ":" in host else socket.AF_INET
+    servers[port] = socket.create_server((host, port), family=family, dualstack_ipv6=":" in host)
+
+
+def stop_listening(port):
+    servers.pop(port).close()
+
+
+def connect(host, port):
+    socket.create_connection((host, port), 10).close()
+
+
+def hold(sock, is_sending):
+    def work():
+        with sock, contextlib.suppress(ConnectionError):
+            while sock.send(bytes(1000)) if is_sending else sock.recv(1000):
+                threading.Event().wait(0.001)
+        held.remove(sock)
+
+    held.append(sock)
+    threading.Thread(target=work, daemon=True).start()
+
+
+def hold_outgoing(host, port, count, is_sending):
+    for _ in range(count):
+        hold(socket.create_connection((host, port)), is_sending)
+
+
+def hold_incoming(port, count, is_sending):
+    for _ in range(count):
+        hold(servers[port].accept()[0], is_sending)
+
+
+def count_held():
+    return len(held)
 
 
 def take():

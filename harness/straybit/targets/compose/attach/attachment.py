@@ -38,6 +38,7 @@ class Attachment:
         self.used: set[ComposeLink] = set()
         """The links that have had a connection."""
         self._bypassed: set[ComposeLink] = set()
+        self._translated: set[ComposeLink] = set()
         self._gaps: set[str] = set()
         self.is_closed = False
         self.sidecars = Sidecars(
@@ -180,7 +181,7 @@ class Attachment:
         return counts
 
     def close_gaps(self) -> set[str]:
-        """See ApplicationProxies. The kernel may be unable to close them."""
+        """See ApplicationProxies. A container's own firewall may keep them open."""
         if self.is_closed:
             return set()
         self.sidecars.update()
@@ -204,14 +205,23 @@ class Attachment:
 
     def unproxied_links(self) -> list[ComposeLink]:
         """See ApplicationProxies."""
-        return sorted([*self.direct(), *self._outside.links(self.sidecars)])
+        outside = self._outside.links(self.sidecars)
+        with self.sidecars.lock:
+            for sidecar in self.sidecars:
+                self._record_translated(sidecar)
+            return sorted({*self.direct(), *self._translated, *outside})
 
     def check_outside(self) -> None:
         """See ApplicationProxies."""
         self._outside.check(self.sidecars)
 
+    def _record_translated(self, sidecar: Sidecar) -> None:
+        for address, port in self.sidecars.hub.ask(sidecar.name, "translated"):
+            self._translated.add(ComposeLink(self._caller_at(address), sidecar.service, port))
+
     def _remember(self, sidecar: Sidecar) -> None:
         """Keep what a sidecar knows before it exits."""
         self._outside.record(sidecar, self.sidecars.hub.ask(sidecar.name, "destinations"))
+        self._record_translated(sidecar)
         if sidecar.has_missed:
             self._gaps = self._gaps | {sidecar.service}

@@ -54,10 +54,11 @@ def _try_attaching(engine: Engine, say: Callable[[str], None]) -> list[str]:
         guardian.set_undo("proxies", [Removal(application.run_label)])
         with closing(Attachment(application, image)) as attachment:
             attachment.start()
-            return list(_find_limits(attachment.sidecars, name))
+            return list(find_limits(attachment.sidecars, name))
 
 
-def _find_limits(sidecars: Sidecars, service: str) -> Iterator[str]:
+def find_limits(sidecars: Sidecars, service: str) -> Iterator[str]:
+    """Try the rules that attaching itself does not need, and yield what does not work."""
     if not all(answer for _, answer in sidecars.ask_each("can_close")):
         yield "the kernel cannot close connections, so their callers are restarted"
     try:
