@@ -70,8 +70,9 @@ def format_budgets(budgets: Mapping[str, float]) -> list[str]:
 
 
 def replay_options(backend: str, seed: int, budgets: Mapping[str, float]) -> list[str]:
-    """Return the options that all replay commands share."""
-    options = ["--backend", backend, "--seed", str(seed)]
+    """Return the options that all replay commands share. A user's target has no `backend`."""
+    options = ["--backend", backend] if backend else []
+    options += ["--seed", str(seed)]
     for budget in format_budgets(budgets):
         options += ["--budget", budget]
     return options

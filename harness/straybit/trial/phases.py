@@ -114,6 +114,17 @@ class Phases:
     def _clock(self) -> Time:
         return self._system.backend.clock
 
+    @property
+    def started_at(self) -> float:
+        """The zero point of the times in the record, on the system's clock."""
+        return self._state.start
+
+    @property
+    def recovering_since(self) -> float | None:
+        """The time from which the record's `recovered_s` counts, on the system's clock."""
+        earlier_end = self._state.earlier_end
+        return self._state.reverted if earlier_end is None else earlier_end.at
+
     @contextmanager
     def phases(self) -> Iterator[None]:
         """Disarm every flip if the block raises, and always release the system at the end."""
@@ -459,6 +470,12 @@ class Phases:
         self.record = make_record(self.id, self.flips, self._state, self._collector)
         self._cleanup.close()
         return self.record
+
+    def snapshot(self, why: str) -> records.Trial:
+        """Return the evidence so far, as a record that is INVALID for the reason `why`."""
+        self._collector.refresh()
+        state = msgspec.structs.replace(self._state, doubt=self._state.doubt or why)
+        return make_record(self.id, self.flips, state, self._collector)
 
     def _with_context(self, message: str) -> str:
         """Add the flips and the replay command to an error message."""

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import sys
 from collections.abc import Collection
+from contextlib import suppress
 from types import FrameType, TracebackType
 from typing import NoReturn, Self
 
@@ -31,6 +32,13 @@ ALARM_TIMEOUT_S = 20.0
 """Default time limit for an alarm. An alarm about a rate needs a few dozen requests."""
 
 
+class AssertedLimit(msgspec.Struct, frozen=True):
+    """A time limit that a test asserted. `took_s` is None if the awaited event never came."""
+
+    within_s: float
+    took_s: float | None
+
+
 class Trial(Phases):
     """A `with` block that arms `flips`, sends traffic, and judges the result at its end.
 
@@ -49,6 +57,14 @@ class Trial(Phases):
     ended_by: type[BaseException] | None = None
     alarms: tuple[records.Alarm, ...] = ()
     """The alarms that `expect_alarm` found."""
+    detection_limits: tuple[tuple[str | None, AssertedLimit], ...] = ()
+    """The check and the limit of each call of `expect_detected`."""
+    alarm_limit: AssertedLimit | None = None
+    """The limit of `expect_alarm`, counted from the start of the trial."""
+    recovery_limit_s: float | None = None
+    """The limit of `expect_recovered`."""
+    unjudged: records.Trial | None = None
+    """The evidence of a test's trial that an exception ended, as an INVALID record."""
     _expected: frozenset[Outcome] = frozenset()
 
     def __enter__(self) -> Self:
@@ -69,7 +85,8 @@ class Trial(Phases):
                     self.revert(await_effect=True)
             finally:
                 self.revert()
-            if error_type is not None:
+            if error is not None:
+                self._keep_evidence(error)
                 return
             self.recover()
             if self._options.aftershock:
@@ -77,6 +94,24 @@ class Trial(Phases):
             record = self.finish()
             if self._options.raises:
                 self._check_or_defer(record)
+
+    def _keep_evidence(self, error: BaseException) -> None:
+        """Record a trial whose block raised, for the report of its test.
+
+        After a failed expectation, the trial runs to its end, to show what the fault did.
+        """
+        is_in_test = self._deferred_failures() is not None
+        if not is_in_test or isinstance(error, KeyboardInterrupt):
+            return
+        with suppress(Exception):  # nothing may hide the test's own error
+            self.unjudged = self.snapshot(f"{type(error).__name__} ended the trial early")
+            is_delivered = bool(self.flips) and self._collector.delivery.is_complete
+            if isinstance(error, TrialFailed) and is_delivered:
+                self.settle()
+                self.recover()
+                if self._options.aftershock:
+                    self.aftershock()
+                self.finish()
 
     def play(self, *, watch_s: float = 0.0) -> records.Trial:
         """Run the whole trial and return its record.
@@ -120,9 +155,10 @@ class Trial(Phases):
         self._require_valid()
 
         delays = self.noticed_after(by)
-        if None in delays:
+        slowest_s = None if None in delays else max(delay or 0.0 for delay in delays)
+        self.detection_limits += ((by, AssertedLimit(within_s, slowest_s)),)
+        if slowest_s is None:
             self._fail_undetected(by, within_s)
-        slowest_s = max(delay for delay in delays if delay is not None)
         if slowest_s > within_s:
             subject = f"{by} detected the flip" if by else "the flip was detected"
             self._fail_time_limit(
@@ -183,7 +219,9 @@ class Trial(Phases):
             if obstacle:
                 self.wait_felt(self._timeout_s("detected"))
             else:
-                self._clock.wait_until(self._drive_until_alarm, within_s, every_s=POLL_INTERVAL_S)
+                due_s = self._clock.now() - self._state.start + within_s
+            self._clock.wait_until(self._drive_until_alarm, within_s, every_s=POLL_INTERVAL_S)
+            self.alarm_limit = AssertedLimit(due_s, self.alarms[0].at_s if self.alarms else None)
         self._require_valid()
         if obstacle:
             self._fail(f"no alarm was raised\n{obstacle}")
@@ -234,6 +272,7 @@ class Trial(Phases):
         """
         self._require_ended()
         within_s = self.budgets["recovered"] if within_s is None else self._stretched(within_s)
+        self.recovery_limit_s = within_s
         took_s = self._state.recovered_s
         if took_s is None:
             result = "did not recover"

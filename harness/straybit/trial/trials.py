@@ -100,4 +100,4 @@ def target_command(
     words = ["straybit", "replay", *map(str, flips), "--target", name]
     if aftershock:
         words.append("--aftershock")
-    return shlex.join([*words, *replay_options("process", seed, budgets)])
+    return shlex.join([*words, *replay_options("", seed, budgets)])

@@ -30,10 +30,7 @@ def test_each_trial_of_a_test_is_kept(cluster, monkeypatch):
         told[0],
     )
     assert told == [
-        (
-            f"straybit replay {FLIP} --target shop:Shop{shock} --backend process --seed 0 --budget "
-            "recovered=0.3s"
-        )
+        (f"straybit replay {FLIP} --target shop:Shop{shock} --seed 0 --budget recovered=0.3s")
         for shock in ("", " --aftershock")
     ]
 
