@@ -138,6 +138,7 @@ def test_reserved_port_is_given_to_nobody_else(fork_server):
     assert taken.isdisjoint(ports)
 
 
+@pytest.mark.linux("IP_LOCAL_PORT_RANGE")
 def test_no_outgoing_connection_gets_a_reserved_port(fork_server):
     """A connection that may only start from a reserved port cannot start;
     once it is released it can.
@@ -176,6 +177,7 @@ def test_released_port_is_free(fork_server):
         other.bind(("127.0.0.1", port))
 
 
+@pytest.mark.linux("/proc")
 def test_children_inherit_nothing(fork_server, tmp_path):
     """A child has its standard streams and none of the fork server's sockets."""
     fork_server.reserve(10)
@@ -226,6 +228,7 @@ def test_nobody_survives_the_harness(tmp_path):
     until((tmp_path / "temporary").exists, False)
 
 
+@pytest.mark.linux("PR_SET_PDEATHSIG")
 def test_nobody_survives_the_fork_server(listener, exits, tmp_path):
     """SIGKILL of the fork server ends its children.
 

@@ -5,7 +5,6 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import shutil
-import socket
 import threading
 
 import boto3
@@ -15,6 +14,7 @@ import urllib3
 from botocore.config import Config
 
 from straybit.backends.folders import data_folder
+from straybit.backends.reserved_ports import ReservedPorts
 from straybit_nodes.config import Dial, NodeConfig
 from straybit_nodes.defences import GROUPS
 from straybit_nodes.gossip.rules import Rules
@@ -25,22 +25,11 @@ TOKEN = "token-of-the-test"
 QUICK = Rules(gossip_interval_s=0.05, heartbeat_interval_s=0.2)
 
 
-class Ports:
-    """Reserved ports: they stay bound until the end, but never listen."""
-
-    def __init__(self):
-        self._sockets = []
+class Ports(ReservedPorts):
+    """Ports that stay reserved until the end."""
 
     def take(self):
-        reserved = socket.socket()
-        reserved.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-        reserved.bind(("127.0.0.1", 0))
-        self._sockets.append(reserved)
-        return reserved.getsockname()[1]
-
-    def close(self):
-        for reserved in self._sockets:
-            reserved.close()
+        return self.reserve(1)[0]
 
 
 class Mini:

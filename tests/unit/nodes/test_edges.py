@@ -40,6 +40,7 @@ def test_a_log_line_is_one_json_object(tmp_path):
     assert first["t"] <= second["t"]
 
 
+@pytest.mark.linux("/dev/full")
 def test_a_log_that_cannot_be_written_costs_the_line_only(tmp_path):
     """A full disk does not stop a node."""
     log = NodeLog("storage-1", "/dev/full")

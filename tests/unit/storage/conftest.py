@@ -4,9 +4,8 @@ from __future__ import annotations
 
 import asyncio
 import shutil
-import socket
 import threading
-from contextlib import ExitStack, asynccontextmanager, contextmanager
+from contextlib import ExitStack, asynccontextmanager, closing, contextmanager
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
@@ -17,6 +16,7 @@ import urllib3
 from botocore.config import Config
 
 from straybit.backends.folders import data_folder
+from straybit.backends.reserved_ports import ReservedPorts
 from straybit_nodes.config import NodeConfig
 from straybit_nodes.defences import GROUPS
 from straybit_nodes.edges import Edges
@@ -172,10 +172,8 @@ def folder(folders):
 @pytest.fixture(scope="session")
 def port():
     """A port that stays reserved for one `lone` after another, so that they can share a client."""
-    with socket.socket() as reserved:
-        reserved.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-        reserved.bind(("127.0.0.1", 0))
-        yield reserved.getsockname()[1]
+    with closing(ReservedPorts()) as ports:
+        yield ports.reserve(1)[0]
 
 
 @pytest.fixture(scope="session")

@@ -82,6 +82,7 @@ def test_an_older_version_is_not_kept(store):
     assert store.read("photos", "k", verify=True)[1] == b"new"
 
 
+@pytest.mark.linux("/proc")
 def test_a_write_is_synced_before_and_after_its_rename(store, monkeypatch):
     """A put returns only after file, rename and folder are on disk, in this order."""
     store.put(record("first"), b"")

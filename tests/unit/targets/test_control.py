@@ -176,14 +176,12 @@ def test_a_node_may_have_another_address_after_a_restart(address):
     control.close()
 
 
-def test_dead_node_is_silent():
+def test_dead_node_is_silent(dead_port):
     """A port that refuses is an error at once, in one line."""
-    with socket.socket() as taken:
-        taken.bind(("127.0.0.1", 0))  # and does not listen
-        with pytest.raises(
-            NodeSilentError, match=r"gossip-1: no answer to GET /healthz: connection refused$"
-        ):
-            Control("gossip-1", taken.getsockname(), TOKEN).healthz()
+    with pytest.raises(
+        NodeSilentError, match=r"gossip-1: no answer to GET /healthz: connection refused$"
+    ):
+        Control("gossip-1", ("127.0.0.1", dead_port), TOKEN).healthz()
 
 
 def test_hung_node_is_silent():

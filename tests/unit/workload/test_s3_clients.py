@@ -2,7 +2,6 @@
 
 import base64
 import hashlib
-import socket
 import threading
 import zlib
 from contextlib import closing
@@ -203,12 +202,10 @@ def test_short_body_is_no_reply(server, client):
     assert reply.code
 
 
-def test_refused_connection_is_no_reply():
+def test_refused_connection_is_no_reply(dead_port):
     """Without a server, the reply has status 0 and the kind of error."""
-    with socket.socket() as taken:  # bound, so that no other test gets the port
-        taken.bind(("127.0.0.1", 0))
-        with closing(S3(f"http://127.0.0.1:{taken.getsockname()[1]}")) as s3:
-            reply = s3.get("bucket", "key")
+    with closing(S3(f"http://127.0.0.1:{dead_port}")) as s3:
+        reply = s3.get("bucket", "key")
     assert (reply.ok, reply.status, reply.code) == (False, 0, "EndpointConnectionError")
 
 

@@ -7,11 +7,6 @@ It has no threads and no event loop, so a fork never copies a lock that is held.
 File descriptors are kept as plain integers, not as file objects:
 in a child, an inherited file object could close a descriptor that has been reused.
 
-To reserve a port, the fork server binds a socket with SO_REUSEADDR and never listens on it.
-Connections to the port are then refused until a service listens there, as if the machine were dead.
-The kernel never assigns a reserved port to an outgoing connection or to a bind to port 0.
-A service that also uses SO_REUSEADDR can bind the port, listen, be killed, and listen again.
-
 The fork server handles these events:
 
 - The harness dies, even by SIGKILL. The socket then closes, or the parent's id changes.
@@ -34,7 +29,6 @@ import pkgutil
 import select
 import shutil
 import signal
-import socket
 import sys
 import time
 import traceback
@@ -42,6 +36,9 @@ from pathlib import Path
 from typing import Any, NoReturn
 
 import msgspec
+
+from straybit.backends.reserved_ports import ReservedPorts
+from straybit_faults.descriptors import raise_descriptor_limit
 
 GRACE_S = 1.0
 """Grace period between SIGTERM and SIGKILL when the harness has died."""
@@ -99,7 +96,7 @@ class ForkLoop:
     def __init__(self, control: int, parent: int) -> None:
         self.control = control
         self.parent = parent
-        self.ports: dict[int, int] = {}  # the file descriptor that reserves each port
+        self.ports = ReservedPorts()
         self.children: dict[int, int] = {}  # the id of the call that forked each process
         self.folders: set[str] = set()
         self.buffer = b""
@@ -137,7 +134,8 @@ class ForkLoop:
             select.select([self.wakeup_read], [], [], max(0.0, deadline - time.monotonic()))
             self._reap()
         for pid in self.children:
-            os.killpg(pid, signal.SIGKILL)
+            with contextlib.suppress(OSError):  # macOS refuses if the child has just exited
+                os.killpg(pid, signal.SIGKILL)
         for pid in self.children:
             os.waitpid(pid, 0)
         for folder in self.folders:
@@ -147,21 +145,13 @@ class ForkLoop:
 
     def reserve(self, count: int) -> list[int]:
         """Reserve free ports of 127.0.0.1 until they are released, and return them."""
-        ports = []
-        for _ in range(count):
-            sock = socket.socket(socket.AF_INET, socket.SOCK_STREAM)
-            sock.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-            sock.bind(("127.0.0.1", 0))
-            port = sock.getsockname()[1]
-            self.ports[port] = sock.detach()
-            ports.append(port)
-        return ports
+        return self.ports.reserve(count)
 
     def release(self, ports: list[int], folders: list[str]) -> None:
         """Release reserved ports, and undo `register_cleanup` for these folders."""
         self.folders.difference_update(folders)
         for port in ports:
-            os.close(self.ports.pop(port))
+            self.ports.release(port)
 
     def fork(self, id: int, target: str, args: list[Any], log: str) -> int:
         """Run `target` (`module:function`) with `args` in a child that writes to the file `log`.
@@ -273,7 +263,7 @@ def _leave_fork_server(log_fd: int, parent: int) -> None:
 
 
 def _close_inherited_fds() -> None:
-    folder = Path("/proc/self/fd")
+    folder = Path("/dev/fd")
     if not folder.is_dir():
         os.closerange(3, os.sysconf("SC_OPEN_MAX"))
         return
@@ -285,6 +275,7 @@ def _close_inherited_fds() -> None:
 
 def main(control: int, parent: int, grace_s: float, programs: list[str]) -> None:
     """Import `programs`, then serve the harness at the other end of `control`."""
+    raise_descriptor_limit()
     loop = ForkLoop(control, parent)
     try:
         for name in programs:
