@@ -1,6 +1,7 @@
 """Steering and following containers, with an engine whose answers the test gives."""
 
 import ipaddress
+import socket
 import threading
 from contextlib import closing
 from types import SimpleNamespace
@@ -367,3 +368,12 @@ def test_the_hosts_own_routes_are_left_alone(tmp_path):
     table.write_text(ROUTES + "tun1\t0000000A\t00000000\t0001\t0\t0\t0\t000000FF\t0\t0\t0\n")
     assert ipaddress.ip_network("10.0.0.0/8") in subnets._routes(table.read_text())
     assert len(subnets.free_subnets(engine, table=table)) == subnets.ATTEMPTS
+
+
+def test_without_a_routing_table_the_interfaces_are_avoided(tmp_path, monkeypatch):
+    """macOS has no /proc/net/route."""
+    vpn = SimpleNamespace(family=socket.AF_INET, address="10.209.0.1", netmask="255.255.255.0")
+    monkeypatch.setattr("psutil.net_if_addrs", lambda: {"utun0": [vpn]})
+    monkeypatch.setattr("random.SystemRandom.sample", lambda *_: [0, 1])
+    engine = SimpleNamespace(ask=lambda *_: [])
+    assert subnets.free_subnets(engine, table=tmp_path / "none")[0] == "10.209.1"

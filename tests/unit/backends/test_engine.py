@@ -10,6 +10,7 @@ import threading
 import docker
 import psutil
 import pytest
+import requests
 
 from straybit.backends.clock import LIVE
 from straybit.backends.containers import engine as engine_module
@@ -239,6 +240,7 @@ def has_ended(pid):
     return LIVE.wait_until(is_gone, 5.0)
 
 
+@pytest.mark.linux("/proc")
 def test_the_terminals_interrupt_does_not_reach_compose(client, tmp_path):
     """It has a session of its own: a `down` that cleans up is not hit by Ctrl-C."""
     client(does='read -r _ _ _ _ _ session _ <"/proc/$$/stat"; echo $$ $session')
@@ -387,6 +389,25 @@ def test_a_hosts_certificates_are_used(config, tmp_path, monkeypatch, variable, 
     monkeypatch.setenv(variable, "1")
     tls = locate_engine().tls
     assert (tls.verify, tls.cert) == (verify, (str(folder / "cert.pem"), str(folder / "key.pem")))
+
+
+def test_the_engines_authority_goes_before_a_bundle(config, tmp_path, monkeypatch):
+    """REQUESTS_CA_BUNDLE, which many companies set, does not know the authority of docker:dind."""
+    trusted = []
+
+    def refuse(adapter, request, *, verify, **_):
+        trusted.append(verify)
+        raise requests.exceptions.SSLError("SSLError: it is a test")
+
+    folder = certificates(tmp_path / "certificates")
+    monkeypatch.setenv("DOCKER_HOST", "tcp://there:2376")
+    monkeypatch.setenv("DOCKER_CERT_PATH", str(folder))
+    monkeypatch.setenv("DOCKER_TLS_VERIFY", "1")
+    monkeypatch.setenv("REQUESTS_CA_BUNDLE", str(tmp_path / "company.pem"))
+    monkeypatch.setattr(requests.adapters.HTTPAdapter, "send", refuse)
+    with pytest.raises(EngineError, match="the TLS handshake .* DOCKER_CERT_PATH"):
+        find_engine()
+    assert trusted == [str(folder / "ca.pem")]
 
 
 def test_certificates_that_are_missing_are_one_line(config, monkeypatch):

@@ -96,8 +96,9 @@ def test_a_stopped_container_looks_down(web):
         assert client.recv(1) == b""
     with pytest.raises(ConnectionRefusedError):
         socket.create_connection(web.first)
-    with socket.socket() as other, pytest.raises(OSError, match="in use"):
-        other.bind(web.first)
+    if forwarder.CAN_RESERVE:
+        with socket.socket() as other, pytest.raises(OSError, match="in use"):
+            other.bind(web.first)
 
 
 def test_a_reset_is_passed_on(web):

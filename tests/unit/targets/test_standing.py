@@ -60,26 +60,24 @@ def test_a_card_is_private_and_can_be_read_back(tmp_path):
     assert (tmp_path / "cluster.json").stat().st_mode & 0o077 == 0
 
 
-def test_no_cluster_is_reported_in_one_line(tmp_path):
+def test_no_cluster_is_reported_in_one_line(tmp_path, dead_port):
     """A missing folder, a damaged card and a dead keeper each raise NoClusterError."""
     with pytest.raises(NoClusterError, match="`straybit cluster up` starts one"):
         read_cluster_file(tmp_path / "nowhere")
     (tmp_path / "cluster.json").write_text("{")
     with pytest.raises(NoClusterError, match="cannot be read"):
         read_cluster_file(tmp_path)
-    with socket.socket() as taken:
-        taken.bind(("127.0.0.1", 0))  # and does not listen
-        card = msgspec.structs.replace(CARD, keeper=taken.getsockname())
-        with pytest.raises(
-            NoClusterError,
-            match="keeper of the cluster is gone .*, and the cluster with it; `stray",
-        ):
-            ask(card, "exits")
-        with pytest.raises(
-            NoClusterError,
-            match=r"gone .*; `straybit sweep` removes its containers \(straybit-1\); `",
-        ):
-            ask(msgspec.structs.replace(card, run="straybit-1"), "exits")
+    card = msgspec.structs.replace(CARD, keeper=("127.0.0.1", dead_port))
+    with pytest.raises(
+        NoClusterError,
+        match="keeper of the cluster is gone .*, and the cluster with it; `stray",
+    ):
+        ask(card, "exits")
+    with pytest.raises(
+        NoClusterError,
+        match=r"gone .*; `straybit sweep` removes its containers \(straybit-1\); `",
+    ):
+        ask(msgspec.structs.replace(card, run="straybit-1"), "exits")
 
 
 def test_a_card_of_another_straybit_is_refused_and_kept(tmp_path):

@@ -5,6 +5,7 @@ from __future__ import annotations
 import selectors
 import socket
 import struct
+import sys
 import threading
 from contextlib import suppress
 
@@ -12,6 +13,8 @@ CHUNK_BYTES = 256 * 1024
 CONNECT_TIMEOUT_S = 10.0
 MAX_CONNECTIONS = 1024
 """Further connections are closed at once. Each one takes two threads."""
+CAN_RESERVE = sys.platform == "linux"
+"""On macOS, connections to a port that is only bound time out instead of being refused."""
 
 _RESET_ON_CLOSE = struct.pack("ii", 1, 0)
 

@@ -19,7 +19,7 @@ from typing import Any
 
 from straybit.backends.containers.bindings import PortBinding, outer_ports
 from straybit.backends.containers.engine import EngineError
-from straybit.backends.containers.forwarder import PortForwarder, tcp_socket
+from straybit.backends.containers.forwarder import CAN_RESERVE, PortForwarder, tcp_socket
 from straybit.backends.containers.mirror import PortMirror
 from straybit.backends.containers.route import PortRoute
 
@@ -45,10 +45,10 @@ class _FirstPort:
         if self.forwarder is not None and self.forwarder.target == current:
             return
         self.release()
-        if current is None:
+        if current is None and CAN_RESERVE:
             with suppress(OSError):  # the engine may not have released it yet
                 self.forwarder = PortForwarder(self.binding.host, self.number)
-        elif current != self.number:
+        elif current is not None and current != self.number:
             self.forwarder = PortForwarder(self.binding.host, self.number)
             self.forwarder.forward(current)
 

@@ -4,8 +4,11 @@ from __future__ import annotations
 
 import ipaddress
 import random
+import socket
 from collections.abc import Iterable
 from pathlib import Path
+
+import psutil
 
 from straybit.backends.containers.engine import Engine
 
@@ -28,7 +31,7 @@ def free_subnets(engine: Engine, *, table: Path = ROUTES) -> list[str]:
     numbers = random.SystemRandom().sample(range(16 * 256), ATTEMPTS * 4)
     candidates = [f"10.{209 + number // 256}.{number % 256}" for number in numbers]
     free = [prefix for prefix in candidates if not _overlaps(prefix, in_use)]
-    routes = _routes(table.read_text() if table.is_file() else "")
+    routes = _routes(table.read_text()) if table.is_file() else _interface_networks()
     return sorted(free, key=lambda prefix: _overlaps(prefix, routes))[:ATTEMPTS]
 
 
@@ -57,6 +60,16 @@ def _routes(table: str) -> list[ipaddress.IPv4Network]:
         if not mask.is_unspecified:
             routes.append(ipaddress.IPv4Network(f"{destination}/{mask}", strict=False))
     return routes
+
+
+def _interface_networks() -> list[ipaddress.IPv4Network]:
+    """Return the networks of the host's interfaces, for a system without a readable table."""
+    return [
+        ipaddress.IPv4Network(f"{entry.address}/{entry.netmask or 32}", strict=False)
+        for entries in psutil.net_if_addrs().values()
+        for entry in entries
+        if entry.family == socket.AF_INET
+    ]
 
 
 def _parse_address(little_endian_hex: str) -> ipaddress.IPv4Address:

@@ -21,7 +21,7 @@ from typing import TypeVar
 from straybit.backends import clean_up_on_error
 from straybit.backends.containers import multiplexer
 from straybit.backends.containers.engine import EngineError, client_environment, last_error_line
-from straybit.backends.containers.forwarder import reserve_port
+from straybit.backends.containers.forwarder import CAN_RESERVE, reserve_port
 from straybit.backends.containers.multiplexer import Multiplexer, reset
 from straybit.backends.containers.owner import OWNER, RUN, this_owner
 from straybit.backends.containers.route import PortRoute
@@ -65,6 +65,7 @@ class PortTunnel(PortRoute):
     def __init__(self, python: Sequence[str], env: Mapping[str, str] | None = None) -> None:
         super().__init__()
         self._sockets: dict[tuple[str, int], socket.socket] = {}  # by the engine's address
+        self._reserved: dict[tuple[str, int], int] = {}  # the ports here that must not change
         self._silent_pings = 0
         self._has_answered = False
         self._is_settled = threading.Event()
@@ -194,15 +195,20 @@ class PortTunnel(PortRoute):
 
     def _listen(self, host: str, port: int) -> int:
         if (host, port) not in self._sockets:
-            try:
-                self._sockets[host, port] = reserve_port(host, port)
-            except OSError:
-                self._sockets[host, port] = reserve_port(host, 0)
+            self._sockets[host, port] = self._bind(host, port)
         listener = self._sockets[host, port]
         listener.setblocking(False)
         listener.listen(socket.SOMAXCONN)
         self._loop.add_reader(listener, self._accept, host, port)
         return int(listener.getsockname()[1])
+
+    def _bind(self, host: str, port: int) -> socket.socket:
+        if (host, port) in self._reserved:
+            return reserve_port(host, self._reserved[host, port])
+        try:
+            return reserve_port(host, port)
+        except OSError:
+            return reserve_port(host, 0)
 
     def _stop_listening(self, host: str, port: int, *, reserve: bool) -> None:
         if listener := self._sockets.pop((host, port), None):
@@ -210,7 +216,9 @@ class PortTunnel(PortRoute):
             self._loop.remove_reader(listener)
             listener.close()
             if reserve:
-                self._sockets[host, port] = reserve_port(host, local_port)
+                self._reserved[host, port] = local_port
+            if reserve and CAN_RESERVE:
+                self._sockets[host, port] = self._bind(host, port)
 
     def _accept(self, host: str, port: int) -> None:
         try:

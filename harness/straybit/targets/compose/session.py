@@ -188,6 +188,8 @@ class _Setup:
             reconnection.begin()
             attachment.add_guessed_links()
             yield ProxiedApplication(services, attachment, reconnection.excuses_failure)
+            if self.route.failure:
+                return  # the test cannot run; the guardian restores the services without it
             try:
                 reconnection.end()
             except FailingTestError as error:
