@@ -219,15 +219,18 @@ class Trial(Phases):
             if obstacle:
                 self.wait_felt(self._timeout_s("detected"))
             else:
-                due_s = self._clock.now() - self._state.start + within_s
-            self._clock.wait_until(self._drive_until_alarm, within_s, every_s=POLL_INTERVAL_S)
-            self.alarm_limit = AssertedLimit(due_s, self.alarms[0].at_s if self.alarms else None)
+                self._await_alarm(within_s)
         self._require_valid()
         if obstacle:
             self._fail(f"no alarm was raised\n{obstacle}")
         if not self.alarms:
             self._fail_time_limit(f"no alarm was raised within {within_s:g} s", merely_late=False)
         return self.alarms[0]
+
+    def _await_alarm(self, within_s: float) -> None:
+        due_s = self._clock.now() - self._state.start + within_s
+        self._clock.wait_until(self._drive_until_alarm, within_s, every_s=POLL_INTERVAL_S)
+        self.alarm_limit = AssertedLimit(due_s, self.alarms[0].at_s if self.alarms else None)
 
     def _drive_until_alarm(self) -> bool:
         self._collector.answers.drive(self._collector.delivery.links[0])
