@@ -88,7 +88,7 @@ def test_no_client_is_one_line(monkeypatch, tmp_path):
     monkeypatch.setenv("PATH", str(tmp_path))
     with pytest.raises(
         EngineError,
-        match="no docker client on the path; install Docker, or run with --backend process",
+        match="no docker client on the path; install Docker$",
     ):
         compose_version()
     assert [f.what for f in examine() if not f.ok] == ["client"]

@@ -20,6 +20,7 @@ import requests
 
 from straybit.backends import BackendError
 from straybit.backends.threads import DeferredSignals
+from straybit.inputs.advice import file_option
 
 OLDEST_COMPOSE = "2.24"
 """The first version that has inline `configs`, and leaves `networks` unchanged in a merge."""
@@ -43,7 +44,7 @@ _HINTS = (
     ("manifest unknown", "name one that exists in STRAYBIT_IMAGE or STRAYBIT_TOXIPROXY_IMAGE"),
     (
         "no configuration file provided",
-        "go to the folder of the compose file, or name it with --file",
+        "go to the folder of the compose file, or name it with {file_option}",
     ),
     ("is unhealthy", "see `docker compose logs`"),
     ("port is already allocated", "stop what listens there, or name another port"),
@@ -309,9 +310,7 @@ def client_environment(extra: Mapping[str, str] = {}) -> dict[str, str]:
 def _run_client(argv: Sequence[str], env: dict[str, str], budget_s: float, what: str) -> str:
     """Run the docker client and return its output. Ctrl-C does not reach it directly."""
     if shutil.which(argv[0]) is None:
-        raise EngineError(
-            "there is no docker client on the path; install Docker, or run with --backend process"
-        )
+        raise EngineError("there is no docker client on the path; install Docker")
     try:
         with ExitStack() as on_error:
             with DeferredSignals():  # the client may be running before Popen returns
@@ -371,7 +370,7 @@ def _format_error(what: str, reason: str) -> str:
     message = f"{what}: {reason or 'no reason given'}"
     for pattern, hint in _HINTS:
         if pattern in reason.lower():
-            return f"{message}; {hint}"
+            return f"{message}; {hint.format(file_option=file_option())}"
     return message
 
 

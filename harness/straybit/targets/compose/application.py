@@ -13,6 +13,7 @@ from straybit.backends.containers.containers import ONE_OFF, SERVICE, Containers
 from straybit.backends.containers.engine import Engine, EngineError, ask_docker, compose_version
 from straybit.backends.containers.guardian import ComposeCall
 from straybit.backends.containers.owner import RUN
+from straybit.inputs.advice import file_option
 from straybit.quoting import gate
 from straybit.targets.compose.env_files import read_env_file
 from straybit.targets.compose.files import main_file
@@ -150,7 +151,9 @@ class Application(ContainerGroup):
     def _read_model(self, *options: str) -> Model:
         model: Model = json.loads(self.ask_compose(*options, "config", "--format", "json"))
         if not model.get("services"):
-            raise EngineError("The compose file has no services. Choose another one with --file.")
+            raise EngineError(
+                f"The compose file has no services. Choose another one with {file_option()}."
+            )
         gate.learn_public_names(model["services"])
         for service in model["services"].values():
             gate.learn_environment(settings_of(service).items())

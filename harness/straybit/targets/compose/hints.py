@@ -11,6 +11,7 @@ from typing import TypeVar
 import msgspec
 
 from straybit.backends.containers.engine import EngineError
+from straybit.inputs.advice import permission
 from straybit.targets.compose.files import find_dropped_key
 from straybit.targets.compose.links import Model
 from straybit.trial.errors import TargetError
@@ -120,10 +121,9 @@ def refuse_hosts(sources: Mapping[str, str]) -> None:
     if not sources:
         return
     host, source = next(iter(sources.items()))
-    options = " ".join(f"--may-damage {host}" for host in sources)
     raise EngineError(
         f"{source} {host}, where wrong values could damage data. "
-        f"Allow that with {options}, or with `may_damage` in {KEY}."
+        f"Allow that {permission('may_damage', sources)}."
     )
 
 

@@ -32,8 +32,8 @@ CODECS = ("brotli>=1.2", "zstandard")
 DOCKERFILE = """\
 FROM {base}
 RUN useradd --uid 10001 --no-create-home straybit \\
- && (command -v nft && command -v ss || (apt-get update \\
- && apt-get install --yes --no-install-recommends nftables iproute2 && rm -r /var/lib/apt/lists/*))
+ && (command -v nft || (apt-get update \\
+ && apt-get install --yes --no-install-recommends nftables && rm -r /var/lib/apt/lists/*))
 RUN pip install --no-cache-dir --root-user-action=ignore {dependencies}
 COPY straybit /opt/straybit
 RUN python3 -m compileall -q /opt/straybit \\

@@ -246,7 +246,7 @@ def _check_namespaces(application: ContainerGroup, say: Say) -> None:
         if not owners:
             raise EngineError(
                 f"{name} uses the network of a container outside the application. "
-                "Name all containers with --container."
+                "Make that container part of the application."
             )
         owner = application.service_in(owners[0])
         say(

@@ -10,6 +10,7 @@ from straybit.backends.containers.containers import service_of
 from straybit.backends.containers.namespaces import is_guest_of
 from straybit.backends.containers.owner import RUN
 from straybit.backends.containers.ports import PortKeeper
+from straybit.inputs import advice
 from straybit.targets.compose.group import STARTED, ContainerGroup, Details
 
 
@@ -73,7 +74,7 @@ class StopRules:
         service = service_of(name)
         if service in self.may_restart:
             return None
-        permission = f"with `may_restart: [{service}]` in x-straybit, or --may-restart {service}"
+        permission = advice.permission("may_restart", [service])
         if effects.empties_tmpfs:
             return StopRefusal(
                 f"{subject} would lose the files in its tmpfs", f"Allow that {permission}"

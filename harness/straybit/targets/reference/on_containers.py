@@ -15,7 +15,7 @@ from pathlib import Path
 import msgspec
 
 from straybit.backends import BackendError, clean_up_on_error
-from straybit.backends.containers.engine import Engine, compose_version, find_engine
+from straybit.backends.containers.engine import Engine, EngineError, compose_version, find_engine
 from straybit.backends.containers.guardian import Guardian
 from straybit.backends.containers.images import images, require_images
 from straybit.backends.containers.reach import open_route
@@ -24,6 +24,7 @@ from straybit.backends.containers.toxiproxy_client import ToxiproxyServer
 from straybit.backends.folders import cluster_folder
 from straybit.backends.readiness import await_proxy
 from straybit.backends.services import Services
+from straybit.inputs.advice import backend_option
 from straybit.targets.reference.backends import ClusterBackend
 from straybit.targets.reference.cluster import ReferenceCluster, Spec
 from straybit.targets.reference.compose_file import compose_yaml
@@ -65,8 +66,7 @@ class DockerBackend(ClusterBackend):
         """The Docker engine, which is looked up on first use. Raises EngineError."""
         with self._lock:
             if self._engine is None:
-                compose_version()
-                engine = find_engine()
+                engine = _require_engine()
                 require_images(engine)
                 self._engine = engine
             return self._engine
@@ -98,6 +98,15 @@ class DockerBackend(ClusterBackend):
             if self._engine is not None:
                 self._engine.close()
                 self._engine = None
+
+
+def _require_engine() -> Engine:
+    try:
+        compose_version()
+        return find_engine()
+    except EngineError as error:
+        message = f"{error}. To run without containers, use {backend_option('process')}"
+        raise EngineError(message, error.reason) from None
 
 
 def _environment(spec: Spec, token: str) -> dict[str, str]:

@@ -7,6 +7,7 @@ from collections.abc import Collection, Mapping
 
 from straybit.backends.containers.engine import EngineError, explain_no_proxies
 from straybit.capture.allowlist import HostAllowlist
+from straybit.inputs.advice import permission
 from straybit.targets.compose.application import Application
 from straybit.targets.compose.env_files import read_env_file
 from straybit.targets.compose.hints import refuse_hosts
@@ -53,7 +54,7 @@ def check_recreation(
         if application.has_tmpfs(details) and name not in may_restart:
             raise EngineError(
                 f"Creating {name} again would empty its tmpfs. "
-                f"Allow that with --may-restart {name}, or with `may_restart` in x-straybit."
+                f"Allow that {permission('may_restart', [name])}."
             )
     _require_secrets(application, services)
 
