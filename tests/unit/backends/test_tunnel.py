@@ -220,3 +220,16 @@ def test_the_probe_is_not_fooled_by_another_listener(listener, port):
             stranger.sendall(b"SSH-")
             assert not answers.result()
             assert stranger.recv(1) == b""
+
+
+@pytest.mark.parametrize(
+    ("python", "reason"),
+    [([sys.executable], "does not answer"), (["sh", "-c", "echo forbidden >&2"], "forbidden")],
+)
+def test_a_port_that_no_route_reaches_is_an_error(python, reason, monkeypatch, port):
+    """A listener that stays silent is no proof, and the error says why the tunnel did not help."""
+    monkeypatch.setattr(reach, "open_tunnel", lambda _: PortTunnel(python))
+    monkeypatch.setattr(reach, "READ_TIMEOUT_S", 0.01)
+    monkeypatch.setattr(reach, "PROBE_TIMEOUT_S", 0.05)
+    with pytest.raises(EngineError, match=f"cannot be reached .*{reason}.*; check the engine's"):
+        reach._find_route("image", port, "word")

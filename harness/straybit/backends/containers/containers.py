@@ -18,7 +18,7 @@ from docker.types import CancellableStream
 from straybit.backends import BackendError
 from straybit.backends.containers.engine import Engine, EngineError
 from straybit.backends.containers.route import HOST, PortRoute
-from straybit.backends.exit_tracker import ExitTracker
+from straybit.backends.exit_tracker import ENGINE, ExitTracker
 from straybit.target import Exit
 from straybit_faults.clock import RemoteClock
 
@@ -94,7 +94,7 @@ class Containers(ExitTracker):
     def use_route(self, route: PortRoute) -> None:
         """Reach ports through `route`, and close it at the end. Its trouble is the host's."""
         self.route = route
-        route.on_trouble = partial(self.lose, "docker")
+        route.on_trouble = partial(self.lose, ENGINE)
 
     def exits(self) -> tuple[Exit, ...]:
         """See Services.exits. A route that hangs must not look like a service that does."""

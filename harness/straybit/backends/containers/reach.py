@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import secrets
 import socket
+import time
 from collections.abc import Iterator
 from contextlib import ExitStack, closing, contextmanager
 
@@ -89,14 +90,14 @@ def _find_route(image: str, port: int, word: str) -> PortRoute:
         except EngineError as error:
             tunnel = None
             reason = str(error)
-        deadline = LIVE.now() + PROBE_TIMEOUT_S
-        while LIVE.now() < deadline:
+        deadline = time.monotonic() + PROBE_TIMEOUT_S
+        while time.monotonic() < deadline:
             if _answers(port, word):  # a virtual machine may forward its ports with a delay
                 return PortRoute()
             if tunnel is not None and _answers_through(tunnel, port, word):
                 unless_chosen.pop_all()
                 return tunnel
-            LIVE.sleep(POLL_INTERVAL_S)
+            time.sleep(POLL_INTERVAL_S)
     raise EngineError(
         f"a container's port cannot be reached on {HOST}, and {reason}; "
         "check the engine's firewall and that it allows `--network host`, "
