@@ -17,6 +17,7 @@ from straybit.backends import BackendError
 from straybit.backends.virtual.loop import Process
 from straybit.backends.virtual.network import VirtualNetwork
 from straybit.backends.virtual.tasks import Tasks, VirtualWorkers
+from straybit.inputs.advice import backend_option
 from straybit.target import Exit
 from straybit.targets.reference.control import (
     REPLY_TIMEOUT_S,
@@ -145,7 +146,9 @@ class SimServices:
 
     def pid(self, name: str) -> int:
         """See Services. Always raises BackendError, since a simulated service has no process."""
-        raise BackendError(f"{name} is simulated and has no process; use --backend process")
+        raise BackendError(
+            f"{name} is simulated and has no process; use {backend_option('process')}"
+        )
 
     def exits(self) -> tuple[Exit, ...]:
         """See Services.
