@@ -24,9 +24,9 @@ from straybit.journal.head import machine
 from straybit.journal.records import Trial, Verdict
 from straybit.journal.result import RunResult
 from straybit.outcome import Outcome
+from straybit.report.demo_runs import as_published
 from straybit.scenarios import SCENARIOS, find_scenario
 from straybit.scenarios.perform import perform_attempts
-from straybit.scenarios.scenario import as_published
 from straybit.stats import wilson
 from straybit.targets.reference.backends import BACKENDS, ClusterBackend, open_backend
 from straybit.targets.reference.settings import Settings

@@ -66,12 +66,12 @@ def requests(folder):
 
 
 def test_the_demo_ends_well_and_says_where_the_report_is(demo):
-    """Exit 0, one line of verdict for each run, the report's path last."""
+    """Exit 0, one line of verdict for each run and for the demo, the report's path last."""
     assert demo["done"].returncode == 0, demo["done"].stdout + demo["done"].stderr
     lines = demo["done"].stdout.strip().splitlines()
     assert lines[-1].endswith("report.html")
-    verdicts = [line for line in lines if line.startswith(("PASSED ", "FAILED "))]
-    assert len(verdicts) == 4
+    verdicts = [line.split()[0] for line in lines if line.startswith(("PASSED ", "REPRODUCED "))]
+    assert verdicts == ["REPRODUCED", "PASSED", "REPRODUCED", "PASSED", "PASSED"]
     assert (demo["folder"] / "report.html").stat().st_size > 10_000
 
 

@@ -26,11 +26,11 @@ from straybit.journal.file import Journal
 from straybit.journal.head import command_line, run_id
 from straybit.journal.records import Verdict
 from straybit.journal.result import RunResult, exit_code
-from straybit.report.terminal import print_verdict
+from straybit.report.demo_runs import as_published
+from straybit.report.terminal import print_details, print_verdict
 from straybit.report.write import write_reports
 from straybit.scenarios import find_scenario
 from straybit.scenarios.perform import perform, perform_attempts
-from straybit.scenarios.scenario import as_published
 from straybit.targets.reference.backends import ClusterBackend, open_backend
 from straybit.targets.reference.settings import Settings, sizes_of
 from straybit.trial.budgets import replay_options
@@ -99,6 +99,9 @@ def command(settings: Settings, time_s: float | None, out: Path | None, as_json:
         _record_demo(folder, settings, TimeLimit(time_s), screen)
 
     result = write_reports(folder)
+    screen.say("")
+    print_verdict(result, screen.console)
+    print_details(result, screen.console)
     for reason in result.reasons:
         screen.say(f"no verdict: {reason}")
     screen.say(f"report: {folder / 'report.html'}")
@@ -128,11 +131,12 @@ def _record_demo(folder: Path, settings: Settings, time_limit: TimeLimit, screen
                 _start_in_parallel(settings, folder) as futures,
                 time_limit.enforced(),
             ):
+                backend.reuses_containers = True
                 for run in RUNS:
                     screen.say(run.introduction)
                     journal.write(records.SubRun(folder=run.folder, expect=run.expect))
                     result = _finish_run(run, futures.get(run), settings, backend, folder, screen)
-                    print_verdict(result, screen.console)
+                    print_verdict(result, screen.console, in_demo=True)
                     if run.expect is Verdict.NOT_MET and not result.reasons:
                         journal.write(as_published(result))
                     unfinished.remove(run)

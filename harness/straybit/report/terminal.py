@@ -15,13 +15,14 @@ from straybit.journal.result import RunResult
 from straybit.outcome import DANGEROUS, Outcome
 from straybit.quoting.gate import quote
 from straybit.report import facts, figures
+from straybit.report.demo_runs import REPRODUCED, label_of
 
 MIN_TABLE_WIDTH = 48
 """Minimum width of the terminal, in columns, for the table of phases."""
-_VERDICTS = {
-    Verdict.MET: ("PASSED", "bold green"),
-    Verdict.NOT_MET: ("FAILED", "bold red"),
-    Verdict.NO_VERDICT: ("NO VERDICT", "bold yellow"),
+_STYLES = {
+    Verdict.MET: "bold green",
+    Verdict.NOT_MET: "bold red",
+    Verdict.NO_VERDICT: "bold yellow",
 }
 
 
@@ -31,20 +32,28 @@ def print_result(result: RunResult, console: Console, *, report: Path | None = N
         if run.timeline and console.width >= MIN_TABLE_WIDTH:
             console.print(phases_table(run))
             console.print()
-        print_verdict(run, console)
-        _print_lines(_details(run), console)
+        in_demo = run is not result
+        print_verdict(run, console, in_demo=in_demo)
+        if label_of(run, in_demo) != REPRODUCED:
+            print_details(run, console)
     if report is not None:
         console.print(Text(f"report: {report}"), soft_wrap=True)
 
 
-def print_verdict(result: RunResult, console: Console) -> None:
+def print_verdict(result: RunResult, console: Console, *, in_demo: bool = False) -> None:
     """Print the verdict and the title of the run, then what happened, a sentence per line."""
-    word, style = _VERDICTS[result.verdict]
+    word, verdict = label_of(result, in_demo)
+    style = _STYLES[verdict]
     console.print(_text((word, style), "  ", (facts.title(result), "bold")), soft_wrap=True)
     sentences = facts.sentence(result).split(". ")
     _print_lines([_text(sentence.rstrip(".") + ".") for sentence in sentences], console)
     if result.timeline and (recovery := facts.describe_slowest_recovery(result)):
         _print_lines([_text(f"{recovery}.")], console)
+
+
+def print_details(result: RunResult, console: Console) -> None:
+    """Print the expectations that were not met, the alarms and the outcomes."""
+    _print_lines(_details(result), console)
 
 
 def _print_lines(lines: Iterable[Text], console: Console) -> None:

@@ -6,7 +6,8 @@ from pkgutil import resolve_name
 
 import msgspec
 
-from straybit.scenarios.scenario import COMPARISON, Scenario
+from straybit.report.demo_runs import COMPARISON
+from straybit.scenarios.scenario import Scenario
 from straybit_faults.names import suggest_alternatives
 
 __all__ = ["COMPARISON", "SCENARIOS", "Scenario", "find_scenario", "load_scenario"]

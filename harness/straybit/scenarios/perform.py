@@ -22,7 +22,7 @@ from straybit.scenarios.run import BIN_S, Run
 from straybit.targets.reference.backends import ClusterBackend
 from straybit.targets.reference.control import ControlError
 from straybit.targets.reference.settings import Settings, describe_cluster
-from straybit_faults.client import ProxyError
+from straybit_faults.client import ProxyError, ProxySilentError
 from straybit_nodes.gossip.rules import Rules
 
 DEBUG_VARIABLE = "STRAYBIT_DEBUG"
@@ -199,7 +199,8 @@ def _error_record(error: BaseException, source: str) -> records.Error:
     """
     text = f"{type(error).__name__}: {error}"
     if isinstance(error, _EXPECTED_ERRORS):
-        return records.Error(what=text, host=isinstance(error, BackendError) and error.slow)
+        is_slow = isinstance(error, BackendError) and error.slow
+        return records.Error(what=text, host=is_slow or isinstance(error, ProxySilentError))
     if os.environ.get(DEBUG_VARIABLE):
         traceback.print_exception(error)
     frame = traceback.extract_tb(error.__traceback__)[-1]

@@ -2,18 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable
 
 import msgspec
 
-from straybit.journal.records import Expectation, Table
-from straybit.journal.result import RunResult
-from straybit.outcome import Outcome
+from straybit.journal.records import Table
+from straybit.report.demo_runs import COMPARISON
 from straybit.scenarios.run import Run
 from straybit_nodes.topology import Topology
 
-COMPARISON = "compared with 2008"
-"""Name of the table that compares a run with the published incident, row by row."""
 UNSTEADY = "the baseline run was not steady"
 """Start of the error message if requests failed before any fault.
 
@@ -53,31 +50,6 @@ def comparison_table(incident: str, rows: Iterable[tuple[str, bool]]) -> Table:
     """
     cells = tuple((text, "yes" if repeated else "no") for text, repeated in rows)
     return Table(name=COMPARISON, columns=(f"in {incident}", "in this run"), rows=cells)
-
-
-def as_published(result: RunResult) -> Expectation:
-    """Return the expectation that an undefended cluster failed as published.
-
-    It is met if every row of the comparison says `yes`, the run has a verdict,
-    and no trial or control is INVALID. Otherwise its detail lists the differences.
-    """
-    rows: list[Sequence[object]] = []
-    for table in result.tables:
-        if table.name == COMPARISON:
-            rows += table.rows
-
-    differences = [f"not met: {row[0]}" for row in rows if row[-1] != "yes"]
-    differences += result.reasons
-    for trial in result.trials:
-        if trial.outcome is Outcome.INVALID:
-            differences.append(f"trial {trial.id} has no verdict")
-
-    defences = ", ".join(result.defences) or "none"
-    return Expectation(
-        text=f"{result.scenario} with defences {defences} fails as in 2008",
-        met=bool(rows) and not differences,
-        detail="; ".join(differences) or f"{len(rows)} of {len(rows)} steps match",
-    )
 
 
 def scenario(

@@ -1,6 +1,7 @@
 """The demo passes only if all four runs finish and end as published."""
 
 import json
+import re
 import sys
 from contextlib import nullcontext
 from types import SimpleNamespace
@@ -84,6 +85,21 @@ def test_four_good_runs_are_green(play, tmp_path):
     assert result["command"] == f"straybit demo --out {tmp_path / 'out'}"
 
 
+def labels(output):
+    """Return the word before the title of each run, and of the demo."""
+    return re.findall(r"^([A-Z][A-Z ]+?)  ", output.out, re.MULTILINE)
+
+
+def test_a_good_demo_reads_as_a_success(play, tmp_path):
+    """Neither the terminal nor a report calls a reproduced incident a failure."""
+    _, _, output = play({})
+    assert labels(output) == ["REPRODUCED", "PASSED", "REPRODUCED", "PASSED", "PASSED"]
+    assert "both incidents were reproduced" in output.out
+    for name in ("report.html", "summary.md", "junit.xml"):
+        text = (tmp_path / "out" / name).read_text()
+        assert not re.search("FAILED|Not met:|❌|<failure", text), name
+
+
 def test_a_run_in_which_the_host_stood_still_is_repeated(play, tmp_path):
     """The repeated attempt is kept in its own folder and reported in one line.
 
@@ -135,19 +151,27 @@ def test_control_c_is_no_verdict(play):
 @pytest.mark.parametrize("folder", ["june-2008-none", "july-2008-none"])
 def test_an_undefended_run_with_something_in_its_way_does_not_pass(play, folder, more):
     """The run failed as expected, but for an unknown reason, so there is no verdict."""
-    code, result, _ = play({folder: more})
+    code, result, output = play({folder: more})
+    assert labels(output).count("REPRODUCED") == 1
+    assert labels(output)[-1] == "NO VERDICT"
     assert (code, result["verdict"]) == (2, "no-verdict")
     assert any(reason.startswith(f"{folder}: ") for reason in result["reasons"])
 
 
-def test_an_undefended_run_that_fails_otherwise_is_not_met(play):
+def test_an_undefended_run_that_fails_otherwise_is_not_met(play, tmp_path):
     """The demo fails if a row of the story differs from the published incident."""
     row = Table(name=COMPARISON, columns=("what", "so"), rows=(("it spreads", "no"),))
-    code, result, _ = play({"july-2008-none": (row,)})
+    code, result, output = play({"july-2008-none": (row,)})
+    assert labels(output) == ["REPRODUCED", "PASSED", "NOT REPRODUCED", "PASSED", "FAILED"]
+    assert "not met: it spreads" in output.out
+    assert "NOT REPRODUCED" in (tmp_path / "out" / "report.html").read_text()
     assert (code, result["verdict"]) == (1, "not-met")
 
 
-def test_a_defended_run_that_does_not_hold_is_not_met(play):
+def test_a_defended_run_that_does_not_hold_is_not_met(play, tmp_path):
     """A defence that failed is a failure of the demo."""
-    code, result, _ = play({"june-2008-2008": (Expectation(text="refused", met=False),)})
+    code, result, output = play({"june-2008-2008": (Expectation(text="refused", met=False),)})
+    assert labels(output) == ["REPRODUCED", "FAILED", "REPRODUCED", "PASSED", "FAILED"]
+    junit = (tmp_path / "out" / "junit.xml").read_text()
+    assert junit.count("<failure") == 2, "the defence, and the demo's expectation about its run"
     assert (code, result["verdict"]) == (1, "not-met")

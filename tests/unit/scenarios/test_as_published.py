@@ -5,8 +5,8 @@ import pytest
 from straybit.journal.records import Table, Trial, TrialKind
 from straybit.journal.result import RunResult
 from straybit.outcome import Outcome
+from straybit.report.demo_runs import as_published
 from straybit.scenarios import COMPARISON
-from straybit.scenarios.scenario import as_published
 
 YES = Table(
     name=COMPARISON, columns=("what", "so"), rows=(("it fails", "yes"), ("and stays", "yes"))
