@@ -2,11 +2,14 @@
 
 import secrets
 from contextlib import suppress
+from importlib.metadata import version
 
 import pytest
 from docker.errors import NotFound
 
 from straybit import BitFlip
+from straybit.backends.containers.building import build_image, pack_context
+from straybit.backends.containers.images import VERSION_LABEL
 from straybit.targets.reference.on_containers import DockerBackend
 from straybit_nodes.defences import parse_defences
 from straybit_nodes.topology import Topology
@@ -48,3 +51,13 @@ def test_a_failed_download_is_one_line(straybit, engine, image):
     (line,) = built.stderr.splitlines()
     assert "the nodes' dependencies cannot be downloaded: ERROR: No matching distribution" in line
     assert engine.api.images(image) == []
+
+
+def test_the_doctor_is_not_content_with_an_image_that_cannot_run(straybit, engine, image):
+    """The image has the right name and version, but no program."""
+    dockerfile = f"FROM scratch\nLABEL {VERSION_LABEL}={version('straybit')}\nCOPY Dockerfile /\n"
+    build_image(engine, image, pack_context({"Dockerfile": dockerfile.encode()}))
+    result = straybit("doctor", "--backend", "docker", timeout=300)
+    assert result.returncode == 2
+    assert f"ok      docker: image {image}" in result.stdout
+    assert "missing docker: a small cluster" in result.stdout

@@ -24,24 +24,35 @@ OLDEST_API = "1.41"
 
 
 class Finding(msgspec.Struct, frozen=True):
-    """The result of one check. `seen` is what was found, and `help` any advice."""
+    """The result of one check. `seen` is what was found, and `help` any advice.
+
+    A check that was not `tried` is not `ok` either.
+    """
 
     backend: str
     what: str
     ok: bool
     seen: str
     help: str = ""
+    tried: bool = True
+
+
+def untried(backend: str, what: str, obstacles: Sequence[Finding]) -> Finding:
+    """Return the finding for a check that these failed checks prevent."""
+    needed = " and the ".join(obstacle.what for obstacle in obstacles)
+    return Finding(backend, what, False, f"it needs the {needed}", tried=False)
 
 
 EngineCheck = Callable[[Engine], Finding]
 
 
 def examine(*extra_checks: EngineCheck) -> tuple[Finding, ...]:
-    """Run all checks. A missing program is reported in the result and raises no exception."""
-    return (_check_python(), *_check_docker(extra_checks))
+    """Check what is installed. A missing program is reported, and raises no exception."""
+    return (check_python(), *_check_docker(extra_checks))
 
 
-def _check_python() -> Finding:
+def check_python() -> Finding:
+    """Return the finding on this interpreter, which is all that processes need."""
     version = ".".join(map(str, sys.version_info[:3]))
     note = ""
     if sys.platform != "linux":

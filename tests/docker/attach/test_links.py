@@ -159,8 +159,11 @@ def test_containers_without_compose(app):
 
 def test_the_doctor_attaches(app, altered_image):
     """It names what is missing, and removes its container."""
-    assert "ok      compose: your own application" in app.straybit("doctor")[0]
+    output, _ = app.straybit("doctor")
+    assert "ok      compose: your own application" in output
+    assert "ok      docker: a small cluster" in output
     without_nftables = altered_image("rm /usr/lib/*/libnftables*")
-    output, _ = app.straybit("doctor", env=without_nftables)
+    output, _ = app.straybit("doctor", env=without_nftables | {"STRAYBIT_IMAGE": "absent"})
+    assert "untried docker: a small cluster: it needs the image absent" in output
     assert "cannot attach: the proxy's image has no nftables" in output
     assert "straybit-doctor" not in app.docker("ps", "--all") + app.docker("network", "ls")

@@ -6,10 +6,12 @@ from unittest.mock import Mock
 
 import docker
 import pytest
+from click.testing import CliRunner
 
 from straybit.backends.containers import engine as engine_module
 from straybit.backends.containers.engine import EngineError
 from straybit.backends.doctor import examine
+from straybit.cli.doctor import command
 from straybit.targets.compose.attach import probe
 
 HERE = os.uname().release
@@ -170,9 +172,9 @@ def test_an_engine_that_stops_answering_is_reported(engine, monkeypatch):
 @pytest.mark.parametrize(
     ("info", "attempt", "words"),
     [
-        ({}, [[]], "and trials work"),
+        ({}, [[]], "ports are reached"),
         ({}, [["no UDP", "no partitions"]], "no UDP; no partitions"),
-        ({"KernelVersion": "6.0-linuxkit"}, [[]], "and trials work"),
+        ({"KernelVersion": "6.0-linuxkit"}, [[]], "ports are reached"),
         ({}, EngineError("no nftables"), "no nftables; with a compose file, straybit falls back"),
         ({"Components": [{"Name": "Podman Engine"}]}, EngineError("no"), "Podman has no `links`"),
     ],
@@ -181,6 +183,18 @@ def test_the_doctor_says_what_works_with_containers(engine, monkeypatch, info, a
     """The advice depends on the engine, and on the attempt to attach, which tests/docker makes."""
     engine(**info)
     monkeypatch.setattr(probe, "_try_attaching", Mock(side_effect=attempt))
+    monkeypatch.setattr(probe, "check_reach", lambda *_: "reached")
+    monkeypatch.setenv("STRAYBIT_PROXY_IMAGE", "proxy")
     findings = examine(partial(probe.check_attaching, say=print))
     (found,) = (found for found in findings if found.backend == "compose")
     assert words in f"{found.seen}; {found.help}"
+
+
+def test_the_doctor_starts_processes_and_names_what_it_could_not_try(tmp_path, monkeypatch):
+    """Without Docker, containers are neither called ok nor left out."""
+    monkeypatch.setenv("PATH", str(tmp_path))
+    result = CliRunner().invoke(command)
+    assert result.exit_code == 0, result.output
+    assert "ok      process: a small cluster: two nodes started" in result.output
+    assert "untried docker: a small cluster: it needs the client" in result.output
+    assert "untried compose: your own application: it needs the client" in result.output

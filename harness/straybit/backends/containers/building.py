@@ -29,7 +29,8 @@ def package_files(package: str) -> dict[str, bytes]:
     """Return the modules of an installed package, by their paths in a wheel."""
     top = Path(str(files(package)))
     return {
-        str(path.relative_to(top.parent)): path.read_bytes() for path in sorted(top.rglob("*.py"))
+        path.relative_to(top.parent).as_posix(): path.read_bytes()
+        for path in sorted(top.rglob("*.py"))
     }
 
 
@@ -63,6 +64,19 @@ def pack_context(content: Mapping[str, bytes]) -> bytes:
     return output.getvalue()
 
 
+def engine_architecture(engine: Engine) -> str:
+    """Return the engine's architecture under Docker's name, such as `arm64`.
+
+    Raises EngineError, also if the engine does not run Linux containers.
+    """
+    version = engine.version()
+    if version["Os"] != "linux":
+        raise EngineError(
+            f"the engine runs {version['Os']} containers; switch it to Linux containers"
+        )
+    return str(version["Arch"])
+
+
 def build_image(
     engine: Engine,
     name: str,
@@ -73,6 +87,8 @@ def build_image(
 ) -> None:
     """Build the image `name` from a tar archive, with these build arguments. Raises EngineError."""
     failure = f"the image {name} cannot be built"
+    # Otherwise the engine would use a base image that was once pulled for another architecture.
+    platform = f"linux/{engine_architecture(engine)}"
 
     def build(api: APIClient) -> list[dict[str, Any]]:
         steps = api.build(
@@ -81,6 +97,7 @@ def build_image(
             tag=name,
             buildargs=dict(arguments),
             network_mode=network,
+            platform=platform,
             rm=True,
             forcerm=True,
             decode=True,

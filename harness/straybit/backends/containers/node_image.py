@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import io
-import platform
 import shutil
 import subprocess
 import sys
@@ -17,6 +16,7 @@ from straybit.backends import BackendError
 from straybit.backends.bundled import bundled_path
 from straybit.backends.containers.building import (
     build_image,
+    engine_architecture,
     metadata_files,
     metadata_folder,
     pack_context,
@@ -28,6 +28,10 @@ from straybit.backends.containers.engine import Engine
 BASE = "python:3.11-slim-bookworm"
 BASE_PYTHON = "3.11"
 PLATFORMS = ("manylinux_2_28", "manylinux_2_17", "manylinux2014")
+LINUX_MACHINES = {"amd64": "x86_64", "arm64": "aarch64"}
+"""Architectures that have one name in Docker, and another in Linux and in wheels."""
+BACKPORTS = ("typing-extensions",)
+"""aiohttp needs these before Python 3.13, but pip decides that by this machine's Python."""
 DOWNLOAD_S = 600.0
 """Time limit for downloading the nodes' dependencies, or Toxiproxy's image."""
 
@@ -41,7 +45,7 @@ def build_node_image(
     the build itself has no network.
     """
     content = {"Dockerfile": bundled_path("nodes/Dockerfile").read_bytes()}
-    for file, data in _download_dependencies(python).items():
+    for file, data in _download_dependencies(python, engine_architecture(engine)).items():
         content[f"build/wheels/needed/{file}"] = data
     content[f"build/wheels/own/straybit-{version('straybit')}-py3-none-any.whl"] = _pack_wheel()
     arguments = {"BASE": base, "VERSION": version("straybit")}
@@ -54,14 +58,15 @@ def node_requirements() -> list[str]:
     return requirements(tuple(line for line in lines if line and not line.startswith("#")))
 
 
-def _download_dependencies(python: str) -> dict[str, bytes]:
-    """Return the wheels of the nodes' dependencies for that version of Python, by file name."""
+def _download_dependencies(python: str, architecture: str) -> dict[str, bytes]:
+    """Return the wheels of the nodes' dependencies for that Python and processor, by file name."""
+    machine = LINUX_MACHINES.get(architecture, architecture)
     failure = "the nodes' dependencies cannot be downloaded"
     command = [*_find_pip(), "download", "--quiet", "--disable-pip-version-check", "--no-input"]
     command += ["--only-binary=:all:", f"--python-version={python}"]
-    command += [f"--platform={tag}_{platform.machine()}" for tag in PLATFORMS]
+    command += [f"--platform={tag}_{machine}" for tag in PLATFORMS]
     with TemporaryDirectory(prefix="straybit-") as folder:
-        command += [f"--dest={folder}", *node_requirements()]
+        command += [f"--dest={folder}", *node_requirements(), *BACKPORTS]
         try:
             result = subprocess.run(
                 command, capture_output=True, text=True, timeout=DOWNLOAD_S, check=False

@@ -6,6 +6,7 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import Any, TypeVar
 
 from straybit.backends.virtual.line import VirtualLine
+from straybit.inputs.advice import backend_option
 from straybit_faults.client import ProxyError, ProxyInfo, ProxyServer, Stream, ToxicInfo
 from straybit_faults.clock import RemoteClock
 from straybit_faults.proxy.bodies import DIRECTIONS
@@ -80,7 +81,7 @@ class VirtualProxies(ProxyServer):
         if toxicity != 1 or options:
             raise ProxyError(
                 f"sim has no toxicity and no {', '.join(options) or 'options'}; "
-                "use --backend process"
+                f"use {backend_option('process')}"
             )
         if kind not in TOXICS:
             raise ProxyError(f"there is no toxic {kind!r}; choose from {', '.join(TOXICS)}")
@@ -134,7 +135,9 @@ class VirtualProxies(ProxyServer):
     def _call(
         self, method: str, path: str, answer: Callable[[bytes], T] | None, **rest: object
     ) -> T:
-        raise ProxyError(f"a simulated proxy has no {method.upper()} {path}; use --backend process")
+        raise ProxyError(
+            f"a simulated proxy has no {method.upper()} {path}; use {backend_option('process')}"
+        )
 
     def arm(
         self, link: VirtualLink, line: VirtualLine, wire: Wire, conversation: Conversation

@@ -8,9 +8,11 @@ from contextlib import closing
 from functools import partial
 
 from straybit.backends import BackendError
-from straybit.backends.containers.engine import Engine, explain_no_proxies
+from straybit.backends.clock import LIVE
+from straybit.backends.containers.engine import Engine, EngineError, explain_no_proxies
 from straybit.backends.containers.guardian import DockerCall, Guardian, Removal
 from straybit.backends.containers.owner import OWNER, RUN, this_owner
+from straybit.backends.containers.reach import check_reach
 from straybit.backends.doctor import Finding
 from straybit.targets.compose.attach.attachment import Attachment
 from straybit.targets.compose.attach.cuts import cut_packets
@@ -21,12 +23,28 @@ from straybit.targets.compose.selection import Selection
 from straybit.targets.compose.traffic import TEST
 from straybit_faults.client import ProxyError
 
-MAX_LIFETIME_S = 120
+ATTACH_CHECK = "your own application"
+MAX_LIFETIME_S = 300
+REPLY_TIMEOUT_S = 30
+
+_PORT = 8000
+_SERVER = f"""
+import socket
+server = socket.create_server(("", {_PORT}))
+server.settimeout({MAX_LIFETIME_S})
+while True:
+    server.accept()[0].sendall(b"!")
+"""
+_CLIENT = f"""
+import socket, sys
+reply = socket.create_connection((sys.argv[1], {_PORT}), {REPLY_TIMEOUT_S}).recv(1)
+sys.exit(0 if reply else "it was closed without a reply")
+"""
 
 
 def check_attaching(engine: Engine, say: Callable[[str], None]) -> Finding:
     """Return the doctor's finding on users' own applications."""
-    finding = partial(Finding, "compose", "your own application")
+    finding = partial(Finding, "compose", ATTACH_CHECK)
     try:
         limits = _try_attaching(engine, say)
     except (BackendError, ProxyError) as error:
@@ -34,11 +52,17 @@ def check_attaching(engine: Engine, say: Callable[[str], None]) -> Finding:
             "with a compose file, straybit falls back to creating the services again"
         )
         return finding(False, f"cannot attach: {error}", fallback)
-    return finding(True, "`straybit follow` and trials work", "; ".join(limits))
+    try:
+        route = check_reach(engine, proxy_image(engine, say))
+    except BackendError as error:
+        return finding(False, str(error))
+    return finding(
+        True, f"a connection passed an attached proxy, and ports are {route}", "; ".join(limits)
+    )
 
 
 def _try_attaching(engine: Engine, say: Callable[[str], None]) -> list[str]:
-    """Attach and detach. Return what does not work although straybit can attach.
+    """Attach, send a connection through the proxy, and detach. Return what else does not work.
 
     Raises BackendError and ProxyError with what is missing.
     """
@@ -46,15 +70,20 @@ def _try_attaching(engine: Engine, say: Callable[[str], None]) -> list[str]:
     name = f"straybit-doctor-{secrets.token_hex(4)}"
     labels = (f"--label={RUN}={name}", f"--label={OWNER}={this_owner()}")
     network = DockerCall(("network", "create", "--internal", *labels, name))
-    options = ("--detach", f"--name={name}", f"--network={name}", *labels, "--entrypoint=sleep")
+    python = (f"--network={name}", *labels, "--entrypoint=python3", image, "-c")
     with closing(Guardian()) as guardian:
         guardian.do(network, undo=[Removal(name)])
-        guardian.do(DockerCall(("run", *options, image, str(MAX_LIFETIME_S))))
+        guardian.do(DockerCall(("run", "--detach", f"--name={name}", *python, _SERVER)))
         application = Selection(engine, [name], ())
         guardian.set_undo("proxies", [Removal(application.run_label)])
         with closing(Attachment(application, image)) as attachment:
             attachment.start()
-            return list(find_limits(attachment.sidecars, name))
+            sidecars = attachment.sidecars
+            LIVE.wait_until(lambda: any(map(sidecars.listening, sidecars)), REPLY_TIMEOUT_S)
+            guardian.do(DockerCall(("run", "--rm", *python, _CLIENT, name)))
+            if not attachment.used:
+                raise EngineError("a connection bypassed the proxy")
+            return list(find_limits(sidecars, name))
 
 
 def find_limits(sidecars: Sidecars, service: str) -> Iterator[str]:
