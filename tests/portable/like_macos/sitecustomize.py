@@ -26,6 +26,7 @@ LINUX_NAMES = {
 SO_NWRITE = 0x1024
 PlainSocket = socket.SocketType
 plain_access = os.access
+listed_ports = set()
 
 
 def is_straybit_asking():
@@ -104,10 +105,17 @@ def is_only_bound(address):
         try:
             PlainSocket.bind(probe, address)
         except OSError:
-            # One reading may skip a row while other sockets come and go.
-            tables = (pathlib.Path("/proc/net/tcp").read_text() for _ in range(3))
-            return not any(f":{address[1]:04X} " in table for table in tables)
+            return not is_listed(address[1])
     return False
+
+
+def is_listed(port):
+    """Reading the table is slow, and may skip a row while other sockets come and go."""
+    for _ in range(3):
+        if port not in listed_ports:
+            rows = pathlib.Path("/proc/net/tcp").read_text().splitlines()[1:]
+            listed_ports.update(int(row.split()[1][-4:], 16) for row in rows)
+    return port in listed_ports
 
 
 def sysctlbyname(_library, name, buffer, *_):
