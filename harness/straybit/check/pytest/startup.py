@@ -15,6 +15,7 @@ from straybit.check.pytest.network import NETWORK, RedirectedNetwork
 from straybit.check.pytest.options import list_setting
 from straybit.check.pytest.plugin import CheckPlugin
 from straybit.check.pytest.worker import FORK_SERVER
+from straybit.inputs.advice import for_pytest
 from straybit.quoting.gate import quote
 from straybit_faults.client import ProxyError
 
@@ -30,7 +31,7 @@ def start_check(config: pytest.Config) -> None:
     is_worker = "PYTEST_XDIST_WORKER" in os.environ
     if not is_worker and getattr(config.known_args_namespace, "numprocesses", None):
         return  # xdist's controller runs no tests
-    with _as_usage_error():
+    with _as_usage_error(), for_pytest():
         allowlist = HostAllowlist(list_setting(config, "may-damage"))
         network = RedirectedNetwork(allowlist, list_setting(config, "through"))
     config.stash[NETWORK] = network
