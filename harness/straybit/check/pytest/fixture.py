@@ -11,6 +11,7 @@ from straybit.capture.change import changed_value
 from straybit.capture.link_names import is_down
 from straybit.capture.messages import CapturedMessage
 from straybit.capture.proxy_links import FLIP, ProxyLinks, proxy_time
+from straybit.capture.unread import UNKNOWN_WIRE
 from straybit.report.values import change_of
 from straybit.trial.errors import InvalidTrial
 from straybit_faults.flip import FlipIdError
@@ -184,7 +185,7 @@ def _wire_of(scheme: str) -> str:
     """Return the wire for a URL with this scheme; `turns` if it is unknown or uses TLS."""
     known = known_schemes()
     uses_tls = scheme.endswith("s") and scheme.removesuffix("s") in known
-    return "turns" if uses_tls or scheme not in known else known[scheme][0]
+    return UNKNOWN_WIRE if uses_tls or scheme not in known else known[scheme][0]
 
 
 def _default_kind(wire: str, direction: Direction) -> str:

@@ -50,7 +50,8 @@ def _about_protocols(result: CheckResult) -> Iterator[str]:
             "One protocol is unknown: bits are flipped at byte offsets, "
             "and error replies are not recognised."
         )
-    if wires == {"http1"} and not (result.command or result.unread):
+    is_only_http = bool(wires) and all("http" in about_wire(wire).schemes for wire in wires)
+    if is_only_http and not (result.command or result.unread):
         yield (
             "Only HTTP was flipped. If your tests start a server that uses a database, "
             "add --straybit-through=VARIABLE to flip that traffic, too."
