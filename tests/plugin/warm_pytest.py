@@ -31,7 +31,8 @@ SLOW_IMPORTS = (
     "redis",
     "straybit.check.pytest.startup",
     "straybit.pytest_plugin",
-    "straybit.report.pytest_run",
+    "straybit.pytest_plugin.evidence",
+    "straybit.pytest_plugin.recorder",
     "straybit.targets.reference.clusters",
     "straybit.targets.reference.system",
     "straybit.targets.reference.virtual.backend",
@@ -42,7 +43,10 @@ SLOW_IMPORTS = (
 )
 TEMPLATES = (
     ("check.html.j2", "straybit.check.report"),
-    ("junit.xml.j2",),
+    ("run_junit.xml.j2",),
+    ("suite.html.j2",),
+    ("suite.md.j2",),
+    ("suite.xml.j2",),
     ("run.html.j2",),
     ("summary.md.j2",),
 )

@@ -1,8 +1,17 @@
 """What unit tests of every part share."""
 
+import signal
 import socket
 
 import pytest
+
+
+@pytest.fixture(autouse=True)
+def default_sigterm():
+    """SIGTERM as a new process has it: the plugin handles it if other tests use a cluster."""
+    previous = signal.signal(signal.SIGTERM, signal.SIG_DFL)
+    yield
+    signal.signal(signal.SIGTERM, previous)
 
 
 @pytest.fixture

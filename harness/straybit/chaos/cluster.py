@@ -14,6 +14,7 @@ from straybit.chaos.network_toxics import ListedToxic
 from straybit.chaos.partition import LinkChooser, Partition
 from straybit.chaos.timeline import FaultTimeline
 from straybit.chaos.trial_faults import TrialFaults
+from straybit.journal.records import Recovery
 from straybit.target import System, Time
 from straybit.trial.budgets import budgets_with
 from straybit.trial.errors import UnsupportedError
@@ -124,15 +125,19 @@ class Cluster(ABC):
 
     @contextmanager
     def _time_recovery(self, budget_s: float) -> Iterator[None]:
+        def keep(recovery: Recovery) -> None:
+            repair.recovery = recovery
+            self._trials.add_recovery(recovery)
+
         measurement = expect_recovery(
             self._trials.system.backend,
             self._probes(),
             test=self._trials.id,
             budget_s=budget_s * self.slow_motion,
             fault_ended=self._timeline.recovering_since,
-            on_measured=self._trials.add_recovery,
+            on_measured=keep,
         )
-        with measurement, self._hosts.timed():
+        with measurement, self._hosts.timed(), self._timeline.repairing() as repair:
             yield
         self._timeline.settle()
 
@@ -277,3 +282,11 @@ class Cluster(ABC):
 
     def _note_disturbance(self) -> None:  # noqa: B027 - optional
         """React to the beginning or the end of a fault."""
+
+
+def timeline_of(cluster: Cluster) -> FaultTimeline:
+    """Return the faults and repairs of the current test.
+
+    This is not a method, because an attribute of a user's system would hide it.
+    """
+    return cluster._timeline

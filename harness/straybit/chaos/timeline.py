@@ -2,18 +2,43 @@
 
 from __future__ import annotations
 
-from collections import Counter
+from collections import Counter, deque
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
+from dataclasses import dataclass
 
+from straybit.journal.records import Recovery
 from straybit.target import Time
 from straybit.trial.other_faults import FaultEnd
+
+MAX_HISTORY = 200
+"""Number of faults, and of repairs, that are remembered for the report of one test."""
+
+
+@dataclass
+class FaultPeriod:
+    """A fault, and when it began and ended on the system's clock."""
+
+    fault: str
+    began: float
+    ended: float | None = None
+
+
+@dataclass
+class RepairPeriod:
+    """The block of `expect_recovery`. Its `recovery` counts from `counted_from`."""
+
+    began: float
+    counted_from: float
+    ended: float | None = None
+    recovery: Recovery | None = None
 
 
 class FaultTimeline:
     """Records faults by their description, such as `the pause of db`.
 
     `on_change` is called whenever a fault begins or ends.
+    `faults` and `repairs` are the history that the test's report shows.
     """
 
     def __init__(self, clock: Time, on_change: Callable[[], None]) -> None:
@@ -22,10 +47,13 @@ class FaultTimeline:
         self._active: Counter[str] = Counter()
         self._ends: list[FaultEnd] = []
         self._untimed: FaultEnd | None = None
+        self.faults: deque[FaultPeriod] = deque(maxlen=MAX_HISTORY)
+        self.repairs: deque[RepairPeriod] = deque(maxlen=MAX_HISTORY)
 
     def begin(self, fault: str) -> None:
         """Record that a fault has begun."""
         self._active[fault] += 1
+        self.faults.append(FaultPeriod(fault, self._clock.now()))
         self._on_change()
 
     def end(self, fault: str) -> None:
@@ -33,6 +61,10 @@ class FaultTimeline:
         self._active -= Counter([fault])
         self._untimed = FaultEnd(fault, self._clock.now())
         self._ends.append(self._untimed)
+        for period in reversed(self.faults):
+            if period.fault == fault and period.ended is None:
+                period.ended = self._untimed.at
+                break
         self._on_change()
 
     @contextmanager
@@ -43,6 +75,17 @@ class FaultTimeline:
             yield
         finally:
             self.end(fault)
+
+    @contextmanager
+    def repairing(self) -> Iterator[RepairPeriod]:
+        """Record a repair that lasts as long as the block."""
+        now = self._clock.now()
+        repair = RepairPeriod(began=now, counted_from=now)
+        self.repairs.append(repair)
+        yield repair
+        repair.ended = self._clock.now()
+        if (fault_ended := self.recovering_since()) is not None:
+            repair.counted_from = min(repair.began, fault_ended)
 
     def is_active(self, fault: str) -> bool:
         """Return whether a fault has begun and not ended."""
@@ -69,4 +112,6 @@ class FaultTimeline:
         """Forget all faults."""
         self._active.clear()
         self._ends.clear()
+        self.faults.clear()
+        self.repairs.clear()
         self.settle()

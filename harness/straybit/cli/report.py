@@ -14,6 +14,7 @@ from straybit.campaign.store import StoreError
 from straybit.check.report.files import rewrite as rewrite_check
 from straybit.cli._findings import describe_missing_journal
 from straybit.cli._screen import Screen, busy
+from straybit.disk import DiskFull
 from straybit.disrupt.files import rewrite as rewrite_disrupt
 from straybit.follow.files import rewrite as rewrite_follow
 from straybit.journal.file import JOURNAL, JournalError, read_journal
@@ -35,6 +36,8 @@ def command(folder: Path, as_json: bool) -> None:
     try:
         with busy(f"reading {folder}"):  # a long run's journal takes a while
             result = _regenerate_reports(folder, kind)
+    except DiskFull:
+        raise
     except StoreError as error:
         raise click.UsageError(str(error)) from None
     except OSError as error:

@@ -13,6 +13,7 @@ and the journal is reported as incomplete.
 
 from __future__ import annotations
 
+import os
 import threading
 import time
 from collections.abc import Callable, Iterable, Iterator
@@ -22,6 +23,7 @@ from pathlib import Path
 import google_crc32c
 import msgspec
 
+from straybit.disk import naming_errors
 from straybit.journal.records import (
     EVENTS,
     READERS,
@@ -37,6 +39,9 @@ from straybit.quoting import gate
 
 JOURNAL = "journal.ndjson"
 """The name of the journal in the folder of a run."""
+
+NO_END = "the journal has no run-ended, so the run did not finish"
+"""The end of the message about a journal that is intact as far as it goes."""
 
 _EVENT_NAMES = {record: name for name, record in EVENTS.items()}
 _TAIL_LENGTH = len(b',"crc":"00000000"}\n')
@@ -72,7 +77,11 @@ class Journal(AbstractContextManager["Journal"]):
         self._lock = threading.Lock()
         self._seq = 0
         self._crc = 0
-        self._file = path.open("xb")
+        self._path = path
+        self._size = 0
+        self._write_error: OSError | None = None
+        with naming_errors(path):
+            self._file = path.open("xb", buffering=0)
 
     def now(self) -> float:
         """Return the seconds since the start of the run."""
@@ -91,10 +100,35 @@ class Journal(AbstractContextManager["Journal"]):
             head = b'{"seq":%d,"t":%.6f,"event":"%s"' % (self._seq, time_s, name.encode())
             body = head + (b"," + members if members else b"") + b"}"
             crc = google_crc32c.extend(self._crc, body)
-            self._file.write(body[:-1] + b',"crc":"%08x"}\n' % crc)
-            self._file.flush()
+            self._append(body[:-1] + b',"crc":"%08x"}\n' % crc)
             self._seq += 1
             self._crc = crc
+
+    def _append(self, line: bytes) -> None:
+        """Write a line whole or not at all.
+
+        After one failure, every write fails: a journal that lacks a record must not look complete.
+        """
+        if self._write_error is not None:
+            raise self._write_error
+        try:
+            with naming_errors(self._path):
+                written = 0
+                while written < len(line):
+                    written += self._file.write(line[written:])
+        except OSError as error:
+            self._write_error = error
+            with suppress(OSError):
+                self._file.truncate(self._size)
+            raise
+        self._size += len(line)
+
+    def is_in_place(self) -> bool:
+        """Return whether the journal's path still names this open file."""
+        try:
+            return os.path.samestat(self._path.stat(), os.fstat(self._file.fileno()))
+        except FileNotFoundError:
+            return False
 
     @contextmanager
     def phase(self, name: str) -> Iterator[None]:
@@ -207,9 +241,7 @@ def _records(lines: Iterable[bytes]) -> Iterator[JournalRecord]:
         ended = isinstance(record, RunEnded)
         yield record
     if not ended:
-        raise JournalDamaged(
-            f"line {number + 1}: missing; the journal has no run-ended, so the run did not finish"
-        )
+        raise JournalDamaged(f"line {number + 1}: missing; {NO_END}")
 
 
 def _describe_damage(line: bytes) -> str:

@@ -299,7 +299,9 @@ class Error(JournalRecord, frozen=True, kw_only=True):
 
 
 class Interrupted(JournalRecord, frozen=True, kw_only=True):
-    """The run was interrupted."""
+    """The run was interrupted; `why` may say by what."""
+
+    why: str = ""
 
 
 class Campaign(JournalRecord, frozen=True, kw_only=True):
@@ -315,11 +317,120 @@ class Campaign(JournalRecord, frozen=True, kw_only=True):
 class Detail(JournalRecord, frozen=True, kw_only=True):
     """Extra data for the reports of one command, as built-in types.
 
-    `of` names the command that reads it: `check`, `follow` or `disrupt`.
+    `of` names the command that reads it: `check`, `follow`, `disrupt` or `pytest`.
     """
 
     of: str
     data: dict[str, Any]
+
+
+class Suite(JournalRecord, frozen=True, kw_only=True):
+    """The ids of the tests that pytest is about to run."""
+
+    tests: tuple[str, ...]
+
+
+class SuiteTestStarted(JournalRecord, frozen=True, kw_only=True):
+    """The test at index `number` of the `Suite` has started."""
+
+    number: int
+
+
+class SourceExcerpt(msgspec.Struct, frozen=True, kw_only=True):
+    """The `code` around `line` of a file, beginning at `first_line`."""
+
+    path: str
+    line: int
+    first_line: int = 0
+    code: tuple[str, ...] = ()
+
+
+class PytestResult(msgspec.Struct, frozen=True, kw_only=True):
+    """One result that pytest counts. A test that passes and then fails to tear down has two.
+
+    `status` is pytest's own word, such as `passed`, `error` or `rerun`; `when` is the phase.
+    """
+
+    status: str
+    when: str = "call"
+    message: str = ""
+    traceback: str = ""
+    source: SourceExcerpt | None = None
+
+
+class SpanKind(StrEnum):
+    """What a bar in the timeline of a test stands for."""
+
+    FAULT = "fault"
+    DETECTION = "detection"
+    ALARM = "alarm"
+    DAMAGE = "damage"
+    REPAIR = "repair"
+    RECOVERY = "recovery"
+
+
+class TimelineSpan(msgspec.Struct, frozen=True, kw_only=True):
+    """A bar in the timeline of a test. `at_s` counts from the test's first fault.
+
+    `what` names the fault, or the check of a detection or an alarm.
+    `took_s` is None if the span never ended.
+    `asserted` is true if the test demanded that it ends within `budget_s`.
+    `trial` is an index into the trials of the test.
+    """
+
+    kind: SpanKind
+    what: str
+    at_s: float
+    took_s: float | None
+    budget_s: float | None = None
+    asserted: bool = False
+    trial: int | None = None
+
+    @property
+    def is_over_budget(self) -> bool:
+        """Whether the span has a budget, and did not end within it."""
+        if self.budget_s is None:
+            return False
+        return self.took_s is None or self.took_s > self.budget_s
+
+
+class ServiceLine(msgspec.Struct, frozen=True, kw_only=True):
+    """A line that a service logged during a test. `at_s` is None if its time is not known."""
+
+    at_s: float | None
+    service: str
+    text: str
+
+
+class SuiteTest(JournalRecord, frozen=True, kw_only=True):
+    """One test of a pytest run, or a module that pytest skipped or could not collect.
+
+    `number` is its index in the `Suite`. `status` is that of the worst of its `results`.
+    `trials` are indexes into the trials of the run.
+    `pace` is the factor of slow motion, by which all budgets are already multiplied.
+    """
+
+    id: str
+    status: str
+    number: int | None = None
+    results: tuple[PytestResult, ...] = ()
+    took_s: float = 0.0
+    uses_straybit: bool = False
+    source: SourceExcerpt | None = None
+    repeat: str = ""
+    backend: str = ""
+    defended: str = ""
+    pace: float = 1.0
+    earlier_attempts: tuple[str, ...] = ()
+    trials: tuple[int, ...] = ()
+    spans: tuple[TimelineSpan, ...] = ()
+    log: tuple[ServiceLine, ...] = ()
+
+    @property
+    def reason(self) -> str:
+        """The first line of the message that explains `status`."""
+        messages = (result.message for result in self.results if result.status == self.status)
+        return next(messages, "").partition("\n")[0]
 
 
 class RunEnded(JournalRecord, frozen=True, kw_only=True):
@@ -341,6 +452,9 @@ EVENTS: dict[str, type[JournalRecord]] = {
     "log": LogLine,
     "campaign": Campaign,
     "detail": Detail,
+    "suite": Suite,
+    "test-started": SuiteTestStarted,
+    "test": SuiteTest,
     "error": Error,
     "interrupted": Interrupted,
     "run-ended": RunEnded,

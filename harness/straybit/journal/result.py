@@ -9,6 +9,7 @@ from typing import TypeVar
 import msgspec
 
 from straybit.compat.verdicts import as_judged
+from straybit.journal import suite
 from straybit.journal.records import (
     SCHEMA,
     Alarm,
@@ -24,6 +25,8 @@ from straybit.journal.records import (
     RunStarted,
     Sample,
     SubRun,
+    Suite,
+    SuiteTest,
     Table,
     Trial,
     TrialKind,
@@ -116,6 +119,9 @@ class RunResult(msgspec.Struct, frozen=True, kw_only=True):
     not_tested: tuple[str, ...] = ()
     runs: tuple[RunResult, ...] = ()
     cells: tuple[dict[str, str], ...] = ()
+    tests: tuple[SuiteTest, ...] = ()
+    counts: dict[str, int] = {}
+    incomplete: str = ""
 
     @property
     def faults(self) -> tuple[Trial, ...]:
@@ -139,6 +145,8 @@ def fold(
     """
     events = list(records)
     started = next(iter(_select(events, RunStarted)), None)
+    if started is not None and _select(events, Suite):
+        return _fold_suite(events, started, damage)
     trials = _select(events, Trial)
     false_alarms = _select(events, FalseAlarm)
     controls = _controls(trials, false_alarms)
@@ -180,6 +188,34 @@ def fold(
     if started is None:
         return result
     return as_judged(_with_head(result, started), started, damage)
+
+
+def _fold_suite(events: Sequence[JournalRecord], started: RunStarted, damage: str) -> RunResult:
+    """Return the result of a pytest run. Its tests decide the verdict, and its trials do not."""
+    started = suite.with_conditions(started, events)
+    tests = suite.list_tests(events)
+    trials = suite.title_trials(_select(events, Trial), tests, started)
+    incomplete = suite.why_incomplete(events, tests, damage)
+    expectations = tuple(suite.expectations_of(tests))
+    reasons = [incomplete] if incomplete else []
+    reasons += [f"{test.id}: {test.reason}" for test in tests if test.status == suite.ERROR]
+    if not (reasons or expectations):
+        reasons.append("nothing was tested: every test that uses straybit was skipped")
+    outcomes = Counter(trial.outcome for trial in trials if trial.kind is TrialKind.FAULT)
+    result = RunResult(
+        verdict=decide(expectations, reasons, proven=not damage),
+        reasons=tuple(reasons),
+        expectations=expectations,
+        outcomes={outcome.value: outcomes[outcome] for outcome in Outcome},
+        alarms=_select(events, Alarm),
+        controls=_controls(trials, ()),
+        recoveries=_select(events, Recovery),
+        trials=trials,
+        tests=tests,
+        counts=suite.count_results(tests),
+        incomplete=incomplete,
+    )
+    return _with_head(result, started)
 
 
 def decide(

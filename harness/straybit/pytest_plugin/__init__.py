@@ -1,6 +1,6 @@
 """The pytest plugin: options, fixtures, and a header line when in use.
 
-`reports` explains failures, and `summary` writes the report at the end.
+`reports` explains failures, and `summary` keeps the journal and writes the report.
 Every pytest run in the environment imports this package,
 so it imports only pytest and the standard library until a fixture is used.
 """
@@ -100,7 +100,7 @@ _RUNS_NO_TESTS = (
     "setupplan",
     "cacheshow",
 )
-"""Options that make pytest run no tests, so that there is nothing to check."""
+"""Options that make pytest run no tests, so that there is nothing to check or report."""
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
@@ -122,11 +122,13 @@ def pytest_addoption(parser: pytest.Parser) -> None:
             parser.addini(dest(name), text, default=default)
 
 
+def _runs_tests(config: pytest.Config) -> bool:
+    return not any(getattr(config.known_args_namespace, name, None) for name in _RUNS_NO_TESTS)
+
+
 def _is_checked(config: pytest.Config) -> bool:
     """Return whether tests will be repeated with flipped bits."""
-    if any(getattr(config.known_args_namespace, name, None) for name in _RUNS_NO_TESTS):
-        return False
-    return is_on(config, "check")
+    return _runs_tests(config) and is_on(config, "check")
 
 
 @pytest.hookimpl(tryfirst=True)
@@ -141,13 +143,14 @@ def pytest_load_initial_conftests(early_config: pytest.Config) -> None:
 def pytest_configure(config: pytest.Config) -> None:
     """Choose the seed once; xdist's workers get it from the controller."""
     config.pluginmanager.register(reports, "straybit-reports")
-    config.pluginmanager.register(summary, "straybit-summary")
     config.pluginmanager.register(attempts, "straybit-attempts")
     show_announcements(config)
     from_controller = getattr(config, "workerinput", {})
     seed = from_controller.get("straybit_seed", setting(config, "seed"))
     config.stash[SEED] = _choose_seed(str(seed))
     config.stash[RUN_ID] = from_controller.get("straybit_run") or f"{time.time_ns():x}"
+    if _runs_tests(config):
+        config.pluginmanager.register(summary.plugin_for(config), "straybit-summary")
     if not is_on(config, "check"):
         _refuse_check_options(config)
     if _is_checked(config):
@@ -366,8 +369,9 @@ def cluster(
     `with cluster.trial(flip) as trial:` flips a bit in it.
     """
     from straybit.pytest_plugin import starting  # noqa: PLC0415 - imported only if the fixture is used
+    from straybit.pytest_plugin.evidence import watch_test  # noqa: PLC0415 - as above
     from straybit.pytest_plugin.speed import find_speed  # noqa: PLC0415 - as above
-    from straybit.report.pytest_run import OWN_DEFENCES  # noqa: PLC0415 - as above
+    from straybit.report.facts import OWN_DEFENCES  # noqa: PLC0415 - as above
     from straybit.targets.cluster import Overrides  # noqa: PLC0415 - as above
     from straybit.targets.reference import Topology  # noqa: PLC0415 - as above
     from straybit.targets.reference.settings import describe_cluster  # noqa: PLC0415 - as above
@@ -436,7 +440,8 @@ def cluster(
     trials.unnamed = {}
     tries.trials = trials
     tries.watch = starting.watch_for_starvation(system, running)
-    yield running
+    with watch_test(test, running):
+        yield running
     request.node.user_properties += _junit_properties(trials)
 
 

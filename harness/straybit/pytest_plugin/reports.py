@@ -7,8 +7,6 @@ Every pytest run imports this module, so it imports as little as possible.
 from __future__ import annotations
 
 import ast
-import os
-import shlex
 from collections.abc import Generator
 from contextlib import suppress
 from dataclasses import dataclass, field
@@ -17,9 +15,11 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from straybit.check.pytest.options import SEED, is_on, report_folder, setting
+from straybit.check.pytest.options import is_on, report_folder
+from straybit.pytest_plugin.commands import repeat_command
 
 if TYPE_CHECKING:
+    from straybit.journal.records import ServiceLine, TimelineSpan
     from straybit.trial.trials import Trials
 
 CLUSTER_FIXTURE = "straybit_systems"
@@ -41,8 +41,9 @@ class ClusterTest:
     trials: Trials | None = None
     folder: Path | None = None
     about: dict[str, Any] = field(default_factory=dict)
-    failure: str = ""
-    unproven: bool = False
+    has_failed: bool = False
+    spans: tuple[TimelineSpan, ...] = ()
+    log: tuple[ServiceLine, ...] = ()
     pace: float = 1.0
     earlier_attempts: list[str] = field(default_factory=list)
 
@@ -76,7 +77,11 @@ UNPROVEN = "straybit_unproven"
 REPEAT = "straybit_repeat"
 """The command that repeats a failure."""
 SUMMARY = "straybit_summary"
-"""What the test did."""
+"""What the test did: a `ReportedTest` as built-in types."""
+FAILURE = "straybit_failure"
+"""Why and where a phase failed: members of a `PytestResult` as built-in types."""
+USES_STRAYBIT = "straybit_used"
+"""Set if the test or module uses straybit."""
 
 
 @pytest.hookimpl(wrapper=True)
@@ -110,13 +115,21 @@ def pytest_runtest_makereport(
         report.sections.append(
             ("straybit: last flipped bits", "\n".join(flipped[-MAX_SHOWN_FLIPS:]))
         )
-    if CLUSTER_FIXTURE in getattr(item, "fixturenames", ()):
-        test = item.stash.get(CLUSTER_TEST, ClusterTest({}))
-        if report.failed:
-            _explain_failure(item, call, report, test)
-        if report.when == "teardown":
-            _attach_summary(item, report, test)
+    if report.failed and _uses_cluster(item):
+        _explain_failure(item, call, report, item.stash.get(CLUSTER_TEST, ClusterTest({})))
+    if is_reported(item):
+        _attach_evidence(item, call, report)
     return report
+
+
+def _uses_cluster(item: pytest.Item) -> bool:
+    return CLUSTER_FIXTURE in getattr(item, "fixturenames", ()) or CLUSTER_TEST in item.stash
+
+
+def is_reported(item: pytest.Item) -> bool:
+    """Return whether a test is a reason to write a report. A check reports links itself."""
+    uses_link = "straybit_link" in getattr(item, "fixturenames", ())
+    return _uses_cluster(item) or (uses_link and not is_on(item.config, "check"))
 
 
 def _explain_failure(
@@ -152,8 +165,7 @@ def _explain_failure(
             commands += f"\nthe whole test: {whole_test}"
         report.sections.append(("straybit: repeat it", commands))
 
-    test.failure = str(error or report.longrepr).partition("\n")[0] or "failed"
-    test.unproven = hasattr(report, UNPROVEN)
+    test.has_failed = True
     if replay and test.folder is not None:
         with suppress(OSError):  # if the folder cannot be written, the end of the run says so
             keep_logs(
@@ -161,20 +173,34 @@ def _explain_failure(
             )
 
 
-def _attach_summary(item: pytest.Item, report: pytest.TestReport, test: ClusterTest) -> None:
-    """Add all trials of a test to its last report."""
-    from straybit.report.pytest_run import summarise_test  # noqa: PLC0415 - only for tests with a cluster
+def _attach_evidence(
+    item: pytest.Item, call: pytest.CallInfo[None], report: pytest.TestReport
+) -> None:
+    """Add to pytest's report what only the process that ran the test can know."""
+    from straybit.report.suite import items  # noqa: PLC0415 - only for tests that use straybit
+    from straybit.report.suite.story import ReportedTest, records_of  # noqa: PLC0415 - as above
 
-    if test.trials is None:
+    vars(report)[USES_STRAYBIT] = True
+    if report.failed:
+        vars(report)[FAILURE] = items.export(items.describe_failure(item, call, report))
+    if report.when != "teardown":
         return
-    vars(report)[SUMMARY] = summarise_test(
-        item.nodeid,
-        test.trials.made,
-        recoveries=test.trials.recoveries,
-        failure=test.failure,
-        unproven=test.unproven,
+    test = item.stash.get(CLUSTER_TEST, ClusterTest({}))
+    trials = test.trials.made if test.trials else ()
+    summary = ReportedTest(
+        test=item.nodeid,
+        source=items.source_of(item),
+        repeat=_pytest_command(item),
         about=test.about,
+        pace=test.pace,
+        earlier_attempts=tuple(test.earlier_attempts),
+        trials=tuple(records_of(trials).values()),
+        alarms=tuple(alarm for trial in trials for alarm in trial.alarms),
+        recoveries=test.trials.recoveries if test.trials else (),
+        spans=test.spans,
+        log=test.log,
     )
+    vars(report)[SUMMARY] = items.export(summary)
 
 
 @pytest.hookimpl(wrapper=True, tryfirst=True)
@@ -183,7 +209,11 @@ def pytest_make_collect_report(
 ) -> Generator[None, pytest.CollectReport, pytest.CollectReport]:
     """Report a skipped module as an error if one of its tests must not be skipped."""
     report = yield
-    if report.skipped and is_on(collector.config, "forbid-skip") and _uses_straybit(collector):
+    if report.passed or not _uses_straybit(collector):
+        return report
+    if not is_on(collector.config, "check"):
+        vars(report)[USES_STRAYBIT] = True
+    if report.skipped and is_on(collector.config, "forbid-skip"):
         _fail_skipped(report, collector.name)
     return report
 
@@ -197,10 +227,17 @@ def _must_run(item: pytest.Item) -> bool:
 
 
 def _uses_straybit(module: pytest.Collector) -> bool:
-    """Return whether a check is running, or a skipped module uses a straybit fixture."""
+    """Return whether a check is running, or an uncollected module uses a straybit fixture."""
     if is_on(module.config, "check"):
         return True
-    tree = ast.parse(Path(module.path).read_bytes())
+    try:
+        source = Path(module.path).read_bytes()
+    except OSError:  # a folder
+        return False
+    try:
+        tree = ast.parse(source)
+    except (SyntaxError, ValueError):
+        return b"straybit" in source or b"cluster" in source
     parameters = {node.arg for node in ast.walk(tree) if isinstance(node, ast.arg)}
     return any(name == "cluster" or name.startswith("straybit_") for name in parameters)
 
@@ -256,13 +293,5 @@ def _replay_from_error(error: BaseException | None) -> str:
 
 def _pytest_command(item: pytest.Item) -> str:
     """Return the command that repeats the test with the values that its fixtures had."""
-    names = ("target", "defences", "backend", "seed", "budgets")
-    values = {name: setting(item.config, name) for name in names}
-    values["seed"] = str(item.config.stash[SEED])
-    if CLUSTER_TEST in item.stash:
-        values |= item.stash[CLUSTER_TEST].options
-    options = [f"--straybit-{name}={value}" for name, value in values.items() if value]
-    # A node id begins at the folder of the configuration file, not where pytest was started.
-    path = os.path.relpath(item.path, item.config.invocation_params.dir)
-    _, separator, name = item.nodeid.partition("::")
-    return shlex.join(["pytest", f"{path}{separator}{name}", *options])
+    test = item.stash.get(CLUSTER_TEST, ClusterTest({}))
+    return repeat_command(item.config, item.nodeid, path=item.path, settings=test.options)

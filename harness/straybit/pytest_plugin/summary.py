@@ -1,105 +1,139 @@
-"""The end of a pytest run with a cluster: measurements, replay commands, and the report.
+"""The hooks that start the journal of a pytest run, feed it, and end with the report.
 
-`pytest_plugin` registers this module in every pytest run, so it imports as little as possible.
+Once one test uses straybit, every test of the run is recorded, so that the counts are pytest's.
+Every pytest run imports this module, so it imports as little as possible.
 """
 
 from __future__ import annotations
 
-from collections import Counter
+from collections.abc import Generator, Sequence
+from contextlib import suppress
 from pathlib import Path
-from typing import Any
+from typing import TYPE_CHECKING
 
 import pytest
 
-from straybit.check.pytest.options import SEED, report_folder, setting
-from straybit.pytest_plugin.reports import REPEAT, RUN_ID, SUMMARY, UNREAD
+from straybit.check.pytest.options import is_on, report_folder
+from straybit.pytest_plugin.reports import RUN_ID, USES_STRAYBIT, is_reported
+
+if TYPE_CHECKING:
+    from straybit.pytest_plugin.recorder import SuiteRecorder
 
 
-def pytest_terminal_summary(
-    terminalreporter: pytest.TerminalReporter, config: pytest.Config
-) -> None:
-    """Write the report of all trials, and the commands that repeat failures."""
-    reports: list[pytest.TestReport] = []
-    for same_status in terminalreporter.stats.values():
-        reports += [report for report in same_status if hasattr(report, "when")]  # not warnings
-
-    if unread := _count_unread(reports):
-        terminalreporter.write_line(
-            f"straybit: flips that were acknowledged but may not have been read: {unread}"
-        )
-    try:
-        _write_replay_file(config, reports)
-        if tests := _summaries(reports):
-            _print_measurements(terminalreporter, tests)
-            terminalreporter.write_line(f"straybit: report: {_write_report(config, tests)}")
-    except OSError as error:
-        terminalreporter.write_line(
-            f"straybit: no report: {error}; choose another folder with --straybit-report"
-        )
+def plugin_for(config: pytest.Config) -> object:
+    """Return the plugin for this process."""
+    return _WorkerHooks() if hasattr(config, "workerinput") else _SummaryHooks(config)
 
 
-def _count_unread(reports: list[pytest.TestReport]) -> int:
-    count = 0
-    for report in reports:
-        if report.when == "teardown":
-            count += sum(name == UNREAD for name, _ in report.user_properties)
-    return count
+def _starts_journal(session: pytest.Session) -> bool:
+    """Return whether the collected tests call for a journal before any of them has run.
 
-
-def _write_replay_file(config: pytest.Config, reports: list[pytest.TestReport]) -> None:
-    commands = [getattr(report, REPEAT) for report in reports if getattr(report, REPEAT, "")]
-    if commands:
-        path = config.rootpath / setting(config, "replay-file")
-        path.parent.mkdir(parents=True, exist_ok=True)
-        path.write_text("".join(f"{command}\n" for command in commands))
-
-
-def _summaries(reports: list[pytest.TestReport]) -> list[dict[str, Any]]:
-    """Return the summary of each test.
-
-    If pytest-rerunfailures repeated a test, only the last attempt counts.
+    A check collects them again in other processes, which must not touch the journal.
     """
-    summarised = [report for report in reports if hasattr(report, SUMMARY)]
-    last_attempt: Counter[str] = Counter()
-    for report in summarised:
-        last_attempt[report.nodeid] = max(last_attempt[report.nodeid], _attempt_of(report))
-    return [
-        getattr(report, SUMMARY)
-        for report in summarised
-        if _attempt_of(report) == last_attempt[report.nodeid]
-    ]
+    return not is_on(session.config, "check") and any(map(is_reported, session.items))
 
 
-def _attempt_of(report: pytest.TestReport) -> int:
-    return getattr(report, "rerun", 0)
+def _marker(config: pytest.Config) -> Path:
+    """Return the file by which xdist's workers tell the controller that tests use straybit.
+
+    The controller knows only the ids of tests, and a worker may crash before its first report.
+    """
+    return report_folder(config) / f".collected-{config.stash[RUN_ID]}"
 
 
-def _print_measurements(terminal: pytest.TerminalReporter, tests: list[dict[str, Any]]) -> None:
-    """Print each recovery time beside its budget, and with `-v` the outcome of each trial."""
-    from straybit.quoting.gate import quote  # noqa: PLC0415 - only for tests with a cluster
-    from straybit.report.pytest_run import describe_tests  # noqa: PLC0415 - as above
-
-    lines = list(describe_tests(tests, verbose=terminal.verbosity > 0))
-    if lines:
-        terminal.section("straybit")
-    for line in lines:
-        terminal.write_line(quote(line))
+class _WorkerHooks:
+    @pytest.hookimpl(tryfirst=True)  # before xdist tells the controller
+    def pytest_collection_finish(self, session: pytest.Session) -> None:
+        if _starts_journal(session):
+            marker = _marker(session.config)
+            with suppress(OSError):  # the controller will say that the folder cannot be written
+                marker.parent.mkdir(parents=True, exist_ok=True)
+                marker.touch()
 
 
-def _write_report(config: pytest.Config, tests: list[dict[str, Any]]) -> Path:
-    """Write the report of a run with clusters and return the page's path. Raises OSError."""
-    from straybit.journal.head import describe_run  # noqa: PLC0415 - only for tests with a cluster
-    from straybit.quoting.gate import quote_command  # noqa: PLC0415 - as above
-    from straybit.report.pytest_run import write_run  # noqa: PLC0415 - as above
+class _SummaryHooks:
+    def __init__(self, config: pytest.Config) -> None:
+        self._config = config
+        self._session: pytest.Session | None = None
+        self._recorder: SuiteRecorder | None = None
+        self._collected: Sequence[str] | None = None
+        self._unrecorded: list[pytest.TestReport | pytest.CollectReport] = []
+        """The reports that came before straybit was known to be in use."""
 
-    command = quote_command(["pytest", *map(str, config.invocation_params.args)])
-    started = describe_run(
-        "pytest",
-        command=command,
-        id=config.stash[RUN_ID],
-        backend=setting(config, "backend"),
-        seed=config.stash[SEED],
-        target=setting(config, "target") or "reference",
-        replay=command,
-    )
-    return write_run(report_folder(config), started, tests)
+    def _start_recorder(self) -> None:
+        from straybit.pytest_plugin.recorder import SuiteRecorder  # noqa: PLC0415 - only if straybit is used
+
+        if self._recorder is not None or self._session is None:
+            return
+        self._recorder = SuiteRecorder(self._session, self._collected or ())
+        for report in self._unrecorded:
+            self._recorder.add(report)
+        self._unrecorded.clear()
+
+    def _add(self, report: pytest.TestReport | pytest.CollectReport) -> None:
+        if self._recorder is None:
+            self._unrecorded.append(report)
+        else:
+            self._recorder.add(report)
+
+    def _end_collection(self, ids: Sequence[str], *, uses_straybit: bool) -> None:
+        self._collected = ids
+        if uses_straybit or any(hasattr(report, USES_STRAYBIT) for report in self._unrecorded):
+            self._start_recorder()
+
+    def pytest_sessionstart(self, session: pytest.Session) -> None:
+        self._session = session
+
+    def pytest_collectreport(self, report: pytest.CollectReport) -> None:
+        if not report.passed:
+            self._add(report)
+
+    def pytest_collection_finish(self, session: pytest.Session) -> None:
+        ids = [item.nodeid for item in session.items]
+        self._end_collection(ids, uses_straybit=_starts_journal(session))
+
+    @pytest.hookimpl(optionalhook=True)
+    def pytest_xdist_node_collection_finished(self, ids: Sequence[str]) -> None:
+        self._end_collection(ids, uses_straybit=self._take_marker())
+
+    def _take_marker(self) -> bool:
+        try:
+            _marker(self._config).unlink()
+        except OSError:
+            return False
+        return True
+
+    def pytest_runtest_logstart(self, nodeid: str) -> None:
+        if self._recorder is not None:
+            self._recorder.start_test(nodeid)
+
+    @pytest.hookimpl(trylast=True)  # other plugins may still change the outcome
+    def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:
+        self._add(report)
+        if hasattr(report, USES_STRAYBIT):
+            self._start_recorder()
+
+    def pytest_keyboard_interrupt(self, excinfo: pytest.ExceptionInfo[BaseException]) -> None:
+        """Write the report now: SIGKILL may come before the clusters have stopped."""
+        if self._collected is None:
+            self._end_collection((), uses_straybit=self._take_marker())
+        if self._recorder is not None:
+            self._recorder.finish(interrupt=excinfo.value)
+
+    @pytest.hookimpl(wrapper=True, trylast=True)  # after all but the terminal's summary
+    def pytest_sessionfinish(self) -> Generator[None, object, object]:
+        try:
+            return (yield)
+        finally:
+            if self._recorder is not None:
+                self._take_marker()
+                self._recorder.finish()
+
+    def pytest_terminal_summary(self, terminalreporter: pytest.TerminalReporter) -> None:
+        if self._recorder is not None:
+            self._recorder.print_summary(terminalreporter)
+
+    @pytest.hookimpl(trylast=True)
+    def pytest_unconfigure(self) -> None:
+        if self._recorder is not None:
+            self._recorder.close()

@@ -11,11 +11,14 @@ from typing import Protocol
 
 from straybit.journal.records import Local, Recovery, Table, Trial, Verdict
 from straybit.journal.result import RunResult
+from straybit.journal.suite import ERROR
 from straybit.outcome import DANGEROUS, Outcome, describe_outcome, in_words
 from straybit.report.figures import counted, down_after, outage, timings
 from straybit.trial.durations import format_duration
 from straybit_faults.flip import Aim, DataAim, FieldAim, Flip, FlipIdError, OffsetAim, ToxicAim
 
+OWN_DEFENCES = "its own defences"
+"""How a report describes the defences of a user's system."""
 MAX_LISTED_LINKS = 5
 """Number of links that a sentence lists before it only counts the others."""
 MIN_OUTAGE_S = 3.0
@@ -98,6 +101,12 @@ def clients_table(result: RunResult) -> Table | None:
 
 def sentence(result: RunResult) -> str:
     """Return a summary of what happened, in a few plain sentences."""
+    if result.tests:
+        counts = describe_counts(result)
+        if not result.reasons:
+            return f"{counts}."
+        problem = "Incomplete" if result.incomplete else "No verdict"
+        return f"{counts}. {problem}: {_first_of(result.reasons)}."
     if result.verdict is Verdict.NO_VERDICT:
         reason = _first_of(result.reasons) if result.reasons else "nothing is known"
         return f"No verdict: {reason}."
@@ -108,6 +117,17 @@ def sentence(result: RunResult) -> str:
     if not sentences:
         return "Nothing was corrupted, and every expectation was met."
     return ". ".join(sentences) + "."
+
+
+def describe_counts(result: RunResult) -> str:
+    """Return the counts of a pytest run as pytest prints them, such as `1 failed, 9 passed`."""
+    parts = [describe_count(status, count) for status, count in result.counts.items()]
+    return ", ".join(parts) or "No test finished"
+
+
+def describe_count(status: str, count: int) -> str:
+    """Return one of pytest's counts, such as `2 errors`."""
+    return f"{count} errors" if status == ERROR and count > 1 else f"{count} {status}"
 
 
 def describe_recovery(recovery: Recovery) -> str:

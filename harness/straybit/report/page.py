@@ -107,7 +107,7 @@ def _success_charts(run: RunResult) -> dict[str, Any] | None:
     return {
         "charts": [_region_chart(region, series, bin_s) for region, series in requests.items()],
         "span": (low, high),
-        "ticks": _choose_ticks(low, high),
+        "ticks": choose_ticks(low, high),
         "flips": sorted(flip_percentages),
     }
 
@@ -168,7 +168,7 @@ def _draw_losses(series: Series, bin_s: float) -> str:
     )
 
 
-def _choose_ticks(low: float, high: float) -> list[float]:
+def choose_ticks(low: float, high: float) -> list[float]:
     """Return about six round numbers from `low` to `high`."""
     rough = (high - low) / 6
     power = 10 ** math.floor(math.log10(rough))

@@ -22,7 +22,7 @@ RADIUS = 92
 DOT_RADIUS = 8
 MARGIN = 40
 
-_REACTIONS = {
+REACTIONS = {
     Local.REFUSED: "rejected it",
     Local.ADOPTED: "accepted it",
     Local.STORED: "stored it",
@@ -129,7 +129,7 @@ class Picture(msgspec.Struct, frozen=True):
 def picture_of(run: RunResult, trials: Sequence[Trial]) -> Picture | None:
     """Return the picture of trials with the same outcome, or None if no flip was sent."""
     links = Counter(
-        _ends(receipt) for trial in trials for receipt in trial.receipts if not receipt.control
+        ends_of(receipt) for trial in trials for receipt in trial.receipts if not receipt.control
     )
     if not links:
         return None
@@ -157,7 +157,7 @@ def _label_services(trials: Sequence[Trial]) -> Iterator[tuple[str, tuple[str, s
     reactions: Counter[tuple[str, Local]] = Counter()
     wrong_after_s: dict[str, float] = {}  # infinite if the time is not known
     for trial in trials:
-        receivers = {_ends(receipt)[1] for receipt in trial.receipts}
+        receivers = {ends_of(receipt)[1] for receipt in trial.receipts}
         reactions.update((name, trial.local) for name in receivers)
         for name in trial.reached:
             wrong_after_s.setdefault(name.partition(":")[0], math.inf)
@@ -166,9 +166,9 @@ def _label_services(trials: Sequence[Trial]) -> Iterator[tuple[str, tuple[str, s
             wrong_after_s[name] = min(wrong_after_s.get(name, math.inf), after_s)
 
     for (name, local), count in reactions.items():
-        if local not in _REACTIONS:
+        if local not in REACTIONS:
             continue
-        label = _REACTIONS[local]
+        label = REACTIONS[local]
         if len(trials) > 1:
             label = f"{label.removesuffix(' it')} {count}"
         css = "right" if local is Local.REFUSED else "wrong"
@@ -178,7 +178,7 @@ def _label_services(trials: Sequence[Trial]) -> Iterator[tuple[str, tuple[str, s
         yield name, ("wrong", label)
 
 
-def _ends(receipt: Receipt) -> tuple[str, str]:
+def ends_of(receipt: Receipt) -> tuple[str, str]:
     """Return the sender and the receiver of a message."""
     caller, _, callee = receipt.link.partition(":")
     return (callee, caller) if receipt.direction == "down" else (caller, callee)

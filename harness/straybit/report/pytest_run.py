@@ -1,4 +1,4 @@
-"""pytest's output about trials: short failure messages, and a report for CI to upload."""
+"""pytest's output about trials: short failure messages, measurements, and kept logs."""
 
 from __future__ import annotations
 
@@ -6,23 +6,20 @@ import re
 import shutil
 import sys
 import zlib
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator
 from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
-import msgspec
 import pytest
 
+from straybit.disk import replace_file
 from straybit.journal import records
-from straybit.journal.file import JOURNAL, Journal
 from straybit.outcome import Outcome
 from straybit.quoting import gate
 from straybit.report import facts
-from straybit.report.write import write_reports
+from straybit.report.suite.story import ReportedTest
 
-OWN_DEFENCES = "its own defences"
-"""How a report describes the defences of a user's system."""
 LOGS = "logs"
 MAX_LOG_BYTES = 256 * 1024
 """Number of bytes to keep from the end of each service's log."""
@@ -31,51 +28,25 @@ MAX_NAME_LENGTH = 150
 MAX_FRAMES = 4
 """Number of lines of the user's own code that a failure shows."""
 
-
-class ReportedTest(msgspec.Struct, frozen=True, kw_only=True):
-    """The results of one test that used a cluster.
-
-    xdist's workers send it to the controller as built-in types.
-    `about` has the members of `RunStarted` that describe the cluster.
-    `failure` is empty if the test passed. `unproven` means that one of its trials is INVALID.
-    """
-
-    test: str
-    trials: tuple[records.Trial, ...] = ()
-    alarms: tuple[records.Alarm, ...] = ()
-    recoveries: tuple[records.Recovery, ...] = ()
-    failure: str = ""
-    unproven: bool = False
-    about: dict[str, Any] = {}
+_RUN_ID = re.compile("[0-9a-f]{16}")
 
 
-def summarise_test(test: str, trials: Sequence[Any], **more: Any) -> dict[str, Any]:  # noqa: ANN401 - trials, and its members
-    """Return a test's report about itself as built-in types, with the trials that were judged."""
-    judged = tuple(trial.record for trial in trials if trial.record is not None)
-    alarms = tuple(alarm for trial in trials for alarm in trial.alarms)
-    report = ReportedTest(test=test, trials=judged, alarms=alarms, **more)
-    # Mask here: xdist's controller does not know the secrets that this worker has seen.
-    return dict(msgspec.to_builtins(gate.mask_data(report)))
-
-
-def describe_tests(summaries: Sequence[dict[str, Any]], *, verbose: bool) -> Iterator[str]:
-    """Yield the name of each test that measured a recovery, and the recovery time.
+def describe_test(test: ReportedTest, *, verbose: bool) -> Iterator[str]:
+    """Yield the name of a test that measured a recovery, and the recovery time.
 
     If `verbose` is true, also describe all trials and alarms.
     """
-    for summary in summaries:
-        test = msgspec.convert(summary, ReportedTest)
-        lines: list[str] = []
-        if verbose:
-            for trial in test.trials:
-                lines.append(_describe_trial(trial))
-                if test.about.get("defended") == OWN_DEFENCES:
-                    lines += _quote_detection(trial)
-            lines += map(_describe_alarm, test.alarms)
-        lines += map(facts.describe_recovery, test.recoveries)
-        if lines:
-            yield test.test
-            yield from (f"  {gate.quote(line)}" for line in lines)
+    lines: list[str] = []
+    if verbose:
+        for trial in test.trials:
+            lines.append(_describe_trial(trial))
+            if test.about.get("defended") == facts.OWN_DEFENCES:
+                lines += _quote_detection(trial)
+        lines += map(_describe_alarm, test.alarms)
+    lines += map(facts.describe_recovery, test.recoveries)
+    if lines:
+        yield gate.quote(test.test)
+        yield from (f"  {gate.quote(line)}" for line in lines)
 
 
 def _describe_trial(trial: records.Trial) -> str:
@@ -140,19 +111,13 @@ def _is_internal(path: Path) -> bool:
 def _describe_frame(frame: Any, item: pytest.Item) -> str:  # noqa: ANN401 - pytest's TracebackEntry, which has no public name
     path = Path(frame.path)
     with suppress(ValueError):
-        path = path.relative_to(item.config.rootpath)
+        path = path.relative_to(item.config.invocation_params.dir)
     source_lines = str(frame.statement).strip().splitlines()
     return f"{path}:{frame.lineno + 1}: {source_lines[0]}"
 
 
 def keep_logs(logs: Path, folder: Path, run: str, test: str) -> None:
-    """Copy the ends of a failed test's logs, and delete the logs of earlier runs.
-
-    Raises OSError.
-    """
-    for old in folder.glob(f"{LOGS}/*"):
-        if old.name != run:
-            shutil.rmtree(old)
+    """Copy the ends of a failed test's logs. Raises OSError."""
     place = folder / LOGS / run / _folder_name(test)
     place.mkdir(parents=True, exist_ok=True)
     for log in logs.iterdir():
@@ -162,7 +127,14 @@ def keep_logs(logs: Path, folder: Path, run: str, test: str) -> None:
             data = file.read(MAX_LOG_BYTES)
         if size > MAX_LOG_BYTES:
             _cut_line, _, data = data.partition(b"\n")
-        (place / log.name).write_bytes(gate.mask_bytes(data))
+        replace_file(place / log.name, gate.mask_bytes(data))
+
+
+def delete_old_logs(folder: Path, run: str) -> None:
+    """Delete the logs that runs other than `run` have kept."""
+    for old in folder.glob(f"{LOGS}/*"):
+        if _RUN_ID.fullmatch(old.name) and old.name != run:
+            shutil.rmtree(old, ignore_errors=True)
 
 
 def _folder_name(test: str) -> str:
@@ -175,83 +147,3 @@ def _folder_name(test: str) -> str:
     if len(name) <= MAX_NAME_LENGTH and re.fullmatch(r"[\w.-]*]?", values, re.ASCII):
         return name
     return f"{name[:MAX_NAME_LENGTH]}-{zlib.crc32(test.encode()):08x}"
-
-
-def write_run(folder: Path, head: records.RunStarted, summaries: Sequence[dict[str, Any]]) -> Path:
-    """Replace the reports in `folder` and return the page's path. Raises OSError.
-
-    `summaries` are results of `summarise_test`.
-    """
-    tests = [msgspec.convert(summary, ReportedTest) for summary in summaries]
-    folder.mkdir(parents=True, exist_ok=True)
-    (folder / JOURNAL).unlink(missing_ok=True)
-    about = _shared_conditions([test.about for test in tests if test.about])
-    with Journal(folder / JOURNAL) as journal:
-        journal.write(
-            msgspec.convert({**msgspec.structs.asdict(head), **about}, records.RunStarted)
-        )
-        for test in tests:
-            for record in _records(test, about):
-                journal.write(record)
-        journal.write(records.RunEnded())
-    write_reports(folder)
-    return folder / "report.html"
-
-
-def _shared_conditions(descriptions: Sequence[dict[str, Any]]) -> dict[str, Any]:
-    """Return a description that is true of the clusters of all tests.
-
-    A defence counts as on or off only if it was so in every test.
-    Servers are those of the largest cluster.
-    """
-    if not descriptions:
-        return {}
-    shared = max(descriptions, key=_count_services).copy()
-    backends = dict.fromkeys(about["backend"] for about in descriptions if about.get("backend"))
-    if backends:
-        shared["backend"] = ", ".join(backends)
-    if len({about.get("defended") for about in descriptions}) > 1:
-        shared["defended"] = "defences that differ between tests"
-        for key in ("defences", "off"):
-            shared[key] = [
-                name
-                for name in shared.get(key, ())
-                if all(name in about.get(key, ()) for about in descriptions)
-            ]
-    return shared
-
-
-def _count_services(about: dict[str, Any]) -> int:
-    return sum(len(group) for group in about.get("services", ()))
-
-
-def _title(trial: records.Trial, test: ReportedTest, shared: dict[str, Any]) -> str:
-    """Return a trial's own title, and those of its conditions that not all tests share."""
-    parts = [] if trial.title in {"", test.test} else [trial.title]
-    for key in ("defended", "backend"):
-        condition = test.about.get(key)
-        if condition and condition != shared.get(key):
-            parts.append(condition)
-    return ", ".join(parts)
-
-
-def _records(test: ReportedTest, shared: dict[str, Any]) -> Iterator[records.JournalRecord]:
-    """Yield the trials of a test, then whether it passed.
-
-    If the test passed, its outcomes are recorded as expected, even dangerous ones.
-    """
-    for number, trial in enumerate(test.trials, 1):
-        name = test.test if len(test.trials) == 1 else f"{test.test} #{number}"
-        # For an INVALID trial, the Error below gives the reason.
-        if trial.outcome is not Outcome.INVALID:
-            expected = trial.expected if test.failure else trial.outcome
-            title = _title(trial, test, shared)
-            yield msgspec.structs.replace(trial, id=name, title=title, expected=expected)
-    yield from test.alarms
-    yield from test.recoveries
-    if test.unproven:
-        yield records.Error(what=f"{test.test}: {test.failure}")
-    else:
-        yield records.Expectation(
-            text=f"{test.test} passes", met=not test.failure, detail=test.failure
-        )

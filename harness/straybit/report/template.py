@@ -1,4 +1,4 @@
-"""Templates of pages. Each page is one file without scripts or network access."""
+"""Templates of pages. Each page is one file that needs neither scripts nor a network."""
 
 from __future__ import annotations
 

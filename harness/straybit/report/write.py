@@ -2,20 +2,24 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
 from pathlib import Path
 
 import msgspec
 
+from straybit.disk import replace_files
 from straybit.journal.file import JOURNAL, JournalDamaged, JournalRefused, read_journal
-from straybit.journal.records import JournalRecord, LogLine, SubRun
+from straybit.journal.records import JournalRecord, LogLine, SubRun, SuiteTest, SuiteTestStarted
 from straybit.journal.result import RunResult, fold
 from straybit.quoting import gate
 from straybit.report.ci import junit_xml, summary_md
 from straybit.report.page import ROWS_LIMIT, report_html
+from straybit.report.suite.files import suite_html, suite_junit, suite_summary
+from straybit.report.suite.view import view_suite
+
+REPORTS = ("result.json", "report.html", "summary.md", "junit.xml")
 
 EVENTS_LIMIT = 30_000
-"""Maximum number of events, apart from log lines.
+"""Maximum number of events, apart from log lines and the tests that pytest has collected.
 
 A report of that size needs up to 300 MB of memory.
 """
@@ -46,13 +50,21 @@ def write_reports(folder: Path, *, events_limit: int = EVENTS_LIMIT) -> RunResul
 
 
 def write_result(result: RunResult, folder: Path) -> None:
-    """Write result.json, report.html, summary.md and junit.xml. Raises OSError."""
+    """Write result.json, report.html, summary.md and junit.xml, all or none. Raises OSError."""
     # Mask again: more secrets may have been learned since the journal was written.
     result = gate.mask_data(result)
-    _write(folder / "result.json", msgspec.json.format(msgspec.json.encode(result), indent=2))
-    _write(folder / "report.html", report_html(result).encode())
-    _write(folder / "summary.md", summary_md(result).encode())
-    _write(folder / "junit.xml", junit_xml(result))
+    if result.tests:
+        view = view_suite(result)
+        page, summary, junit = suite_html(view), suite_summary(view), suite_junit(view)
+    else:
+        page, summary, junit = report_html(result), summary_md(result), junit_xml(result)
+    files = {
+        "result.json": msgspec.json.format(msgspec.json.encode(result), indent=2),
+        "report.html": page.encode(),
+        "summary.md": summary.encode(),
+        "junit.xml": junit,
+    }
+    replace_files(folder, files)
 
 
 def _load(folder: Path, events_limit: int) -> dict[Path, RunResult]:
@@ -76,6 +88,7 @@ def _read_records(folder: Path, events_limit: int) -> tuple[list[JournalRecord],
     """Return the readable records of a journal, and what is wrong with it, if anything."""
     records: list[JournalRecord] = []
     log_lines = 0
+    test_events = 0
     try:
         for record in read_journal(folder / JOURNAL):
             if isinstance(record, LogLine):
@@ -84,7 +97,8 @@ def _read_records(folder: Path, events_limit: int) -> tuple[list[JournalRecord],
                 if log_lines > ROWS_LIMIT + 1:
                     continue
             records.append(record)
-            if len(records) > events_limit:
+            test_events += isinstance(record, SuiteTest | SuiteTestStarted)
+            if len(records) - test_events > events_limit:
                 return records, (
                     f"{JOURNAL} has more than {events_limit:,} events; "
                     "a report needs a run with fewer trials"
@@ -96,19 +110,6 @@ def _read_records(folder: Path, events_limit: int) -> tuple[list[JournalRecord],
     return records, ""
 
 
-def _write(path: Path, data: bytes) -> None:
-    """Replace the file in one step, so that nobody reads half a report."""
-    part = path.with_name(path.name + ".part")
-    part.write_bytes(data)
-    part.replace(path)
-
-
 def as_json(value: msgspec.Struct) -> bytes:
     """Return the content of a JSON file."""
     return msgspec.json.format(msgspec.json.encode(value), indent=2) + b"\n"
-
-
-def replace_files(folder: Path, files: Mapping[str, bytes]) -> None:
-    """Write these files, each in one step. Raises OSError."""
-    for name, content in files.items():
-        _write(folder / name, content)

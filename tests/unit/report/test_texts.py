@@ -26,7 +26,8 @@ from straybit.journal.result import Series, fold
 from straybit.outcome import Outcome
 from straybit.report import facts, figures
 from straybit.report.ci import LIMIT_BYTES, junit_xml, summary_md
-from straybit.report.pytest_run import ReportedTest, describe_tests
+from straybit.report.pytest_run import describe_test
+from straybit.report.suite.story import ReportedTest
 from straybit.report.terminal import print_result
 from straybit.report.write import load_result, write_reports
 
@@ -334,6 +335,5 @@ def test_pytest_says_when_a_flip_was_detected_by_luck():
     """Otherwise a parser's error would read like a checksum's."""
     times = {"phases": TrialPhases(detected_s=0.5), "budgets": {"detected": 2.0}}
     trial = detected_trial("1", ("parse", ""), by_luck=True, **times)
-    summary = msgspec.to_builtins(ReportedTest(test="test_a", trials=(trial,)))
-    _, line = describe_tests([summary], verbose=True)
+    _, line = describe_test(ReportedTest(test="test_a", trials=(trial,)), verbose=True)
     assert line.startswith("  DETECTED by parse, by luck, after")

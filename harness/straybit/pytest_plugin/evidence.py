@@ -1,0 +1,52 @@
+"""Collect the timeline and the log lines of a test while its cluster is still running.
+
+Only tests with a cluster import this module.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from contextlib import contextmanager
+
+from straybit.backends import BackendError
+from straybit.chaos.cluster import Cluster, timeline_of
+from straybit.journal.records import ServiceLine
+from straybit.pytest_plugin.reports import ClusterTest
+from straybit.report.suite.logs import LogFiles, choose_lines
+from straybit.report.suite.story import list_spans, services_in, shift_to_zero
+from straybit.targets.compose.host import ComposeHost
+
+MAX_LINES_IF_FAILED = 30
+MAX_LINES_IF_PASSED = 10
+
+
+@contextmanager
+def watch_test(test: ClusterTest, cluster: Cluster) -> Iterator[None]:
+    """Set the `spans` and the `log` of a test at the end of the block."""
+    assert test.trials is not None, "the cluster has started"
+    backend = test.trials.system.backend
+    began = backend.clock.now()
+    files = None if test.folder is None else LogFiles(test.folder / "logs")
+    yield
+    spans = list_spans(test.trials.made, timeline_of(cluster))
+    if not spans and not test.has_failed:
+        return
+    lines: list[ServiceLine] = []
+    try:
+        if isinstance(backend, ComposeHost):
+            lines += _container_lines(backend, began)
+        elif files is not None:
+            lines += files.new_lines()
+    except (BackendError, OSError) as error:
+        lines.append(ServiceLine(at_s=None, service="straybit", text=f"no more logs: {error}"))
+    limit = MAX_LINES_IF_FAILED if test.has_failed else MAX_LINES_IF_PASSED
+    lines = choose_lines(lines, spans, involved=services_in(test.trials.made), limit=limit)
+    test.spans, test.log = shift_to_zero(spans, lines, default=began)
+
+
+def _container_lines(host: ComposeHost, since: float) -> Iterator[ServiceLine]:
+    services = host.services
+    since_unix = services.clock.unix_now() - (host.clock.now() - since)
+    for name in services.names:
+        for logged_at, text in services.log(name, after=since_unix):
+            yield ServiceLine(at_s=services.clock.from_unix(logged_at), service=name, text=text)

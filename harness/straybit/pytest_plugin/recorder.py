@@ -1,0 +1,214 @@
+"""Turn pytest's reports into one record for each test, and summarise the run on the terminal.
+
+Only a run that uses straybit imports this module. With xdist, only the controller does.
+"""
+
+from __future__ import annotations
+
+import os
+from collections import defaultdict
+from collections.abc import Sequence
+from pathlib import Path
+
+import msgspec
+import pytest
+
+from straybit.backends.threads import DeferredSignals
+from straybit.check.pytest.options import SEED, is_on, report_folder, setting
+from straybit.disk import DiskFull, replace_file
+from straybit.journal.head import describe_run
+from straybit.journal.records import PytestResult, RunStarted
+from straybit.journal.suite import ERROR, FAILED, RERUN
+from straybit.pytest_plugin.commands import repeat_command
+from straybit.pytest_plugin.reports import FAILURE, REPEAT, RUN_ID, SUMMARY, UNREAD, USES_STRAYBIT
+from straybit.pytest_plugin.termination import TerminationHandler
+from straybit.quoting.gate import quote_command
+from straybit.report.pytest_run import delete_old_logs, describe_test
+from straybit.report.suite.items import message_of
+from straybit.report.suite.story import ReportedTest
+from straybit.report.suite.writer import SuiteJournal
+
+_Report = pytest.TestReport | pytest.CollectReport
+
+_CRASH = "???"
+"""The phase that xdist reports for a test whose worker has died."""
+
+
+class SuiteRecorder:
+    """Records a run whose tests have these ids. It never raises OSError."""
+
+    def __init__(self, session: pytest.Session, ids: Sequence[str]) -> None:
+        config = session.config
+        self._session = session
+        self._config = config
+        self._pid = os.getpid()
+        self._running: dict[tuple[str, object], list[_Report]] = defaultdict(list)
+        """The reports of each unfinished attempt, by test and worker."""
+        self._repeated: dict[str, list[_Report]] = defaultdict(list)
+        """The reports of the attempts that pytest-rerunfailures will repeat, by test."""
+        self._has_failure = False
+        self._commands: list[str] = []
+        self._measurements: list[str] = []
+        self._unread = 0
+        self._last_lines: list[str] = []
+
+        delete_old_logs(report_folder(config), config.stash[RUN_ID])
+        self._journal = SuiteJournal(_choose_folder(config), _describe_run(config), ids)
+        # A check forks this process, and handles signals itself.
+        self._termination = None if is_on(config, "check") else TerminationHandler(session)
+
+    @property
+    def _is_open(self) -> bool:
+        return not self._last_lines and os.getpid() == self._pid
+
+    def start_test(self, nodeid: str) -> None:
+        """Record that a test has started."""
+        if self._is_open:
+            with DeferredSignals():
+                self._journal.start_test(nodeid)
+
+    def add(self, report: _Report) -> None:
+        """Take the report of one phase, and record the test if that was its last."""
+        if not self._is_open:
+            return
+        key = (report.nodeid, getattr(report, "node", None))
+        if report.when == "setup" and key in self._running:
+            # Older versions of pytest-rerunfailures report no teardown of a failed attempt.
+            self._end_attempt(self._running.pop(key))
+        self._running[key].append(report)
+        if report.when not in ("setup", "call"):
+            with DeferredSignals():
+                self._end_attempt(self._running.pop(key))
+
+    def _end_attempt(self, reports: Sequence[_Report]) -> None:
+        nodeid = reports[0].nodeid
+        if all(str(report.outcome) != RERUN for report in reports):
+            self._record([*self._repeated.pop(nodeid, ()), *reports], is_finished=True)
+            return
+        for report in reports:
+            is_failed_subtest = report.failed and hasattr(report, "context")
+            if not is_failed_subtest:  # pytest-rerunfailures takes those back
+                self._repeated[nodeid].append(report)
+
+    def _record(self, reports: Sequence[_Report], *, is_finished: bool) -> None:
+        last = reports[-1]
+        results = [result for result in map(self._result_of, reports) if result.status]
+        has_failed = any(result.status in (FAILED, ERROR) for result in results)
+        if hasattr(last, SUMMARY):
+            test = msgspec.convert(getattr(last, SUMMARY), ReportedTest)
+        elif has_failed or not is_finished:
+            test = ReportedTest(test=last.nodeid, repeat=repeat_command(self._config, last.nodeid))
+        else:
+            test = ReportedTest(test=last.nodeid)
+        self._journal.add_test(
+            test,
+            results,
+            took_s=sum(map(_duration_of, reports)),
+            uses_straybit=any(hasattr(report, USES_STRAYBIT) for report in reports),
+            is_finished=is_finished,
+        )
+
+        self._has_failure |= has_failed
+        self._commands += [getattr(report, REPEAT, "") for report in reports if report.failed]
+        self._measurements += describe_test(test, verbose=self._config.getoption("verbose", 0) > 0)
+        self._unread += sum(name == UNREAD for name, _ in getattr(last, "user_properties", ()))
+
+    def _result_of(self, report: _Report) -> PytestResult:
+        status = self._status_of(report)
+        when = "crash" if report.when == _CRASH else report.when
+        details = getattr(report, FAILURE, None) or {"message": message_of(report)}
+        return msgspec.convert({**details, "status": status, "when": when}, PytestResult)
+
+    def _status_of(self, report: _Report) -> str:
+        """Return the word under which pytest counts a report; empty if it does not count."""
+        if isinstance(report, pytest.CollectReport):
+            return ERROR if report.failed else report.outcome
+        status = self._config.hook.pytest_report_teststatus(report=report, config=self._config)
+        return status[0] if status else report.outcome
+
+    def finish(self, *, interrupt: BaseException | None = None) -> None:
+        """Write the report and the commands that repeat failures; safe to call twice."""
+        if not self._is_open:
+            return
+        with DeferredSignals():
+            for (nodeid, _), reports in self._running.items():
+                self._repeated[nodeid] += reports
+            for reports in self._repeated.values():
+                self._record(reports, is_finished=False)
+            self._write_report(self._why_stopped(interrupt))
+            try:
+                self._write_replay_file()
+            except OSError as error:
+                self._last_lines.insert(0, f"no file of replay commands: {error}")
+
+    def _why_stopped(self, interrupt: BaseException | None) -> str:
+        """Return what went wrong with the run as a whole, if anything."""
+        if self._termination is not None and self._termination.was_called:
+            return "pytest was stopped by SIGTERM"
+        if interrupt is not None:
+            return f"pytest was interrupted ({str(interrupt) or 'Ctrl-C'})"
+        code = int(self._session.exitstatus)
+        if code in (pytest.ExitCode.OK, pytest.ExitCode.NO_TESTS_COLLECTED):
+            return ""
+        if code == pytest.ExitCode.TESTS_FAILED and self._has_failure:
+            return ""
+        return f"pytest exited with code {code} for a reason outside the tests"
+
+    def _write_report(self, why_stopped: str) -> None:
+        try:
+            line = f"report: {self._journal.finish(why_stopped)}"
+        except DiskFull as error:
+            line = f"no report: {error}"
+        except OSError as error:
+            line = f"no report: {error}; choose another folder with --straybit-report"
+        self._last_lines.append(line)
+
+    def _write_replay_file(self) -> None:
+        path = self._config.rootpath / setting(self._config, "replay-file")
+        if text := "".join(f"{command}\n" for command in self._commands if command):
+            path.parent.mkdir(parents=True, exist_ok=True)
+            replace_file(path, text.encode(errors="surrogateescape"))
+
+    def print_summary(self, terminal: pytest.TerminalReporter) -> None:
+        """Print each recovery beside its budget, with `-v` each trial, and the report's path."""
+        if self._unread:
+            terminal.write_line(
+                f"straybit: flips that were acknowledged but may not have been read: {self._unread}"
+            )
+        if self._measurements:
+            terminal.section("straybit")
+        for line in self._measurements:
+            terminal.write_line(line)
+        for line in self._last_lines:
+            terminal.write_line(f"straybit: {line}")
+
+    def close(self) -> None:
+        """Stop handling SIGTERM. If that signal has arrived, it ends the process now."""
+        if self._termination is not None:
+            self._termination.close()
+
+
+def _duration_of(report: _Report) -> float:
+    is_subtest = hasattr(report, "context")  # its time is part of its test's
+    return 0.0 if is_subtest else getattr(report, "duration", 0.0)
+
+
+def _choose_folder(config: pytest.Config) -> Path:
+    """Return the folder of the report, which must not replace that of a check."""
+    folder = report_folder(config)
+    return folder / "pytest" if is_on(config, "check") else folder
+
+
+def _describe_run(config: pytest.Config) -> RunStarted:
+    arguments = [str(argument) for argument in config.invocation_params.args]
+    seed = config.stash[SEED]
+    chosen_seed = [f"--straybit-seed={seed}"] if setting(config, "seed") == "random" else []
+    return describe_run(
+        "pytest",
+        command=quote_command(["pytest", *arguments]),
+        id=config.stash[RUN_ID],
+        backend=setting(config, "backend"),
+        seed=seed,
+        target=setting(config, "target") or "reference",
+        replay=quote_command(["pytest", *arguments, *chosen_seed]),
+    )

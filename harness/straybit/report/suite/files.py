@@ -1,0 +1,123 @@
+"""report.html, summary.md and junit.xml of a pytest run."""
+
+from __future__ import annotations
+
+import base64
+import hashlib
+from collections import Counter
+from collections.abc import Iterator
+from importlib.resources import files
+from typing import Literal
+
+import msgspec
+
+from straybit.journal import suite
+from straybit.report import facts, values
+from straybit.report.page import choose_ticks
+from straybit.report.picture import ends_of
+from straybit.report.suite.view import SuiteRow, SuiteView, tone_of
+from straybit.report.template import template
+
+MAX_PLAIN_ROWS = 2_000
+"""Number of rows on the page for tests that neither use straybit nor need attention."""
+MAX_SUMMARY_ROWS = 20
+"""Number of tests in summary.md, which has to fit a comment on a pull request."""
+
+NO_VERDICT = "no verdict"
+
+
+def suite_html(view: SuiteView) -> str:
+    """Return the page. Its one script only adds conveniences, and no other script may run."""
+    script = files("straybit.report").joinpath("templates/suite.js").read_text(encoding="utf-8")
+    plain_rows = [row for row in view.rows if not _is_notable(row)]
+    left_out = set(plain_rows[MAX_PLAIN_ROWS:])
+    return template("suite.html.j2").render(
+        view=view,
+        result=view.result,
+        rows=[row for row in view.rows if row not in left_out],
+        script=script,
+        script_hash=base64.b64encode(hashlib.sha256(script.encode()).digest()).decode(),
+        facts=facts,
+        values=values,
+        tone_of=tone_of,
+        ends_of=ends_of,
+        choose_ticks=choose_ticks,
+    )
+
+
+def suite_summary(view: SuiteView) -> str:
+    """Return a short table in Markdown, with failures first."""
+    rows = list(filter(_is_notable, view.rows))[:MAX_SUMMARY_ROWS]
+    return template("suite.md.j2").render(view=view, result=view.result, rows=rows, facts=facts)
+
+
+def _is_notable(row: SuiteRow) -> bool:
+    return row.test.uses_straybit or row.needs_attention
+
+
+class _Element(msgspec.Struct, frozen=True):
+    """A child of a `testcase` that says why it did not pass."""
+
+    tag: Literal["failure", "error", "skipped"]
+    type: str
+    message: str
+    text: str = ""
+
+
+class _Case(msgspec.Struct, frozen=True):
+    classname: str
+    name: str
+    elements: list[_Element]
+    took_s: float = 0.0
+    output: str = ""
+
+
+def suite_junit(view: SuiteView) -> bytes:
+    """Return the XML, with one case for each test.
+
+    If the run is incomplete and no case would turn it red, one more case says so.
+    """
+    cases = [_case_of(row) for row in view.rows]
+    if view.result.incomplete and not any(row.needs_attention for row in view.rows):
+        error = _Element("error", NO_VERDICT, view.result.incomplete)
+        cases.append(_Case("straybit", "the run is complete", [error]))
+    tags = Counter(element.tag for case in cases for element in case.elements)
+    xml = template("suite.xml.j2").render(result=view.result, cases=cases, tags=tags, facts=facts)
+    return xml.encode()
+
+
+def _case_of(row: SuiteRow) -> _Case:
+    """Return a case that is named as pytest's own `--junitxml` would name it."""
+    address, bracket, parameters = row.test.id.partition("[")
+    file, *names = address.split("::")
+    *parents, name = file.removesuffix(".py").replace("/", "."), *names
+    output = [f"{view.fault}: {view.catch}" for view in row.catches]
+    output += [f"recovery {view.took}, {view.budget}" for view in row.recoveries]
+    output += [f"earlier attempt, {attempt}" for attempt in row.attempts]
+    return _Case(
+        classname=".".join(parents),
+        name=name + bracket + parameters,
+        elements=list(_elements_of(row)),
+        took_s=row.test.took_s,
+        output="\n".join(output),
+    )
+
+
+def _elements_of(row: SuiteRow) -> Iterator[_Element]:
+    test = row.test
+    if test.status == suite.INTERRUPTED:
+        yield _Element("error", NO_VERDICT, row.reason)
+    elif test.status == suite.NOT_RUN:
+        yield _Element("skipped", NO_VERDICT, "the run ended before this test")
+    for result in test.results:
+        message = result.message.partition("\n")[0]
+        lines = [result.traceback or result.message]
+        if result.source is not None:
+            lines.append(f"at {result.source.path}:{result.source.line}")
+        lines.append(f"repeat: {test.repeat}")
+        if result.status == suite.FAILED:
+            yield _Element("failure", result.status, message, "\n".join(lines))
+        elif result.status == suite.ERROR:
+            yield _Element("error", NO_VERDICT, message, "\n".join(lines))
+        elif result.status in (suite.SKIPPED, suite.XFAILED):
+            yield _Element("skipped", result.status, message)

@@ -1,0 +1,168 @@
+"""What one test did: its trials, faults and repairs as spans on one timeline."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Iterator, Sequence
+from functools import partial
+from typing import Any
+
+import msgspec
+
+from straybit.chaos.timeline import FaultTimeline, RepairPeriod
+from straybit.journal import records
+from straybit.journal.records import ServiceLine, SourceExcerpt, SpanKind, TimelineSpan
+from straybit.outcome import Outcome
+from straybit.report.picture import ends_of
+from straybit.report.suite.wording import describe_faults, name_checks, name_services
+from straybit.trial.trial import Trial
+
+
+class ReportedTest(msgspec.Struct, frozen=True, kw_only=True):
+    """What the process that ran a test knows about it; see `SuiteTest`.
+
+    `about` has the members of `RunStarted` that describe the cluster.
+    """
+
+    test: str
+    source: SourceExcerpt | None = None
+    repeat: str = ""
+    about: dict[str, Any] = {}
+    pace: float = 1.0
+    earlier_attempts: tuple[str, ...] = ()
+    trials: tuple[records.Trial, ...] = ()
+    alarms: tuple[records.Alarm, ...] = ()
+    recoveries: tuple[records.Recovery, ...] = ()
+    spans: tuple[TimelineSpan, ...] = ()
+    log: tuple[ServiceLine, ...] = ()
+
+
+def records_of(trials: Sequence[Trial]) -> dict[Trial, records.Trial]:
+    """Return the record of each trial that has run, even if an exception ended it."""
+    return {trial: record for trial in trials if (record := trial.record or trial.unjudged)}
+
+
+def services_in(trials: Sequence[Trial]) -> set[str]:
+    """Return the services that sent, received or detected a corrupted message."""
+    services: set[str] = set()
+    for record in records_of(trials).values():
+        services.update(*map(ends_of, record.receipts))
+        services.update(detection.service for detection in record.detections)
+    return services
+
+
+def list_spans(trials: Sequence[Trial], timeline: FaultTimeline) -> list[TimelineSpan]:
+    """Return the spans of a test in the order of their beginnings, on the system's clock."""
+    spans = []
+    for period in timeline.faults:
+        took_s = None if period.ended is None else period.ended - period.began
+        what = period.fault.removeprefix("the ")
+        spans.append(TimelineSpan(kind=SpanKind.FAULT, what=what, at_s=period.began, took_s=took_s))
+    for number, (trial, record) in enumerate(records_of(trials).items()):
+        for span in (*_flip_spans(trial, record), *_recovery_spans(trial, record)):
+            spans.append(msgspec.structs.replace(span, trial=number))
+    faults = [span for span in spans if span.kind is SpanKind.FAULT]
+    for repair in timeline.repairs:
+        spans += _repair_spans(repair, faults)
+    return sorted(spans, key=lambda span: span.at_s)
+
+
+def _flip_spans(trial: Trial, record: records.Trial) -> Iterator[TimelineSpan]:
+    """Yield how long the flips were active, and how soon they were detected and did damage."""
+    if record.at_s is None:
+        return
+    span = partial(TimelineSpan, at_s=trial.started_at + record.at_s)
+    fault = describe_faults(record.flips)
+    yield span(kind=SpanKind.FAULT, what=fault, took_s=record.phases.reverted_s)
+
+    detection = partial(span, kind=SpanKind.DETECTION)
+    for by, limit in trial.detection_limits:
+        check = by or name_checks(record) or "any check"
+        yield detection(what=check, took_s=limit.took_s, budget_s=limit.within_s, asserted=True)
+    is_shown = any(limit.took_s is not None for _, limit in trial.detection_limits)
+    if record.phases.detected_s is not None and not is_shown:
+        budget_s = record.budgets["detected"]
+        yield detection(
+            what=name_checks(record), took_s=record.phases.detected_s, budget_s=budget_s
+        )
+
+    if alarm_limit := trial.alarm_limit:
+        alarms = [f"{alarm.name} named {alarm.culprit}" for alarm in trial.alarms]
+        yield span(
+            kind=SpanKind.ALARM,
+            what=", ".join(alarms) or "any alarm",
+            took_s=None if alarm_limit.took_s is None else alarm_limit.took_s - record.at_s,
+            budget_s=alarm_limit.within_s - record.at_s,
+            asserted=True,
+        )
+
+    if record.believed_s:
+        what = f"a wrong value reached {name_services(record.believed_s)}"
+        took_s = max(record.believed_s.values()) - record.at_s
+        yield span(kind=SpanKind.DAMAGE, what=what, took_s=took_s)
+
+
+def _recovery_spans(trial: Trial, record: records.Trial) -> Iterator[TimelineSpan]:
+    """Yield the recovery at the end of a trial, if it took time or the test asked for it."""
+    if record.outcome is Outcome.INVALID or trial.recovering_since is None:
+        return
+    limit_s = trial.recovery_limit_s
+    if limit_s is None and not record.phases.recovered_s:
+        return
+    yield TimelineSpan(
+        kind=SpanKind.RECOVERY,
+        what=describe_faults(record.flips, record.host_faults),
+        at_s=trial.recovering_since,
+        took_s=record.phases.recovered_s,
+        budget_s=record.budgets["recovered"] if limit_s is None else limit_s,
+        asserted=limit_s is not None,
+    )
+
+
+def _repair_spans(repair: RepairPeriod, faults: Sequence[TimelineSpan]) -> Iterator[TimelineSpan]:
+    recovery = repair.recovery
+    yield TimelineSpan(
+        kind=SpanKind.REPAIR,
+        what=recovery.problem if recovery else "",
+        at_s=repair.began,
+        took_s=None if repair.ended is None else repair.ended - repair.began,
+    )
+    if recovery is None:
+        return
+    earlier = [fault for fault in faults if fault.at_s <= repair.began]
+    latest = max(earlier, key=lambda fault: fault.at_s, default=None)
+    yield TimelineSpan(
+        kind=SpanKind.RECOVERY,
+        what=latest.what if latest else recovery.problem,
+        at_s=repair.counted_from,
+        took_s=recovery.took_s,
+        budget_s=recovery.budget_s,
+        asserted=True,
+    )
+
+
+def shift_to_zero(
+    spans: Sequence[TimelineSpan], lines: Sequence[ServiceLine], *, default: float
+) -> tuple[tuple[TimelineSpan, ...], tuple[ServiceLine, ...]]:
+    """Return both with times that count from the first span, or from `default` without one."""
+    zero = min((span.at_s for span in spans), default=default)
+    shifted_spans = [
+        msgspec.structs.replace(
+            span,
+            at_s=round(span.at_s - zero, 6),
+            took_s=_round_duration(span.took_s),
+            budget_s=_round_duration(span.budget_s),
+        )
+        for span in spans
+    ]
+    shifted_lines = []
+    for line in lines:
+        at_s = None if line.at_s is None else round(line.at_s - zero, 6)
+        shifted_lines.append(msgspec.structs.replace(line, at_s=at_s))
+    return tuple(shifted_spans), tuple(shifted_lines)
+
+
+def _round_duration(seconds: float | None) -> float | None:
+    if seconds is None or math.isinf(seconds):
+        return None
+    return round(max(0.0, seconds), 6)

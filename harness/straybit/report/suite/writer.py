@@ -1,0 +1,151 @@
+"""The journal of a pytest run, which grows as tests end."""
+
+from __future__ import annotations
+
+from collections import defaultdict, deque
+from collections.abc import Iterator, Sequence
+from pathlib import Path
+from typing import Any
+
+import msgspec
+
+from straybit.disk import naming_errors
+from straybit.journal import records
+from straybit.journal.file import JOURNAL, Journal
+from straybit.journal.suite import ERROR, FAILED, INTERRUPTED, RERUN, status_rank
+from straybit.report.suite.story import ReportedTest
+from straybit.report.write import REPORTS, write_reports
+
+
+class SuiteJournal:
+    """Replaces the journal in `folder` with one for the tests that have these ids.
+
+    The old reports are deleted first, so that a killed run leaves none that passes.
+    Tests go on if the folder cannot be written: only `finish` raises OSError.
+    """
+
+    def __init__(self, folder: Path, head: records.RunStarted, ids: Sequence[str]) -> None:
+        self._folder = folder
+        self._unfinished: dict[str, deque[int]] = defaultdict(deque)
+        """The numbers of tests by id. With `--keep-duplicates`, an id can have several."""
+        for number, id_ in enumerate(ids):
+            self._unfinished[id_].append(number)
+        self._trial_count = 0
+        self._descriptions: list[dict[str, Any]] = []
+        self._error: OSError | None = None
+        try:
+            with naming_errors(folder):
+                folder.mkdir(parents=True, exist_ok=True)
+            for name in (*REPORTS, JOURNAL):
+                (folder / name).unlink(missing_ok=True)
+            self._journal = Journal(folder / JOURNAL)
+        except OSError as error:
+            self._error = error
+        self._write(head, records.Suite(tests=tuple(ids)))
+
+    def _write(self, *events: records.JournalRecord) -> None:
+        if self._error is not None:
+            return
+        try:
+            for event in events:
+                self._journal.write(event)
+        except OSError as error:
+            self._error = error
+            self._journal.close()
+
+    def start_test(self, id_: str) -> None:
+        """Record that a test has started."""
+        if numbers := self._unfinished[id_]:
+            self._write(records.SuiteTestStarted(number=numbers[0]))
+
+    def add_test(
+        self,
+        test: ReportedTest,
+        results: Sequence[records.PytestResult],
+        *,
+        took_s: float,
+        uses_straybit: bool = True,
+        is_finished: bool = True,
+    ) -> None:
+        """Record what a test did, and then its results."""
+        if test.about and test.about not in self._descriptions:
+            self._descriptions.append(test.about)
+            self._write(records.Detail(of="pytest", data=_shared_conditions(self._descriptions)))
+
+        statuses = [result.status for result in results if result.status != RERUN]
+        if not (is_finished and statuses):
+            statuses.append(INTERRUPTED)
+        status = min(statuses, key=status_rank)
+        numbers = self._unfinished[test.test]
+        first_trial = self._trial_count
+        self._trial_count += len(test.trials)
+        record = records.SuiteTest(
+            id=test.test,
+            status=status,
+            number=numbers.popleft() if numbers else None,
+            results=tuple(results),
+            took_s=round(took_s, 3),
+            uses_straybit=uses_straybit,
+            source=test.source,
+            repeat=test.repeat,
+            backend=test.about.get("backend", ""),
+            defended=test.about.get("defended", ""),
+            pace=test.pace,
+            earlier_attempts=test.earlier_attempts,
+            trials=tuple(range(first_trial, self._trial_count)),
+            spans=test.spans,
+            log=test.log,
+        )
+        self._write(*_name_trials(test, status), *test.alarms, *test.recoveries, record)
+
+    def finish(self, why_stopped: str = "") -> Path:
+        """End the journal, write the reports, and return the page's path. Raises OSError."""
+        if why_stopped:
+            self._write(records.Interrupted(why=why_stopped))
+        self._write(records.RunEnded())
+        if self._error is not None:
+            raise self._error
+        with self._journal:
+            if not self._journal.is_in_place():
+                raise OSError(f"{self._folder / JOURNAL} was deleted or replaced during the run")
+        write_reports(self._folder)
+        return self._folder / "report.html"
+
+
+def _name_trials(test: ReportedTest, status: str) -> Iterator[records.Trial]:
+    """Yield the trials under the name of their test.
+
+    If the test passed, their outcomes are recorded as expected, even dangerous ones.
+    """
+    for number, trial in enumerate(test.trials, 1):
+        yield msgspec.structs.replace(
+            trial,
+            id=test.test if len(test.trials) == 1 else f"{test.test} #{number}",
+            title="" if trial.title == test.test else trial.title,
+            expected=trial.expected if status in (FAILED, ERROR) else trial.outcome,
+        )
+
+
+def _shared_conditions(descriptions: Sequence[dict[str, Any]]) -> dict[str, Any]:
+    """Return a description that is true of the clusters of all tests.
+
+    A defence counts as on or off only if it was so in every test.
+    Servers are those of the largest cluster.
+    """
+    shared = max(descriptions, key=_count_services).copy()
+    backends = dict.fromkeys(about["backend"] for about in descriptions if about.get("backend"))
+    if backends:
+        shared["backend"] = ", ".join(backends)
+    if len({about.get("defended") for about in descriptions}) > 1:
+        shared["defended"] = "defences that differ between tests"
+        for key in ("defences", "off"):
+            shared[key] = [
+                name
+                for name in shared.get(key, ())
+                if all(name in about.get(key, ()) for about in descriptions)
+            ]
+    return shared
+
+
+def _count_services(about: dict[str, Any]) -> int:
+    return sum(len(group) for group in about.get("services", ()))
