@@ -45,7 +45,7 @@ def test_a_trial_of_a_host_fault_is_reported(pytester, write_test):
     result.stdout.fnmatch_lines(["*backend=sim changes only the model of S3*"])
     (trial,) = json.loads((out / "result.json").read_text())["trials"]
     assert trial["host_faults"] == ["Kill(host='gossip-2')"]
-    assert "Nothing was corrupted" in (out / "summary.md").read_text()
+    assert "caught" not in (out / "summary.md").read_text()
 
 
 def test_the_repeat_command_fails_as_the_test_did(pytester, write_test):

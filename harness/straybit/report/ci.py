@@ -5,8 +5,6 @@ from __future__ import annotations
 from straybit.journal.result import RunResult
 from straybit.report import facts, figures
 from straybit.report.run_junit import run_junit_xml
-from straybit.report.suite.files import suite_junit
-from straybit.report.suite.view import view_suite
 from straybit.report.template import template
 
 LIMIT_BYTES = 1024 * 1024 - 1
@@ -19,8 +17,8 @@ _CUT = "\n\n*Cut short here: the rest is in report.html and result.json.*\n"
 
 
 def junit_xml(result: RunResult) -> bytes:
-    """Return the XML of any run."""
-    return suite_junit(view_suite(result)) if result.tests else run_junit_xml(result)
+    """Return the XML of a run that is not a pytest suite."""
+    return run_junit_xml(result)
 
 
 def summary_md(result: RunResult) -> str:

@@ -93,11 +93,11 @@ def test_without_any_output_there_is_still_a_verdict(journal):
 
 
 @pytest.mark.slow
-@pytest.mark.skipif(
-    not Path("/dev/full").exists(), reason="only Linux has a file that is always full"
-)
+@pytest.mark.linux("/dev/full")
 def test_a_full_disk_is_said(journal):
     """The command prints one line, and reports no verdict if the report cannot be read."""
     with Path("/dev/full").open("w") as full:
         done = report(journal, capture_output=False, stdout=full, stderr=subprocess.PIPE)
-    assert (done.returncode, done.stderr) == (2, "straybit: [Errno 28] No space left on device\n")
+    assert done.returncode == 2
+    assert done.stderr.startswith("straybit: the disk is full, so ")
+    assert done.stderr.count("\n") == 1

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import re
 from collections import Counter
 from collections.abc import Collection, Iterator, Sequence
@@ -13,7 +14,7 @@ from typing import Any
 
 import msgspec
 
-from straybit.journal.records import ServiceLine, TimelineSpan
+from straybit.journal.records import ServiceLine, SpanKind, TimelineSpan
 from straybit.quoting import gate
 
 MAX_READ_BYTES = 256 * 1024
@@ -21,11 +22,14 @@ MAX_READ_BYTES = 256 * 1024
 MAX_LINE_LENGTH = 300
 MAX_SIMILAR_LINES = 3
 """Number of lines that are shown of those that differ only in words with digits."""
+MARGIN_S = 1.0
+"""Lines from further before or after a test's timeline are left out."""
 BYSTANDER_PENALTY_S = 2.0
 """A line of a service that no flip touched counts as this much further from the fault."""
 EARLY_PENALTY_S = 5.0
 """The same for a line from before the first fault."""
 
+_LASTING = (SpanKind.FAULT, SpanKind.REPAIR, SpanKind.RECOVERY)
 _EVENT = msgspec.json.Decoder(dict[str, Any])
 _WORD = re.compile(r"\w+")
 _COLOUR = re.compile(r"\x1b\[[\d;]*m")
@@ -76,6 +80,13 @@ def choose_lines(
     if not moments:
         moments = {max((line.at_s or 0.0 for line in lines), default=0.0)}
     first_moment = min(moments)
+    is_open_ended = any(span.took_s is None for span in spans if span.kind in _LASTING)
+    last_moment = math.inf if is_open_ended else max(moments)
+
+    def is_near(line: ServiceLine) -> bool:
+        if line.at_s is None or not spans:
+            return True
+        return first_moment - MARGIN_S <= line.at_s <= last_moment + MARGIN_S
 
     def distance_s(moment: float, index: int) -> float:
         line = lines[index]
@@ -87,7 +98,7 @@ def choose_lines(
             distance += BYSTANDER_PENALTY_S
         return distance
 
-    indexes = [index for index, line in enumerate(lines) if line.text.strip()]
+    indexes = [index for index, line in enumerate(lines) if is_near(line) and line.text.strip()]
     rankings = [sorted(indexes, key=partial(distance_s, at)) for at in sorted(moments)[:limit]]
     chosen: list[int] = []
     similar: Counter[tuple[str, ...]] = Counter()

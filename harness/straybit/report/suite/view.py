@@ -27,7 +27,12 @@ from straybit.journal.result import RunResult
 from straybit.outcome import DANGEROUS, Outcome
 from straybit.report.facts import OWN_DEFENCES, seconds
 from straybit.report.picture import REACTIONS, ends_of
-from straybit.report.suite.wording import describe_budget, describe_faults, name_checks
+from straybit.report.suite.wording import (
+    describe_budget,
+    describe_defences,
+    describe_faults,
+    name_checks,
+)
 
 
 class Tone(StrEnum):
@@ -79,13 +84,26 @@ class SpanView:
         return self.span.took_s / self.span.budget_s
 
     @property
+    def label(self) -> str:
+        """What follows its kind in the timeline."""
+        what = self.span.what
+        match self.span.kind:
+            case SpanKind.DETECTION:
+                return f"by {what}"
+            case SpanKind.REPAIR:
+                return f"by the test, after “{what}”" if what else "by the test"
+            case SpanKind.RECOVERY:
+                return "until the cluster worked again"
+        return what
+
+    @property
     def took(self) -> str:
         """Its duration in words."""
         if self.span.took_s is not None:
             return seconds(self.span.took_s) if self.span.took_s else "at once"
         if self.span.kind is SpanKind.FAULT:
             return "to the end"
-        return "unfinished" if self.span.kind is SpanKind.REPAIR else "none"
+        return "unfinished" if self.span.kind is SpanKind.REPAIR else "never"
 
     @property
     def budget(self) -> str:
@@ -192,6 +210,8 @@ class SuiteRow:
         file, _, name = test.id.partition("::")
         self.file = file if name else ""
         self.name = name or file
+        self.defences = "" if test.defended == result.defended else describe_defences(test.defended)
+        """Its defences, if other tests had different ones."""
         self.spans = [SpanView(span, self) for span in test.spans]
         self.trials = [
             TrialView(result.trials[index], number, self)
@@ -247,12 +267,12 @@ class SuiteRow:
 class SuiteView:
     """A whole run. Each list has the most urgent first.
 
-    `catches` groups the trials that had the same fault and the same fate.
+    `catches` has the trials of each fault, grouped by what became of it.
     """
 
     result: RunResult
     rows: list[SuiteRow]
-    catches: list[list[TrialView]]
+    catches: dict[str, list[list[TrialView]]]
     recoveries: list[SpanView]
 
     @property
@@ -272,7 +292,7 @@ class SuiteView:
         elif result.servers:
             parts.append("the model of S3")
         if result.defended not in ("", OWN_DEFENCES):
-            parts += [result.defended, f"backend {result.backend}"]
+            parts += [describe_defences(result.defended), f"backend {result.backend}"]
         return ", ".join([*parts, f"seed {result.seed}"])
 
     @property
@@ -319,7 +339,9 @@ def view_suite(result: RunResult) -> SuiteView:
     for row in rows:
         for view in row.catches:
             groups.setdefault((view.fault, view.catch, view.tone), []).append(view)
-    catches = sorted(groups.values(), key=lambda group: list(Tone).index(group[0].tone))
+    catches: dict[str, list[list[TrialView]]] = {}
+    for group in sorted(groups.values(), key=lambda group: list(Tone).index(group[0].tone)):
+        catches.setdefault(group[0].fault, []).append(group)
     recoveries = [recovery for row in rows for recovery in row.recoveries]
     recoveries.sort(key=lambda view: (view.tone is not Tone.BAD, -view.share))
     return SuiteView(result, rows, catches, recoveries)

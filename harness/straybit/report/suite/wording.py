@@ -62,8 +62,16 @@ def name_services(names: Iterable[str]) -> str:
 
 def name_checks(trial: Trial) -> str:
     """Return the checks that detected a trial's flips, with their algorithms; empty if none did."""
-    names = sorted({detection.name for detection in trial.detections}) or trial.detected_by
+    names = []
+    for check in trial.detected_by:
+        algorithms = {found.algorithm for found in trial.detections if found.by == check} - {""}
+        names.append(f"{check} ({', '.join(sorted(algorithms))})" if algorithms else check)
     return ", ".join(names) + (", by luck" if trial.by_luck else "")
+
+
+def describe_defences(defended: str) -> str:
+    """Return a target's description of its defences, which may be a bare list, as a phrase."""
+    return defended if not defended or "defence" in defended else f"only {defended} on"
 
 
 def describe_budget(budget_s: float, pace: float) -> str:
