@@ -426,6 +426,8 @@ def cluster(
         starting.check_model_settings(request.config, changed, is_named=is_named)
         system = starting.get_system(straybit_systems, straybit_target, name, straybit_seed)
         running = cluster_of(system, Overrides(workload=straybit_workload, steady=straybit_steady))
+        has_overrides = straybit_workload is not None or straybit_steady is not None
+        test.needs_pytest = has_overrides or starting.needs_pytest_path(request.config, name)
         test.folder = getattr(system.backend, "home", None)
         test.about = {"backend": getattr(system.backend, "name", ""), "defended": OWN_DEFENCES}
 

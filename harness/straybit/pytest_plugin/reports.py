@@ -32,6 +32,7 @@ class ClusterTest:
 
     `options` repeat the test, and `replay` repeats its last trial.
     `about` has the members of a journal's `RunStarted` that describe the cluster.
+    `needs_pytest` means that `straybit replay` would lack the target, its traffic or its probe.
     `pace` is the factor of slow motion; the budgets in records are already multiplied by it.
     `earlier_attempts` says why each earlier attempt had no verdict.
     """
@@ -41,6 +42,7 @@ class ClusterTest:
     trials: Trials | None = None
     folder: Path | None = None
     about: dict[str, Any] = field(default_factory=dict)
+    needs_pytest: bool = False
     has_failed: bool = False
     spans: tuple[TimelineSpan, ...] = ()
     log: tuple[ServiceLine, ...] = ()
@@ -146,7 +148,7 @@ def _explain_failure(
     whole_test = _pytest_command(item)
     if is_wrong_usage:
         replay = ""
-    elif is_failed_expectation and test.needs_whole_test:
+    elif test.needs_pytest or (is_failed_expectation and test.needs_whole_test):
         replay = whole_test
     elif is_failed_expectation:
         # A failed recovery is not a trial, so only the whole test repeats it.
@@ -191,6 +193,7 @@ def _attach_evidence(
         test=item.nodeid,
         source=items.source_of(item),
         repeat=_pytest_command(item),
+        needs_pytest=test.needs_pytest,
         about=test.about,
         pace=test.pace,
         earlier_attempts=tuple(test.earlier_attempts),

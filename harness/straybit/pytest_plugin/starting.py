@@ -6,7 +6,10 @@ Only tests with a cluster import this module.
 from __future__ import annotations
 
 import os
+import site
+import sys
 from collections.abc import Mapping
+from importlib.machinery import PathFinder
 from pathlib import Path
 
 import pytest
@@ -54,6 +57,19 @@ def locate_target(config: pytest.Config, name: str) -> str:
         if beside.is_file():
             return os.path.relpath(beside)
     return name
+
+
+def needs_pytest_path(config: pytest.Config, name: str) -> bool:
+    """Return whether the target `MODULE:ATTR` may have been found only through pytest's path."""
+    package = name.partition(":")[0].partition(".")[0]
+    if ":" not in name or package not in sys.modules:
+        return False
+    usual_path = [
+        str(config.invocation_params.dir),
+        *os.environ.get("PYTHONPATH", "").split(os.pathsep),
+        *site.getsitepackages(),
+    ]
+    return package != "straybit" and PathFinder.find_spec(package, usual_path) is None
 
 
 def get_system(

@@ -10,6 +10,7 @@ import pytest
 from campaign_samples import PLAN, played
 from check_samples import repetition, reply, shot
 from report_samples import july_trial, started, write_demo, write_journal
+from suite_samples import RED_SUITE, sample_test, write_suite
 
 from straybit.campaign.map import draw_map
 from straybit.campaign.map_page import write_map
@@ -93,6 +94,8 @@ def reports(tmp_path_factory):
     write_reports(folder)
     write_map(draw_map(PLAN, played(PLAN, {"gossip-1.version": "SPREAD"}), backend="sim"), folder)
     write_files(checked(), folder / "check", started("check"))
+    write_suite(folder / "suite", RED_SUITE)
+    write_suite(folder / "hostile-suite", [sample_test(HOSTILE, "failed", text=HOSTILE)])
     return folder
 
 
@@ -153,6 +156,7 @@ def show(browser, reports):
         ("july-2008-none/report.html", "dark", "light"),
         ("map.html", "light", "dark"),
         ("check/report.html", "dark", "light"),
+        ("suite/report.html", "light", "dark"),
     ],
 )
 def test_a_report_is_accessible_and_fits(show, name, wide, phone):
@@ -222,6 +226,30 @@ def test_everything_can_be_read_without_scripts_or_mouse(show):
     assert folded.is_visible()
 
 
+def test_the_first_screen_of_a_suite_answers_three_questions(show):
+    """Did it pass, what caught each fault, and how close is each recovery to its budget?"""
+    page = show("suite/report.html", WIDE, scripts=False)
+    assert page.locator("h1").inner_text() == "1 failed, 1 passed, 1 skipped, 1 error"
+    for selector in (".problems a", ".catch", ".gauge"):
+        box = page.locator(selector).last.bounding_box()
+        assert box["y"] + box["height"] <= WIDE[1]
+    assert page.locator(".test .command code").first.inner_text() == "pytest test_a.py::test_late"
+
+
+def test_the_tests_of_a_suite_can_be_filtered(show):
+    """By status and by words. A link opens its test even if the filter has hidden it."""
+    page = show("suite/report.html", WIDE)
+    names = page.locator(".test:visible .name b")
+    page.get_by_role("searchbox").fill("GOSSIP-CRC quick")
+    assert names.all_inner_texts() == ["test_quick"]
+    page.get_by_role("searchbox").fill("")
+    page.locator("label", has_text="failed").click()
+    assert names.all_inner_texts() == ["test_late"]
+    page.locator(".problems a").last.click()
+    assert page.locator(".test[data-status=error] .message").is_visible()
+    assert page.errors == []
+
+
 def test_paper_has_what_is_folded(show):
     """A printout shows every trial."""
     page = show("june-2008-2008/report.html")
@@ -230,7 +258,9 @@ def test_paper_has_what_is_folded(show):
     assert folded.is_visible()
 
 
-@pytest.mark.parametrize("name", ["hostile/report.html", "check/report.html"])
+@pytest.mark.parametrize(
+    "name", ["hostile/report.html", "check/report.html", "hostile-suite/report.html"]
+)
 @pytest.mark.parametrize("scripts", [True, False])
 def test_hostile_data_stays_inert(show, name, scripts):
     """Tags, quotes, templates, control and bidi characters and binary data are displayed,
@@ -239,7 +269,7 @@ def test_hostile_data_stays_inert(show, name, scripts):
     page = show(name, scripts=scripts)
     assert page.errors == []
     assert page.evaluate("window.pwned") is None
-    assert page.locator("script, img").count() == 0
+    assert page.locator("script, img").count() == ("suite" in name)  # its own script
     text = page.locator("body").inner_text()
     assert "<script>window.pwned=1</script>" in text
     assert "{{ 7*7 }}" in text

@@ -22,11 +22,13 @@ class ReportedTest(msgspec.Struct, frozen=True, kw_only=True):
     """What the process that ran a test knows about it; see `SuiteTest`.
 
     `about` has the members of `RunStarted` that describe the cluster.
+    `needs_pytest` means that only `repeat` can repeat its trials.
     """
 
     test: str
     source: SourceExcerpt | None = None
     repeat: str = ""
+    needs_pytest: bool = False
     about: dict[str, Any] = {}
     pace: float = 1.0
     earlier_attempts: tuple[str, ...] = ()

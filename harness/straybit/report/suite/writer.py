@@ -122,6 +122,7 @@ def _name_trials(test: ReportedTest, status: str) -> Iterator[records.Trial]:
             trial,
             id=test.test if len(test.trials) == 1 else f"{test.test} #{number}",
             title="" if trial.title == test.test else trial.title,
+            replay=test.repeat if test.needs_pytest else trial.replay or test.repeat,
             expected=trial.expected if status in (FAILED, ERROR) else trial.outcome,
         )
 
