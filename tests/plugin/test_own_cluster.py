@@ -58,3 +58,15 @@ def test_the_repeat_command_fails_as_the_test_did(pytester, write_test):
     (line,) = [line for line in first.outlines if line.startswith("repeat: ")]
     second = pytester.runpytest_subprocess(*shlex.split(line.removeprefix("repeat: pytest ")))
     second.stdout.fnmatch_lines(["*seal did not notice*"])
+
+
+@pytest.mark.slow
+def test_a_target_that_only_pytest_finds_is_repeated_with_pytest(pytester, write_test):
+    """`straybit replay` does not look for modules beside the tests."""
+    write_test("with cluster.trial(BitFlip('gossip-1:gossip-2', value='4711')): 1 / 0")
+    for name in ("node.py", "written.py"):
+        shutil.move(pytester.path / name, pytester.path / "chaos")
+    pytester.runpytest_subprocess("chaos", TARGET).assert_outcomes(failed=1)
+    out = pytester.path / "chaos" / "straybit-out"
+    assert (out / "replay.txt").read_text().startswith("pytest chaos/test_it.py::test_it ")
+    assert "straybit replay" not in (out / "pytest" / "report.html").read_text()

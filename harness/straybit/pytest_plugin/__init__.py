@@ -378,8 +378,8 @@ def cluster(
     from straybit.targets.reference.system import ClusterSystem  # noqa: PLC0415 - as above
     from straybit.targets.start import cluster_of  # noqa: PLC0415 - as above
     from straybit.trial.budgets import format_budgets  # noqa: PLC0415 - as above
-    from straybit.trial.trials import Trials  # noqa: PLC0415 - as above
 
+    starting.advise_pytest_options(request)
     test = ClusterTest(
         {
             "defences": straybit_defences,
@@ -431,20 +431,27 @@ def cluster(
         test.folder = getattr(system.backend, "home", None)
         test.about = {"backend": getattr(system.backend, "name", ""), "defended": OWN_DEFENCES}
 
-    def remember_replay(replay: str) -> None:
-        test.replay = replay
-
-    trials = Trials(
-        system, id=request.node.nodeid, budgets=straybit_budgets, on_trial=remember_replay
-    )
-    system.trials = trials
-    test.trials = trials
-    trials.unnamed = {}
+    trials = _begin_trials(test, system, request.node.nodeid, straybit_budgets)
     tries.trials = trials
     tries.watch = starting.watch_for_starvation(system, running)
     with watch_test(test, running):
         yield running
     request.node.user_properties += _junit_properties(trials)
+
+
+def _begin_trials(
+    test: ClusterTest, system: System, nodeid: str, budgets: dict[str, float]
+) -> Trials:
+    """Give a system the trials of a new test, whose failures wait for `expect_outcome`."""
+    from straybit.trial.trials import Trials  # noqa: PLC0415 - only for tests with a cluster
+
+    def remember_replay(replay: str) -> None:
+        test.replay = replay
+
+    trials = Trials(system, id=nodeid, budgets=budgets, on_trial=remember_replay, unnamed={})
+    system.trials = trials
+    test.trials = trials
+    return trials
 
 
 def _changed_settings(**values: str) -> dict[str, str]:

@@ -71,7 +71,7 @@ def _kept_arguments(config: pytest.Config) -> Iterator[str]:
 def _project_options(config: pytest.Config) -> dict[str, bool]:
     """Return the options that a conftest.py has added, and whether each takes a value."""
     ungrouped = getattr(config._parser, "_anonymous", None)  # pytest has no public list
-    options = {}
+    options: dict[str, bool] = {}
     for option in getattr(ungrouped, "options", ()):
         is_flag = isinstance(config.getoption(option.dest, None), bool)
         options |= dict.fromkeys(option.names(), not is_flag)

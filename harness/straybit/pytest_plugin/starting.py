@@ -9,6 +9,7 @@ import os
 import site
 import sys
 from collections.abc import Mapping
+from contextlib import ExitStack
 from importlib.machinery import PathFinder
 from pathlib import Path
 
@@ -17,6 +18,7 @@ import pytest
 from straybit.backends import BackendError
 from straybit.chaos.cluster import Cluster
 from straybit.check.pytest.options import dest
+from straybit.inputs.advice import for_pytest
 from straybit.pytest_plugin.attempts import Attempts
 from straybit.target import System, Target
 from straybit.targets.announce import announce
@@ -30,6 +32,13 @@ from straybit.trial.errors import InvalidTrial, Retry, TargetError
 from straybit.trial.starvation import StarvationWatch
 
 _ANNOUNCED: pytest.StashKey[set[str]] = pytest.StashKey()
+
+
+def advise_pytest_options(request: pytest.FixtureRequest) -> None:
+    """Let errors name pytest's options until the end of this test."""
+    scope = ExitStack()
+    scope.enter_context(for_pytest())
+    request.addfinalizer(scope.close)
 
 
 def check_model_settings(
