@@ -13,6 +13,7 @@ from straybit.journal.records import Local, Recovery, Table, Trial, Verdict
 from straybit.journal.result import RunResult
 from straybit.journal.suite import ERROR
 from straybit.outcome import DANGEROUS, Outcome, describe_outcome, in_words
+from straybit.report.demo_runs import describe_reproduced
 from straybit.report.figures import counted, down_after, outage, timings
 from straybit.trial.durations import format_duration
 from straybit_faults.flip import Aim, DataAim, FieldAim, Flip, FlipIdError, OffsetAim, ToxicAim
@@ -159,10 +160,10 @@ def _first_of(texts: Sequence[str]) -> str:
 
 
 def _describe_runs(runs: Sequence[RunResult]) -> str:
-    """Return how many runs passed, with and without defences."""
+    """Return what the runs of the demo showed, without defences and with them."""
     sentences = []
     if undefended := [run for run in runs if not run.defences]:
-        sentences.append(f"Without defences, {_count_passed(undefended)}")
+        sentences.append(f"Without defences, {describe_reproduced(undefended)}")
     if defended := [run for run in runs if run.defences]:
         sentences.append(f"With defences, {_count_passed(defended)}")
     return ". ".join(sentences)

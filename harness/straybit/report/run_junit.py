@@ -16,6 +16,7 @@ from straybit.journal.records import Expectation, Trial, TrialKind, Verdict
 from straybit.journal.result import RunResult
 from straybit.outcome import DANGEROUS, Outcome
 from straybit.report import facts
+from straybit.report.demo_runs import is_reproduced
 from straybit.report.template import template
 
 
@@ -37,7 +38,10 @@ def without_verdict(name: str, reason: str, output: str = "") -> RunCase:
 def run_junit_xml(result: RunResult, other_cases: Iterable[RunCase] = ()) -> bytes:
     """Return the XML, with one suite per run. `other_cases` are added to the first."""
     suites = [(result, [*_cases(result, result.verdict), *other_cases])]
-    suites += [(run, list(_cases(run, result.verdict))) for run in result.runs]
+    for run in result.runs:
+        # An incident that was reproduced is no failure, even if another run fails the demo.
+        overall = Verdict.MET if is_reproduced(run) else result.verdict
+        suites.append((run, list(_cases(run, overall))))
     all_cases = [case for _, cases in suites for case in cases]
     xml = template("run_junit.xml.j2").render(suites=suites, all_cases=all_cases, facts=facts)
     return xml.encode()

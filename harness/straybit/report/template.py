@@ -8,6 +8,7 @@ from functools import cache
 from jinja2 import ChoiceLoader, Environment, PackageLoader, StrictUndefined, Template
 
 from straybit.quoting import gate
+from straybit.report.demo_runs import is_reproduced, label_of
 from straybit.report.facts import seconds
 from straybit.report.markdown import code, plain
 from straybit_faults.text import printable
@@ -36,6 +37,7 @@ def template(name: str, package: str = "straybit.report") -> Template:
         "plain": plain,
         "code": code,
     }
+    environment.globals.update(label_of=label_of, is_reproduced=is_reproduced)
     return environment.get_template(name)
 
 

@@ -32,6 +32,7 @@ from straybit.journal.records import (
     Verdict,
 )
 from straybit.outcome import Outcome
+from straybit.scenarios.scenario import comparison_table
 from straybit.targets.reference.settings import describe_cluster
 from straybit_faults.receipt import Receipt
 from straybit_nodes.topology import Topology
@@ -467,8 +468,11 @@ def write_sample(folder: Path, name: str) -> Path:
 
 def write_demo(folder: Path) -> Path:
     """The folder of a demo with the four samples inside it."""
-    for name in SAMPLES:
-        write_sample(folder, name)
+    for name, sample in SAMPLES.items():
+        *records, end = sample()
+        if name.endswith("none"):
+            records.append(comparison_table("2008", [("nobody notices the damage", True)]))
+        write_journal(folder / name, [*records, end])
     runs = [
         SubRun(folder=n, expect=Verdict.NOT_MET if n.endswith("none") else Verdict.MET)
         for n in SAMPLES

@@ -354,7 +354,7 @@ def test_a_table_is_shown(demo):
 def test_the_demos_page_holds_all_runs(demo):
     """One page, with a list of the runs on top."""
     page = Page((demo / "report.html").read_text())
-    assert "Without defences, both runs failed. With defences, both runs passed." in page.text
+    assert "both incidents were reproduced. With defences, both runs passed." in page.text
     ids = [attrs["id"] for _, attrs in page.tags if (attrs.get("id") or "").startswith("run-")]
     assert ids == ["run-1", "run-2", "run-3", "run-4"]
 

@@ -235,8 +235,8 @@ def test_the_terminal_names_the_report_last(tmp_path):
     print_result(load_result(folder), Console(file=out, width=60), report=folder / "report.html")
     lines = out.getvalue().splitlines()
     assert lines[-1] == f"report: {folder / 'report.html'}"
-    verdicts = [line.split()[0] for line in lines if line.startswith(("FAILED", "PASSED"))]
-    assert verdicts == ["FAILED", "PASSED", "FAILED", "PASSED", "PASSED"]
+    verdicts = [line.split()[0] for line in lines if line.startswith(("REPRODUCED", "PASSED"))]
+    assert verdicts == ["REPRODUCED", "PASSED", "REPRODUCED", "PASSED", "PASSED"]
 
 
 def test_the_terminal_shows_phases_against_budgets(tmp_path):
