@@ -253,6 +253,10 @@ class Managed:
         """
         return ""
 
+    def is_beyond_recovery(self) -> bool:
+        """Return whether the system's own rules prove that its damage stays as it is."""
+        return False
+
     def why_no_alarm(self) -> str:
         """Return why no alarm is possible in this trial, or an empty string."""
         return ""

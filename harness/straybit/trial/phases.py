@@ -347,6 +347,7 @@ class Phases:
                 budget_s=self._recovery_timeout_s(),
                 every_s=EVERY_S * self._system.slow_motion,
                 for_s=self._system.steady_s,
+                give_up=self._is_beyond_recovery,
             )
         except NotSteadyError as error:
             state.problems = error.missing
@@ -355,6 +356,12 @@ class Phases:
         took_s = working_since - (began or working_since)
         state.recovered_s = round(max(0.0, took_s), 6)
         return True
+
+    def _is_beyond_recovery(self) -> bool:
+        """Return whether damage has reached every service, and is known to stay."""
+        spread = self._collector.spread
+        damaged = {damage.service for damage in spread.current_damage}
+        return damaged == spread.baseline.keys() and self._system.is_beyond_recovery()
 
     def _recovery_timeout_s(self) -> float:
         budget = self._state.recovery_budget

@@ -95,12 +95,14 @@ def await_steady(
     every_s: float = EVERY_S,
     for_s: float = 0.0,
     confirm: Callable[[], Iterable[str]] = tuple,
+    give_up: Callable[[], bool] = lambda: False,
 ) -> Steady:
     """Wait for a series of at least `probes` good probes that lasts at least `for_s` seconds.
 
     The probes start `every_s` seconds apart.
     `confirm` looks for more problems after each good probe.
-    Raises NotSteadyError if a probe reports a problem after `budget_s` seconds have passed.
+    Raises NotSteadyError if a probe reports a problem after `budget_s` seconds have passed,
+    or earlier if `give_up` then returns true.
     A series of good probes that began in time is completed,
     so slow probes do not make a healthy system look broken.
     """
@@ -114,7 +116,7 @@ def await_steady(
         problems = problems or tuple(confirm())
         now = clock.now()
         if problems:
-            if now >= deadline:
+            if now >= deadline or give_up():
                 raise NotSteadyError(budget_s, problems, came_back=came_back)
             series = []
         else:

@@ -238,6 +238,21 @@ def test_the_same_flip_spreads_undefended(cluster):
     assert trial.record.blast_radius == 5
 
 
+@pytest.mark.parametrize("bit", [62, 6])
+def test_a_trial_does_not_wait_for_an_impossible_recovery(cluster, bit):
+    """Once every node holds a wrong version, the trial ends, and the damage does stay."""
+    here = cluster(SIX)
+    began = here.clock.now()
+    with here.trial(
+        BitFlip("gossip-1:gossip-2", message="state", field="version", bit=bit)
+    ) as trial:
+        trial.expect_outcome("SPREAD")
+    assert here.clock.now() - began < trial.budgets["recovered"]
+    assert trial.record.sticky
+    here.clock.pause(2 * trial.budgets["recovered"])
+    assert len(here.wrong()) == 6
+
+
 def test_a_flip_that_finds_no_message_is_invalid(cluster):
     """A kind of message that never comes leaves an invalid trial, as on processes."""
     here = cluster(SIX)

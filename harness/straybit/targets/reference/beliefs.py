@@ -10,7 +10,7 @@ Load and timing are not compared.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Collection, Iterable, Mapping
 from ipaddress import IPv4Address
 
 import msgspec
@@ -113,6 +113,20 @@ def wrong_values(
     Fetch the views before the announcements. Otherwise, a fresh heartbeat looks wrong.
     """
     return tuple(sorted(_find_wrong(views, announced, outdated)))
+
+
+def is_permanent(values: Collection[WrongValue], services: Collection[str]) -> bool:
+    """Return whether these wrong values can neither spread further nor go away by themselves.
+
+    That is so if each is a version that all services hold, including its owner.
+    The highest version wins every merge, and the owner counts on from it.
+    """
+    if not values or any(wrong.field != "version" for wrong in values):
+        return False
+    holders_by_owner: dict[str, set[str]] = {}
+    for wrong in values:
+        holders_by_owner.setdefault(wrong.owner, set()).add(wrong.holder)
+    return all(holders.issuperset(services) for holders in holders_by_owner.values())
 
 
 def wrong_state(

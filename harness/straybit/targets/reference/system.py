@@ -12,7 +12,7 @@ from straybit.compat.traffic import today
 from straybit.outcome import LUCK
 from straybit.target import Answer, Notice, State, Step
 from straybit.targets.reference.alarms import BadDigestMonitor
-from straybit.targets.reference.beliefs import wrong_state
+from straybit.targets.reference.beliefs import is_permanent, wrong_state
 from straybit.targets.reference.bit_rot import read_rotten_objects
 from straybit.targets.reference.cluster import OperatedSystem, ReferenceCluster
 from straybit.targets.reference.control import ControlError, NodeSilentError
@@ -240,6 +240,10 @@ class ClusterSystem(OperatedSystem):
         views = self._cluster.views()
         unresponsive = [name for name, view in views.items() if isinstance(view, NodeSilentError)]
         return wrong_state(self.golden(), self._cluster.wrong(views), silent=unresponsive)
+
+    def is_beyond_recovery(self) -> bool:
+        """See Managed."""
+        return is_permanent(self._cluster.wrong(), service_names(self._cluster.topology))
 
     def notices(self) -> Iterable[Notice]:
         """Return the rejections and parse errors that nodes have logged since the last call."""
