@@ -84,6 +84,7 @@ services:
     command:
       - python3 -P -m straybit_nodes links >/tmp/links.json &&
         exec python3 -P -m straybit_faults.proxy --host 0.0.0.0 --allow-host proxy --config /tmp/links.json
+    volumes: ["data:/data:ro"] # keeps the volume mounted while all nodes are down
     ports: ["127.0.0.1::8474"]
     networks: {cluster: {ipv4_address: "${STRAYBIT_NET:-10.208.0}.3"}, control: {}}
 
@@ -233,7 +234,7 @@ networks:
       com.docker.network.bridge.enable_ip_masquerade: "false"
 
 volumes:
-  data: # in memory, so that a busy disk does not look like a slow server; it lasts while any node runs
+  data: # in memory, so that a busy disk does not look like a slow server; it lasts while any node or the proxy runs
     labels: *labels
     driver: local
     driver_opts: {type: tmpfs, device: tmpfs, o: "size=1g,mode=1777"}

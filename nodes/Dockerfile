@@ -15,6 +15,8 @@ ENV PYTHONPATH=/opt/straybit PYTHONUNBUFFERED=1 PYTHONDONTWRITEBYTECODE=1
 ENV SSL_CERT_FILE=/dev/null
 RUN useradd --no-create-home --uid 10001 straybit && install -d -o straybit -g straybit /data
 COPY --from=installed /opt/straybit /opt/straybit
+# The official base image has no bytecode, so every container would compile the standard library again.
+RUN PYTHONDONTWRITEBYTECODE= python3 -c 'import runpy, straybit_faults.proxy.__main__, straybit_nodes.renewal, straybit_nodes.storage.server'
 ARG VERSION=unknown
 LABEL straybit.version=${VERSION}
 USER straybit

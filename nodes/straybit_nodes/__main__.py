@@ -6,9 +6,12 @@
 from __future__ import annotations
 
 import contextlib
+import gc
 import os
 import secrets
 import sys
+from collections.abc import Mapping
+from functools import partial
 from pathlib import Path
 
 import msgspec
@@ -36,21 +39,30 @@ def main(arguments: list[str]) -> int:
         if what == "links":
             sys.stdout.write(msgspec.json.encode(layout_from(os.environ).behind()).decode())
         else:
-            from straybit_nodes.serve import run_node  # noqa: PLC0415 - slow, and the proxy waits for `links`
-
-            run_node(_config(what))
+            _run(what)
     except (OSError, ValueError, msgspec.DecodeError) as error:
         sys.stderr.write(f"straybit_nodes: cannot start from {what}: {error}\n")
         return 2
     return 0
 
 
-def _config(what: str) -> NodeConfig:
-    if not what.endswith(".json"):
-        return node_config(
-            what, os.environ, token=os.environ.get("STRAYBIT_TOKEN") or shared_token(Path(DATA))
-        )
-    return msgspec.json.Decoder(NodeConfig).decode(Path(what).read_bytes())
+def _run(what: str) -> None:
+    # Imported objects are never freed. Searching them for garbage slows the start and the exit.
+    gc.disable()
+    from straybit_nodes.renewal import RenewableNode  # noqa: PLC0415 - slow, and the proxy waits for `links`
+    from straybit_nodes.serve import run_node  # noqa: PLC0415 - see above
+
+    gc.freeze()
+    gc.enable()
+    if what.endswith(".json"):
+        run_node(msgspec.json.Decoder(NodeConfig).decode(Path(what).read_bytes()))
+    else:
+        RenewableNode(partial(_contained_config, what), Path(DATA, f"{what}.renewed")).run()
+
+
+def _contained_config(name: str, environment: Mapping[str, str]) -> NodeConfig:
+    token = environment.get("STRAYBIT_TOKEN") or shared_token(Path(DATA))
+    return node_config(name, environment, token=token)
 
 
 def shared_token(folder: Path) -> str:

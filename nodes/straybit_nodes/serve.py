@@ -6,9 +6,10 @@ import asyncio
 import contextlib
 import ctypes
 import signal
+from collections.abc import Callable
 
 from straybit_nodes.config import NodeConfig
-from straybit_nodes.control import ControlServer, Node, control_routes
+from straybit_nodes.control import Ask, BadCommandError, ControlServer, Node, Routes, control_routes
 from straybit_nodes.edges import Edges
 from straybit_nodes.topology import ServiceKind
 
@@ -18,11 +19,14 @@ _PR_SET_PDEATHSIG = 1
 class RunningNode:
     """A node and its control port, both open."""
 
-    def __init__(self, config: NodeConfig, node: Node, edges: Edges) -> None:
+    def __init__(
+        self, config: NodeConfig, node: Node, edges: Edges, more_routes: Routes | None = None
+    ) -> None:
         self._config = config
         self.node = node
         self.edges = edges
         routes = {**control_routes(config.service.name, node), **node.routes()}
+        routes.update(more_routes or {})
         self.control = ControlServer(config.token, edges.metrics, routes)
 
     async def open(self) -> None:
@@ -41,13 +45,13 @@ class RunningNode:
         self.edges.log.close()
 
 
-async def start_node(config: NodeConfig) -> RunningNode:
+async def start_node(config: NodeConfig, more_routes: Routes | None = None) -> RunningNode:
     """Start the node that `config` describes in the running event loop.
 
     Raises OSError if a port is taken.
     """
     edges = Edges(config)
-    running = RunningNode(config, _make(config, edges), edges)
+    running = RunningNode(config, _make(config, edges), edges, more_routes)
     try:
         await running.open()
     except BaseException:
@@ -56,25 +60,41 @@ async def start_node(config: NodeConfig) -> RunningNode:
     return running
 
 
-def run_node(config: NodeConfig) -> None:
+def run_node(config: NodeConfig, *, on_renew: Callable[[Ask], None] | None = None) -> bool:
     """Start the node, block until SIGTERM or SIGINT, then shut it down.
 
+    With `on_renew`, `POST /renew` also ends the node, unless that function raises BadCommandError.
+    Return whether the caller should start a new node.
     On Linux, the kernel also ends this process if its parent dies.
     """
     with contextlib.suppress(OSError, AttributeError):
         ctypes.CDLL(None).prctl(_PR_SET_PDEATHSIG, signal.SIGKILL)
-    asyncio.run(_run(config))
+    return asyncio.run(_run(config, on_renew))
 
 
-async def _run(config: NodeConfig) -> None:
+async def _run(config: NodeConfig, on_renew: Callable[[Ask], None] | None) -> bool:
     done = asyncio.Event()
+    is_terminated = False
+
+    def terminate() -> None:
+        nonlocal is_terminated
+        is_terminated = True
+        done.set()
+
+    def renew(ask: Ask) -> None:
+        if on_renew is None:
+            raise BadCommandError(409, "only a node in a container can be renewed")
+        on_renew(ask)
+        done.set()
+
     for number in (signal.SIGTERM, signal.SIGINT):
-        asyncio.get_running_loop().add_signal_handler(number, done.set)
-    running = await start_node(config)
+        asyncio.get_running_loop().add_signal_handler(number, terminate)
+    running = await start_node(config, {("POST", "/renew"): renew})
     try:
         await done.wait()
     finally:
         await running.close()
+    return not is_terminated
 
 
 def _make(config: NodeConfig, edges: Edges) -> Node:

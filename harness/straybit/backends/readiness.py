@@ -63,4 +63,6 @@ def await_call(
         else:
             problem = f"was not ready within {budget_s:g} s ({last_error})"
         output = watched.last_output(name)
-        raise BackendError(f"{name} {problem}; its last output:\n{output}") from None
+        failure = BackendError(f"{name} {problem}; its last output:\n{output}")
+        failure.slow = exit is None
+        raise failure from None

@@ -3,13 +3,21 @@
 from __future__ import annotations
 
 import threading
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Iterator
 from pathlib import Path
+from typing import NamedTuple
 
 from straybit.backends.containers.engine import Engine
 
 DRAIN_TIMEOUT_S = 10.0
 """After a restart, how long to wait for the rest of the output from before it."""
+
+
+class _Move(NamedTuple):
+    separator: bytes
+    log: Path
+    errors: Path
+    done: threading.Event
 
 
 class LogFollower:
@@ -22,11 +30,9 @@ class LogFollower:
     def __init__(self, engine: Engine, id: str, log: Path, errors: Path) -> None:
         self._engine = engine
         self._id = id
-        self._log = log
-        self._errors = errors
-        self._errors.touch()
-        self._log.touch()
-        self._bytes_seen = 0
+        self.move(log, errors)
+        self.bytes_seen = 0
+        self._pending_move: _Move | None = None
         self._partial_line = b""
         self._thread: threading.Thread | None = None
 
@@ -42,6 +48,19 @@ class LogFollower:
             daemon=True,
         )
         self._thread.start()
+
+    def move(self, log: Path, errors: Path) -> None:
+        """Use these files from the next call of `follow` on."""
+        log.touch()
+        errors.touch()
+        self._log = log
+        self._errors = errors
+
+    def move_after(self, separator: str, log: Path, errors: Path) -> threading.Event:
+        """Use these files after the line `separator`. The event is set when it has arrived."""
+        done = threading.Event()
+        self._pending_move = _Move(separator.encode(), log, errors, done)
+        return done
 
     def close(self, within_s: float) -> None:
         """Wait up to `within_s` seconds for the output to end."""
@@ -61,15 +80,30 @@ class LogFollower:
         on_end(reason)
 
     def _write(self, chunks: Iterable[bytes]) -> None:
-        skip = self._bytes_seen
+        lines = self._new_lines(chunks)
+        while move := self._write_until_move(lines):
+            self._pending_move = None
+            self.move(move.log, move.errors)
+            move.done.set()
+
+    def _write_until_move(self, lines: Iterator[bytes]) -> _Move | None:
         with (
             self._log.open("ab", buffering=0) as log,
             self._errors.open("ab", buffering=0) as errors,
         ):
-            for chunk in chunks:
-                new_data = chunk[skip:]
-                skip = max(0, skip - len(chunk))
-                self._bytes_seen += len(new_data)
-                *lines, self._partial_line = (self._partial_line + new_data).split(b"\n")
-                log.write(b"".join(line + b"\n" for line in lines if line.startswith(b"{")))
-                errors.write(b"".join(line + b"\n" for line in lines if not line.startswith(b"{")))
+            for line in lines:
+                move = self._pending_move
+                if move is not None and line == move.separator:
+                    return move
+                file = log if line.startswith(b"{") else errors
+                file.write(line + b"\n")
+        return None
+
+    def _new_lines(self, chunks: Iterable[bytes]) -> Iterator[bytes]:
+        skip = self.bytes_seen
+        for chunk in chunks:
+            new_data = chunk[skip:]
+            skip = max(0, skip - len(chunk))
+            self.bytes_seen += len(new_data)
+            *lines, self._partial_line = (self._partial_line + new_data).split(b"\n")
+            yield from lines

@@ -39,6 +39,8 @@ class ClusterBackend(ABC):
     """
     has_few_cpus = False
     """Whether this machine is too small to run a heavy scenario at full speed."""
+    reuses_containers = False
+    """Whether a closed cluster's containers may wait for the next one, until the backend closes."""
 
     def __init__(self) -> None:
         self._clusters: list[ReferenceCluster] = []

@@ -58,4 +58,5 @@ class Clusters(Pool):
         key = config if name == "sim" else name  # each simulated backend has only one cluster
         if key not in self._backends:
             self._backends[key] = self._stack.enter_context(open_backend(name))
+            self._backends[key].reuses_containers = True
         return self._backends[key].launch(spec)

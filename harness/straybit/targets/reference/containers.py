@@ -31,7 +31,7 @@ MAX_CONCURRENT_STOPS = 2
 
 Engine 20.10 may deadlock if many leave a network at once (moby 46661).
 """
-_PROXIES = (FRONT, BACK)
+PROXIES = (FRONT, BACK)
 
 
 class ClusterContainers(Containers):
@@ -53,7 +53,7 @@ class ClusterContainers(Containers):
         gone_s: float = KILL_TIMEOUT_S,
     ) -> None:
         self.run = f"straybit-{secrets.token_hex(4)}"
-        super().__init__(engine, f"{RUN}={self.run}", harness=_PROXIES)
+        super().__init__(engine, f"{RUN}={self.run}", harness=PROXIES)
         self.home = home
         self.controls: dict[str, Control] = {}
         """The control ports of the nodes.
@@ -97,15 +97,16 @@ class ClusterContainers(Containers):
         """Write every container's output to the log folder, and follow the engine's events."""
         self.on_exit = on_exit
         self.watch()
-        logs = self.home / "logs"
         for name, container_id in self._containers.items():
-            if name in _PROXIES:
-                stdout = stderr = logs / f"{name}.log"
-            else:
-                stdout = logs / f"{name}.ndjson"
-                stderr = logs / f"{name}.err"
-            self._followers[name] = LogFollower(self._engine, container_id, stdout, stderr)
+            self._followers[name] = LogFollower(self._engine, container_id, *self._log_files(name))
             self._follow_log(name)
+
+    def _log_files(self, name: str) -> tuple[Path, Path]:
+        """Return the files for a container's structured log, and for its other output."""
+        logs = self.home / "logs"
+        if name in PROXIES:
+            return logs / f"{name}.log", logs / f"{name}.log"
+        return logs / f"{name}.ndjson", logs / f"{name}.err"
 
     def _follow_log(self, name: str) -> None:
         """Follow a node's log, which is the only record of the messages that the node rejected.
@@ -122,11 +123,14 @@ class ClusterContainers(Containers):
 
     def start(self, name: str) -> None:
         """See Services.start."""
-        super().start(name)
+        self._start_container(name)
         control = self.controls[name]
         control.move((control.address[0], self.port(name, CONTROL)))
-        self._follow_log(name)
         resume_restarted(control, self, budget_s=RESTART_TIMEOUT_S)
+
+    def _start_container(self, name: str) -> None:
+        super().start(name)
+        self._follow_log(name)
 
     def end(self) -> None:
         """See Services.end.
@@ -185,5 +189,9 @@ class ClusterContainers(Containers):
             failure.left = f"containers of the run {self.run}"
             raise failure from None
         finally:
-            if self._is_temporary and not keep:
-                rmtree(self.home, ignore_errors=True)
+            self._release_home(keep)
+
+    def _release_home(self, keep: bool) -> None:
+        if self._is_temporary and not keep:
+            rmtree(self.home, ignore_errors=True)
+        self._is_temporary = False

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+from collections.abc import Mapping
 from typing import Any, TypeVar
 
 import msgspec
@@ -261,6 +262,11 @@ class Control:
     def resume(self, contacts: list[str] | None = None) -> None:
         """Let the node run, with only `contacts` as its first peers (None: every member)."""
         self._send("POST", "/resume", {"contacts": contacts})
+
+    def renew(self, variables: Mapping[str, str], separator: str) -> None:
+        """Replace a node in a container with a new one; see `straybit_nodes.renewal`."""
+        body = {"variables": dict(variables), "separator": separator}
+        self._send("POST", "/renew", body, SLOW_CALL_TIMEOUT_S)
 
     def originate(self, status: int) -> None:
         """Make a member report a different status for itself."""

@@ -9,8 +9,10 @@ import os
 import secrets
 import threading
 from collections.abc import Callable, Mapping
+from contextlib import ExitStack
 from functools import partial
 from pathlib import Path
+from typing import NamedTuple
 
 import msgspec
 
@@ -29,8 +31,9 @@ from straybit.targets.reference.backends import ClusterBackend
 from straybit.targets.reference.cluster import ReferenceCluster, Spec
 from straybit.targets.reference.compose_file import compose_yaml
 from straybit.targets.reference.containers import ClusterContainers
-from straybit.targets.reference.control import Control
+from straybit.targets.reference.control import Control, ControlError
 from straybit.targets.reference.readiness import make_ready
+from straybit.targets.reference.renewal import RenewableContainers
 from straybit.targets.reference.service_names import service_names
 from straybit_faults.client import ProxyServer
 from straybit_nodes.contained import API, BACK, CONTROL, FRONT, Layout
@@ -45,8 +48,15 @@ POLL_INTERVAL_S = 0.2
 """Polling interval during the start. Polling a container costs more than polling a process."""
 
 
+class _Idle(NamedTuple):
+    """The containers of a closed cluster, and the text of their compose file."""
+
+    containers: RenewableContainers
+    text: str
+
+
 class DockerBackend(ClusterBackend):
-    """Runs each cluster as a compose project of its own.
+    """Runs each cluster as a compose project.
 
     Containers, networks and volumes carry the run's label.
     If this process dies, even by SIGKILL, a `Guardian` removes them.
@@ -60,6 +70,7 @@ class DockerBackend(ClusterBackend):
         super().__init__()
         self._lock = threading.Lock()
         self._engine: Engine | None = None
+        self._idle: _Idle | None = None
 
     @property
     def engine(self) -> Engine:
@@ -72,32 +83,79 @@ class DockerBackend(ClusterBackend):
             return self._engine
 
     def _launch(self, spec: Spec, folder: Path | None) -> ReferenceCluster:
-        engine = self.engine
         token = secrets.token_hex(16)
         try:
             text = compose_yaml(spec.topology)
         except ValueError as error:
             raise BackendError(f"the cluster's compose.yaml cannot be written: {error}") from None
-        containers = ClusterContainers(
-            engine, cluster_folder(folder), Guardian(), is_temporary=folder is None
-        )
+        variables = _environment(spec, token)
+        renewed = self._renew_idle(text, variables, folder)
+        containers = renewed or self._create(text, variables, folder)
         with clean_up_on_error(partial(containers.clean, keep=False)):
-            containers.up(text, _environment(spec, token))
-            containers.use_route(open_route(engine, images()["STRAYBIT_IMAGE"]))
             cluster = _connect(spec, containers, token)
+            if renewed is None:
+                containers.clock = cluster.proxy.clock
+                containers.follow(cluster.observers.exited)
+            else:
+                containers.on_exit = cluster.observers.exited
         with clean_up_on_error(cluster.close):
             polling = {"budget_s": self.start_s, "every_s": POLL_INTERVAL_S}
             await_proxy(cluster.network, FRONT, containers, **polling)
             await_proxy(cluster.proxy, BACK, containers, **polling)
             cluster.proxy.follow_clock()
+            containers.clock = cluster.proxy.clock
             make_ready(cluster, containers, **polling)
+        if self.reuses_containers:
+            containers.on_idle = partial(self._replace_idle, _Idle(containers, text))
         return cluster
 
-    def _release(self) -> None:
+    def _create(
+        self, text: str, variables: Mapping[str, str], folder: Path | None
+    ) -> RenewableContainers:
+        engine = self.engine
+        containers = RenewableContainers(
+            engine, cluster_folder(folder), Guardian(), is_temporary=folder is None
+        )
+        with clean_up_on_error(partial(containers.clean, keep=False)):
+            containers.up(text, variables)
+            containers.use_route(open_route(engine, images()["STRAYBIT_IMAGE"]))
+        return containers
+
+    def _renew_idle(
+        self, text: str, variables: Mapping[str, str], folder: Path | None
+    ) -> RenewableContainers | None:
+        """Return the idle containers with new nodes in them. If that fails, remove them."""
         with self._lock:
-            if self._engine is not None:
-                self._engine.close()
-                self._engine = None
+            idle, self._idle = self._idle, None
+        if idle is None:
+            return None
+        with ExitStack() as unless_renewed:
+            unless_renewed.callback(idle.containers.remove)
+            if idle.text != text:
+                return None
+            home = cluster_folder(folder)
+            try:
+                idle.containers.renew(variables, home, is_temporary=folder is None)
+            except (BackendError, ControlError):
+                return None
+            (home / "compose.yaml").write_text(text)
+            unless_renewed.pop_all()
+        return idle.containers
+
+    def _replace_idle(self, idle: _Idle | None) -> None:
+        with self._lock:
+            previous, self._idle = self._idle, idle
+        if previous is not None:
+            previous.containers.remove()
+
+    def _release(self) -> None:
+        try:
+            self._replace_idle(None)
+        finally:
+            with self._lock:
+                if self._engine is not None:
+                    self._engine.close()
+                    self._engine = None
 
 
 def _require_engine() -> Engine:
@@ -126,7 +184,7 @@ def _environment(spec: Spec, token: str) -> dict[str, str]:
 
 
 def _connect(spec: Spec, containers: ClusterContainers, token: str) -> ReferenceCluster:
-    """Connect to started containers, and follow their logs and events."""
+    """Connect to started containers."""
     containers.controls = {
         name: Control(name, (HOST, containers.port(name, CONTROL)), token)
         for name in service_names(spec.topology)
@@ -139,8 +197,6 @@ def _connect(spec: Spec, containers: ClusterContainers, token: str) -> Reference
         port=containers.port,
     )
     cluster.run = containers.run
-    containers.clock = cluster.proxy.clock
-    containers.follow(cluster.observers.exited)
     return cluster
 
 

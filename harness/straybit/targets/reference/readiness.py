@@ -36,7 +36,7 @@ def resume_restarted(control: Control, watched: Watched, *, budget_s: float) -> 
 
     Raises BackendError and ControlError.
     """
-    await_held(control, watched, budget_s=budget_s)
+    await_held(control, watched, budget_s=budget_s * control.slow_motion)
     control.resume()
 
 
@@ -88,6 +88,7 @@ def make_ready(
     cluster: ReferenceCluster, watched: Watched, *, budget_s: float, every_s: float = POLL_S
 ) -> None:
     """Wait for all services to start, then resume them. Raises BackendError and ControlError."""
+    budget_s *= cluster.slow_motion
 
     def await_service(name: str) -> None:
         await_held(cluster.control(name), watched, budget_s=budget_s, every_s=every_s)
