@@ -23,6 +23,7 @@ from straybit.journal import records
 from straybit.journal.head import run_id
 from straybit.journal.result import exit_code
 from straybit.outcome import DANGEROUS, Outcome
+from straybit.report.facts import OWN_DEFENCES
 from straybit.report.write import write_reports
 from straybit.target import System
 from straybit.targets.compose.target import Compose
@@ -102,6 +103,7 @@ def replay_on_target(flips: Sequence[Flip], name: str, options: ReplayOptions) -
         replay=replay,
         backend="docker" if isinstance(target, Compose) else "process",
         target=name,
+        defended=OWN_DEFENCES,
     )
 
 
