@@ -23,7 +23,7 @@ from straybit_faults.wire import Direction, Message, Part, Wire
 
 _HEAD = 9  # bytes of a message that an error reply needs: the head of an HTTP/2 frame
 _PATIENCE_S = 2.0  # how long an error reply waits for the end of another message
-_SIMULATED = "a simulated link cannot do this; use --backend process"
+_SIMULATED = "a simulated link cannot do this; it needs the backend `process`"
 
 
 class EditedConnection(Protocol):

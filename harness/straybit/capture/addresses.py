@@ -6,6 +6,7 @@ import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import NamedTuple
 
+from straybit.inputs.advice import option
 from straybit.quoting.gate import quote_address
 from straybit_faults.values import known_schemes
 
@@ -112,9 +113,11 @@ def _pair_variables(hosts: Sequence[str], ports: Sequence[str]) -> list[tuple[st
             unpaired_hosts.append(host)
 
     if len(unpaired_hosts) > len(unpaired_ports):
-        raise ValueError(f"{unpaired_hosts[-1]} has no port. Also pass --through PORT_VARIABLE.")
+        missing = option("through", "PORT_VARIABLE")
+        raise ValueError(f"{unpaired_hosts[-1]} has no port. Also pass {missing}.")
     if len(unpaired_ports) > len(unpaired_hosts):
-        raise ValueError(f"{unpaired_ports[-1]} has no host. Also pass --through HOST_VARIABLE.")
+        missing = option("through", "HOST_VARIABLE")
+        raise ValueError(f"{unpaired_ports[-1]} has no host. Also pass {missing}.")
 
     # Variables with unrelated names are paired in the order in which they were given.
     pairs.extend(zip(unpaired_hosts, unpaired_ports, strict=True))

@@ -407,7 +407,7 @@ def test_a_paused_node_is_reported_with_a_reason(cluster):
 def test_a_toxic_that_is_not_simulated_is_reported_as_such(cluster, kind):
     """The trial has no verdict, and does not claim that the message never came."""
     with (
-        pytest.raises(InvalidTrial, match="a simulated link cannot do this; use --backend process"),
+        pytest.raises(InvalidTrial, match="a simulated link cannot do this; it needs the backend"),
         cluster().trial(Toxic(kind, "client:lb-1", message="request")),
     ):
         pass
