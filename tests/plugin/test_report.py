@@ -242,9 +242,9 @@ def test_a_trial_that_fails_in_its_block_tells_its_story(run, out):
     outcomes = [(trial.outcome, len(trial.receipts)) for trial in result.trials]
     assert outcomes == [("SPREAD", 1), ("INVALID", 1)]
     fault, detection, damage = result.tests[0].spans
-    assert fault.what == "bit flip in version, gossip-1 → gossip-2"
+    assert fault.what == "bit flip in state version, gossip-1 → gossip-2"
     assert (detection.what, detection.took_s, detection.budget_s) == ("gossip-crc", None, 0.25)
-    assert damage.what == "a wrong value reached 3 nodes"
+    assert damage.what == "found in 3 nodes"
     page = (out / "report.html").read_text()
     assert re.search(r'class="failing"> +trial.expect_detected', page)
     assert "<mark>40</mark>" in page

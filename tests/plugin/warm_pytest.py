@@ -160,6 +160,8 @@ def _warm_up():
         import_module(name)
     for place in TEMPLATES:
         template(*place)
+    for part in ("base.html.j2", "story.html.j2", "dump.html.j2", "page.css", "suite.css"):
+        template("suite.html.j2").environment.get_template(part)
     list(load_wires())
     network.ProxyProcess = ForkedProxy
     gc.freeze()

@@ -8,7 +8,6 @@ from __future__ import annotations
 from collections.abc import Iterator
 from contextlib import contextmanager
 
-from straybit.backends import BackendError
 from straybit.chaos.cluster import Cluster, timeline_of
 from straybit.journal.records import ServiceLine
 from straybit.pytest_plugin.reports import ClusterTest
@@ -37,7 +36,7 @@ def watch_test(test: ClusterTest, cluster: Cluster) -> Iterator[None]:
             lines += _container_lines(backend, began)
         elif files is not None:
             lines += files.new_lines()
-    except (BackendError, OSError) as error:
+    except Exception as error:  # a report must not change the result of its test
         lines.append(ServiceLine(at_s=None, service="straybit", text=f"no more logs: {error}"))
     limit = MAX_LINES_IF_FAILED if test.has_failed else MAX_LINES_IF_PASSED
     lines = choose_lines(lines, spans, involved=services_in(test.trials.made), limit=limit)

@@ -161,6 +161,8 @@ class SuiteRecorder:
             line = f"no report: {error}"
         except OSError as error:
             line = f"no report: {error}; choose another folder with --straybit-report"
+        except Exception as error:  # pytest must still print its own failures
+            line = f"no report, because of a defect in straybit: {error!r}"
         self._last_lines.append(line)
 
     def _write_replay_file(self) -> None:

@@ -33,6 +33,7 @@ def template(name: str, package: str = "straybit.report") -> Template:
     environment.filters |= {
         "seconds": _seconds,
         "bound": _bind_units,
+        "sanitized": _finalize,
         "slug": str.lower,
         "plain": plain,
         "code": code,

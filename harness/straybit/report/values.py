@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from ipaddress import IPv4Address
+from itertools import groupby
 
 import msgspec
 
@@ -58,6 +59,18 @@ class DumpRow(msgspec.Struct, frozen=True):
 
     at: int
     cells: tuple[Cell, ...]
+
+    def merge_unchanged(self) -> list[Cell]:
+        """Return the cells, with each series of unchanged bytes as one."""
+        merged: list[Cell] = []
+        for changed, group in groupby(self.cells, key=lambda cell: cell.changed):
+            cells = list(group)
+            if changed:
+                merged += cells
+            else:
+                digits = " ".join(cell.hex for cell in cells)
+                merged.append(Cell(digits, "".join(cell.char for cell in cells), changed))
+        return merged
 
 
 def change_of(receipt: Receipt) -> ChangedValue | None:

@@ -250,6 +250,17 @@ def test_the_tests_of_a_suite_can_be_filtered(show):
     assert page.errors == []
 
 
+@pytest.mark.parametrize("scripts", [True, False])
+def test_a_late_story_of_a_long_suite_opens(show, reports, scripts):
+    """It is parsed only then, and markup in its texts stays text."""
+    write_suite(reports / "long", [sample_test(n, "failed", text=HOSTILE) for n in range(31)])
+    page = show("long/report.html", scripts=scripts)
+    assert page.locator(".story").count() == (30 if scripts else 31)
+    page.locator("#test-31 > summary").press("Enter")
+    assert "<script>window.pwned" in page.locator("#test-31 .message").text_content()
+    assert (page.errors, page.locator("img").count()) == ([], 0)
+
+
 def test_paper_has_what_is_folded(show):
     """A printout shows every trial."""
     page = show("june-2008-2008/report.html")

@@ -21,7 +21,6 @@ from straybit.report.suite.logs import remove_colours
 from straybit.trial.errors import InvalidTrial, TrialFailed
 
 MAX_SOURCE_LINES = 14
-LINES_AFTER_FAILURE = 2
 MAX_MESSAGE_LENGTH = 2_000
 MAX_TRACEBACK_LENGTH = 8_000
 
@@ -87,14 +86,13 @@ def _clean(text: str) -> str:
 def _failing_source(
     item: pytest.Item, excinfo: pytest.ExceptionInfo[BaseException]
 ) -> SourceExcerpt | None:
-    """Return the code around the last line that ran in the test's file or in a conftest.py."""
+    """Return the code up to the last line that ran in the test's file or in a conftest.py."""
     for entry in reversed(excinfo.traceback):
         path = Path(entry.path)
         if path == item.path or path.name == "conftest.py":
             line = entry.lineno + 1
-            end = line + LINES_AFTER_FAILURE + 1
             first = entry.frame.code.firstlineno + 1
-            return _read_excerpt(item, str(path), line, range(first, end))
+            return _read_excerpt(item, str(path), line, range(first, line + 1))
     return None
 
 

@@ -89,7 +89,7 @@ def _flip_spans(trial: Trial, record: records.Trial) -> Iterator[TimelineSpan]:
         )
 
     if alarm_limit := trial.alarm_limit:
-        alarms = [f"{alarm.name} named {alarm.culprit}" for alarm in trial.alarms]
+        alarms = [f"{alarm.name} blamed {alarm.culprit}" for alarm in trial.alarms]
         yield span(
             kind=SpanKind.ALARM,
             what=", ".join(alarms) or "any alarm",
@@ -99,7 +99,7 @@ def _flip_spans(trial: Trial, record: records.Trial) -> Iterator[TimelineSpan]:
         )
 
     if record.believed_s:
-        what = f"a wrong value reached {name_services(record.believed_s)}"
+        what = f"found in {name_services(record.believed_s)}"
         took_s = max(record.believed_s.values()) - record.at_s
         yield span(kind=SpanKind.DAMAGE, what=what, took_s=took_s)
 

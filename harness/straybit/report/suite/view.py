@@ -91,7 +91,7 @@ class SpanView:
             case SpanKind.DETECTION:
                 return f"by {what}"
             case SpanKind.REPAIR:
-                return f"by the test, after “{what}”" if what else "by the test"
+                return "by the test"
             case SpanKind.RECOVERY:
                 return "until the cluster worked again"
         return what
@@ -189,15 +189,18 @@ class TrialView:
         for name in filter(None, receivers | detectors):
             if name in detectors:
                 yield name, "detected it", Tone.GOOD
+            elif name in trial.believed_s:
+                continue
             elif len(receivers) == 1 and trial.local in REACTIONS.keys() - {Local.REFUSED}:
                 yield name, REACTIONS[trial.local], harm
             else:  # the record does not say which of several receivers was harmed
-                yield name, "received it", Tone.PLAIN
+                yield name, "received the message", Tone.PLAIN
         for name, at_s in sorted(trial.believed_s.items(), key=lambda pair: pair[1]):
-            yield name, f"wrong after {seconds(max(0.0, at_s - (trial.at_s or 0.0)))}", harm
+            yield name, f"found wrong after {seconds(max(0.0, at_s - (trial.at_s or 0.0)))}", harm
         for name in trial.reached:
             if name not in trial.believed_s:
-                yield name, "got a wrong value", harm
+                _, is_link, server = name.partition(":")
+                yield f"a client of {server}" if is_link else name, "got a wrong value", harm
 
 
 class SuiteRow:
@@ -218,7 +221,35 @@ class SuiteRow:
             for number, index in enumerate(test.trials)
         ]
         self.catches = [view for view in self.trials if view.trial.flips]
-        self.recoveries = [view for view in self.spans if view.span.kind is SpanKind.RECOVERY]
+        self.recoveries = list(filter(self._is_notable_recovery, self.spans))
+
+    def _is_notable_recovery(self, view: SpanView) -> bool:
+        """Leave out the routine check after a flip, unless it was late or the test asked for it."""
+        span = view.span
+        if span.kind is not SpanKind.RECOVERY:
+            return False
+        if span.trial is None or span.asserted or span.is_over_budget:
+            return True
+        return bool(self.trials[span.trial].trial.host_faults)
+
+    @property
+    def keywords(self) -> str:
+        """What the filter searches, apart from the text of the closed row."""
+        words = [self.defences, *(span.what for span in self.test.spans)]
+        words += [view.catch for view in self.catches]
+        return " ".join(dict.fromkeys(words))
+
+    @cached_property
+    def _clues(self) -> set[str]:
+        texts = set()
+        for view in self.trials:
+            texts |= {detection.detail for detection in view.trial.detections}
+            texts |= {(receipt.identity or "").partition(" ")[2] for receipt in view.trial.receipts}
+        return texts - {""}
+
+    def is_clue(self, line: str) -> bool:
+        """Return whether a log line names a corrupted request, or reports its detection."""
+        return any(f"{clue} " in f"{line} " for clue in self._clues)
 
     @property
     def needs_attention(self) -> bool:
@@ -267,12 +298,12 @@ class SuiteRow:
 class SuiteView:
     """A whole run. Each list has the most urgent first.
 
-    `catches` has the trials of each fault, grouped by what became of it.
+    `catches` groups the trials that had the same fault and the same fate.
     """
 
     result: RunResult
     rows: list[SuiteRow]
-    catches: dict[str, list[list[TrialView]]]
+    catches: list[list[TrialView]]
     recoveries: list[SpanView]
 
     @property
@@ -286,13 +317,16 @@ class SuiteView:
     def conditions(self) -> str:
         """What was tested, and how."""
         result = self.result
-        parts = []
+        subject = "Chaos tests"
         if result.target != "reference":
-            parts.append(result.target)
+            subject += f" of {result.target}"
         elif result.servers:
-            parts.append("the model of S3")
+            subject += " of the S3 model"
+        parts = [subject]
         if result.defended not in ("", OWN_DEFENCES):
-            parts += [describe_defences(result.defended), f"backend {result.backend}"]
+            if not any(row.defences for row in self.rows):
+                parts.append(describe_defences(result.defended))
+            parts.append(f"backend {result.backend}")
         return ", ".join([*parts, f"seed {result.seed}"])
 
     @property
@@ -339,9 +373,7 @@ def view_suite(result: RunResult) -> SuiteView:
     for row in rows:
         for view in row.catches:
             groups.setdefault((view.fault, view.catch, view.tone), []).append(view)
-    catches: dict[str, list[list[TrialView]]] = {}
-    for group in sorted(groups.values(), key=lambda group: list(Tone).index(group[0].tone)):
-        catches.setdefault(group[0].fault, []).append(group)
+    catches = sorted(groups.values(), key=lambda group: list(Tone).index(group[0].tone))
     recoveries = [recovery for row in rows for recovery in row.recoveries]
     recoveries.sort(key=lambda view: (view.tone is not Tone.BAD, -view.share))
     return SuiteView(result, rows, catches, recoveries)

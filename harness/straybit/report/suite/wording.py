@@ -39,8 +39,8 @@ def _sender_of(flip: Flip) -> str:
 
 def _describe_aim(aim: Aim) -> str:
     match aim:
-        case FieldAim(field=field):
-            return f"bit flip in {field}"
+        case FieldAim(kind=kind, field=field):
+            return f"bit flip in {kind} {field}"
         case OffsetAim(offset=offset):
             return f"bit flip in byte {offset}"
         case DataAim(kind=kind, fault=fault):
@@ -48,7 +48,7 @@ def _describe_aim(aim: Aim) -> str:
         case ToxicAim(toxic=toxic, attributes=pairs):
             attributes = dict(pairs)
             change = _CORRUPTING_TOXICS.get(toxic, toxic)
-            place = attributes.get("field") or attributes.get("value")
+            place = attributes.get("field") or attributes.get("text")
             return f"{change} in {place}" if place else change
 
 

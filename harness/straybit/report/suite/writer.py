@@ -49,8 +49,8 @@ class SuiteJournal:
         try:
             for event in events:
                 self._journal.write(event)
-        except OSError as error:
-            self._error = error
+        except (OSError, ValueError) as error:
+            self._error = error if isinstance(error, OSError) else OSError(str(error))
             self._journal.close()
 
     def start_test(self, id_: str) -> None:

@@ -6,8 +6,8 @@ const texts = new Map();
 
 function textOf(row) {
   if (!texts.has(row)) {
-    const parts = row.querySelectorAll(":scope > summary, .message, .searched, .lane, .nodes");
-    texts.set(row, [...parts].map((part) => part.textContent).join(" ").toLowerCase());
+    const text = `${row.querySelector("summary").textContent} ${row.dataset.keywords}`;
+    texts.set(row, text.toLowerCase());
   }
   return texts.get(row);
 }
@@ -22,6 +22,11 @@ function applyFilter() {
   const shown = rows.filter((row) => !row.hidden).length;
   const note = shown < rows.length ? `The filter shows ${shown} of ${rows.length} tests.` : "";
   document.getElementById("matches").textContent = note;
+}
+
+function parseStory(row) {
+  const unparsed = row.querySelector(":scope > noscript");
+  if (unparsed) unparsed.outerHTML = unparsed.textContent;
 }
 
 function openRow(hash) {
@@ -49,6 +54,8 @@ document.addEventListener("click", ({ target }) => {
   if (target.matches("a")) openRow(target.hash);
   if (target.matches(".command button")) copyCommand(target);
 });
+document.addEventListener("toggle", ({ target }) => parseStory(target), true);
+addEventListener("beforeprint", () => rows.forEach(parseStory));
 filter.hidden = false;
 document.body.classList.add("scripted");
 openRow(location.hash);
