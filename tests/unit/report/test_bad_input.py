@@ -62,7 +62,7 @@ def test_a_journal_of_another_schema_is_not_guessed_at(journal):
 @pytest.mark.slow
 def test_a_folder_that_cannot_be_written_is_named(journal):
     """The message also says what to do."""
-    (journal.parent / "report.html.part").mkdir()
+    (journal.parent / "report.html").mkdir()
     done = report(journal)
     assert done.returncode == 2
     assert (
