@@ -49,6 +49,7 @@ def test_a_chaos_test_passes_on_processes(tmp_path):
         tmp_path,
         "examples/chaos/test_gossip.py::test_the_crc_rejects_a_flipped_bit",
         "--straybit-backend=process",
+        "--straybit-slow-motion=auto",
         f"--straybit-report={tmp_path / 'report'}",
         f"--straybit-replay-file={tmp_path / 'replay.txt'}",
     )
