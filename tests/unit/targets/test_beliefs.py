@@ -3,7 +3,14 @@
 import msgspec
 import pytest
 
-from straybit.targets.reference.beliefs import Announcement, Entry, Oracle, WrongValue, wrong_values
+from straybit.targets.reference.beliefs import (
+    Announcement,
+    Entry,
+    Oracle,
+    WrongValue,
+    is_permanent,
+    wrong_values,
+)
 
 TRUTH = Announcement(address=10, status=1, generation=100, heartbeats=7)
 ENTRY = Entry(address=10, status=1, load=3, generation=100, version=7)
@@ -13,6 +20,17 @@ def wrong(**changes):
     """What is wrong in a's view of b when b's entry there has these values."""
     views = {"a": {"b": msgspec.structs.replace(ENTRY, **changes)}}
     return wrong_values(views, {"b": TRUTH})
+
+
+def test_only_a_version_that_everybody_holds_is_permanent():
+    """Any other damage may still spread, or be overwritten."""
+    services = ["a", "b"]
+    versions = [WrongValue(holder, "b", "version", 99) for holder in services]
+    statuses = [WrongValue(holder, "b", "status", 9) for holder in services]
+    spreading = WrongValue("b", "a", "version", 99)
+    assert is_permanent(versions, services)
+    for values in ([], versions[:1], statuses, [*versions, *statuses], [*versions, spreading]):
+        assert not is_permanent(values, services)
 
 
 def test_what_the_owner_said_is_right():
