@@ -18,6 +18,8 @@ MAX_STALL_FRACTION = 0.6
 """The longest harmless stall, as a fraction of a timeout. Longer stalls may cause timeouts."""
 SAMPLE_INTERVAL_S = 1.0
 """Interval for measuring the processor time that other programs take."""
+FIRST_INTERVALS = (0.1, 0.5)
+"""The first intervals, as fractions of later ones. The load is known before a client times out."""
 MAX_SHARE_OF_OTHER_PROGRAMS = 0.3
 """Share of processor time above which other programs may cause timeouts."""
 OVERLOAD_AFTER_S = 3.0
@@ -60,6 +62,7 @@ class HostWatch(WatchAttributes):
         self._stop = threading.Event()
         self._sleep = sleep or self._stop.wait
         self._clock = clock
+        self._measure = measure_time
         self._due = 0.0
         self._thread = threading.Thread(target=self._watch, name="straybit-host-watch", daemon=True)
         self._proxy = proxy
@@ -102,14 +105,17 @@ class HostWatch(WatchAttributes):
 
     def _watch(self) -> None:
         previous = None
+        fractions = iter(FIRST_INTERVALS)
+        fraction = next(fractions)
         sampled_at = self._clock()
         last_idle_at = sampled_at
         self._due = sampled_at + TICK_S
         while not self._sleep(TICK_S):
             now = self._tick()
-            if now - sampled_at < self._sample_interval_s:
+            if now - sampled_at < fraction * self._sample_interval_s:
                 continue
-            sample = measure_time(on_process=self._tick)
+            fraction = next(fractions, 1.0)
+            sample = self._measure(on_process=self._tick)
             self._tick()
             previous = previous or sample
             self.taken = max(self.taken, sample.others_since(previous))

@@ -63,11 +63,11 @@ class StarvationWatch:
         return ""
 
     def _starved_client(self, error: Exception) -> str:
-        if isinstance(error, TrialFailed) or not self._host.excuse:
+        is_unserved = isinstance(error, self._timeouts) or self._is_last_request_lost()
+        if isinstance(error, TrialFailed) or not is_unserved:
             return ""
-        if isinstance(error, self._timeouts) or self._is_last_request_lost():
-            return f"{self._host.excuse}, and the last request was not served"
-        return ""
+        load = self._host.excuse or self._host.overload
+        return f"{load}, and the last request was not served" if load else ""
 
     def _is_last_request_lost(self) -> bool:
         reply = self._last_reply()

@@ -54,9 +54,16 @@ class Validity:
         if self._has_stalled or self.collector.clock_jump:
             did_badly = self.is_harm_proven or state.problems or self.collector.hung_requests
             return Retry.SLOWER if did_badly else Retry.AGAIN
-        if self.collector.delivery.unsent and not state.was_unsteady:
-            return Retry.NEVER  # load delays a message, but it is the aim that misses it
+        if self._is_aim_wrong():
+            return Retry.NEVER
         return Retry.SLOWER if self.explain_delay(merely_late=True) else Retry.NEVER
+
+    def _is_aim_wrong(self) -> bool:
+        """Return whether no flip found its message, although the system served its traffic."""
+        delivery = self.collector.delivery
+        if delivery.receipts or not delivery.unsent or self.state.was_unsteady:
+            return False
+        return not any(answer.lost for answer in self.collector.answers.driven)
 
     def why_invalid(self) -> str:
         """Return why the trial proves nothing, or an empty string if it is valid."""

@@ -191,3 +191,9 @@ def test_idle_processors_beyond_a_quota_do_not_count(tmp_path, monkeypatch, thro
     files[1].write_text(f"nr_periods 10\nnr_throttled {throttled}\nthrottled_time 7\n")
     monkeypatch.setattr("straybit.backends.processor_time.QUOTA_FILES", files)
     assert (measure_time().idle_since(ProcessorTime()) == 0) is is_full
+
+
+def test_the_load_is_known_before_a_client_times_out():
+    """A test may fail with its first request, after one second."""
+    looks = [ProcessorTime(busy=100, idle=100), ProcessorTime(busy=200, idle=100)]
+    assert "took 100%" in watch(*[TICK_S] * 40, looks=looks).excuse

@@ -89,6 +89,16 @@ def test_a_wrong_aim_is_not_tried_again(cluster):
     assert invalid.value.retry is Retry.NEVER
 
 
+def test_a_flip_whose_traffic_starved_is_tried_more_slowly(cluster):
+    """Its message was never sent, so its aim may be right."""
+    cluster.taken = 0.9
+    shop = own.Shop(cluster)
+    shop.drive = lambda link: [Answer(request="GET /", lost=True)]
+    with pytest.raises(InvalidTrial, match="no message matched") as invalid:
+        own.trial(shop).play()
+    assert invalid.value.retry is Retry.SLOWER
+
+
 @pytest.mark.parametrize(("taken", "error"), [(0.9, InvalidTrial), (0.0, TrialFailed)])
 def test_a_request_that_a_busy_machine_loses_is_no_failure(cluster, taken, error):
     """It makes the outcome DEGRADED, which fails the test only on an idle machine."""
