@@ -11,6 +11,7 @@ from straybit.journal.records import Recovery
 from straybit.trial.budgets import BUDGETS
 from straybit.trial.durations import format_duration
 from straybit.trial.errors import InvalidTrial, Retry, TrialFailed, UnknownCheckError
+from straybit.trial.starvation import find_engine_failure
 from straybit.trial.steady import EVERY_S, NotSteadyError, await_steady
 
 HealthCheck = Callable[[], Iterable[str]]
@@ -124,6 +125,8 @@ def expect_recovery(
     or if the machine may have caused the delay.
     Raises TrialFailed if the system recovers too late or not at all.
     """
+    clock_offset = backend.proxy.clock.adjust()
+    earlier_exits = len(backend.exits())
     problem = await_symptom(probes, backend.clock, budget_s)
     if not problem:  # any budget would be met
         raise InvalidTrial(
@@ -135,7 +138,6 @@ def expect_recovery(
     budget = format_duration(budget_s)
     if probes.slow_motion > 1:
         budget += f" in slow motion by {probes.slow_motion}"
-    clock_offset = backend.proxy.clock.adjust()
     with backend.watch_host() as host:
         began = backend.clock.now()
         yield
@@ -161,9 +163,12 @@ def expect_recovery(
         else:
             took_s = round(steady.proven_at - began, 6)
             failure = f"recovery took {format_duration(took_s)}; the budget is {budget}"
-    if jump := backend.proxy.clock.explain_jump(clock_offset):
-        raise InvalidTrial(f"INVALID: {jump}", retry=Retry.AGAIN)
     recovery = Recovery(test=test, problem=problem, took_s=took_s, budget_s=budget_s)
+    # Either of these can delay a recovery, or be the only symptom that there was.
+    engine_failure = find_engine_failure(backend, earlier_exits)
+    if reason := engine_failure or backend.proxy.clock.explain_jump(clock_offset):
+        retry = Retry.AGAIN if recovery.is_in_time else Retry.SLOWER
+        raise InvalidTrial(f"INVALID: {reason}", retry=retry)
     if excuse := _blame_host(recovery, host):
         raise InvalidTrial(f"INVALID: {excuse}; {failure}", retry=Retry.SLOWER)
     on_measured(recovery)

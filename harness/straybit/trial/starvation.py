@@ -52,15 +52,10 @@ class StarvationWatch:
             return InvalidTrial(
                 f"INVALID: straybit's own proxy failed: {first_line}", retry=Retry.AGAIN
             )
-        if cause := self._engine_failure() or self._starved_client(error):
+        engine_failure = find_engine_failure(self._backend, self._earlier_exits)
+        if cause := engine_failure or self._starved_client(error):
             return InvalidTrial(f"INVALID: {cause}; {first_line}", retry=Retry.SLOWER)
         return None
-
-    def _engine_failure(self) -> str:
-        for exit in self._backend.exits()[self._earlier_exits :]:
-            if exit.service == ENGINE:
-                return exit.host
-        return ""
 
     def _starved_client(self, error: Exception) -> str:
         is_unserved = isinstance(error, self._timeouts) or self._is_last_request_lost()
@@ -74,6 +69,14 @@ class StarvationWatch:
         if reply is None or reply is self._earlier_reply:
             return False
         return reply.is_lost or (reply.status >= 500 and reply.code in UNPROCESSED_CODES)
+
+
+def find_engine_failure(backend: Backend, earlier_exits: int) -> str:
+    """Return how the way to the containers has failed after that many exits, or ""."""
+    for exit in backend.exits()[earlier_exits:]:
+        if exit.service == ENGINE:
+            return exit.host
+    return ""
 
 
 def hides_failure(error: BaseException) -> bool:

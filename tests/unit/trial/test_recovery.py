@@ -5,6 +5,8 @@ from types import SimpleNamespace
 
 import pytest
 
+from straybit.backends.exit_tracker import ENGINE
+from straybit.target import Exit
 from straybit.trial.errors import InvalidTrial, TrialFailed
 from straybit.trial.recovery import Probes, expect_recovery
 from straybit.trial.steady import await_steady
@@ -25,7 +27,10 @@ def measure(cluster):
         clock = cluster.clock
         host = SimpleNamespace(**{"excuse": "", "overload": "", "late_s": 0.0, **about_host})
         backend = SimpleNamespace(
-            clock=clock, proxy=ProxyServer(), watch_host=lambda: nullcontext(host)
+            clock=clock,
+            proxy=ProxyServer(),
+            exits=lambda: exits,
+            watch_host=lambda: nullcontext(host),
         )
         healthy_at = clock.now() + broken_s
 
@@ -136,3 +141,11 @@ def test_a_slow_check_counts_only_while_it_waits(measure, cluster, first_s, took
 
     (recovery,) = measure(PROBE_S / 2, budget_s=10, damage=slow_check)
     assert recovery.took_s == pytest.approx(took_s)
+
+
+def test_a_stalled_tunnel_is_no_symptom(measure):
+    """The probes may have failed only because they could not reach the engine."""
+    exits = []
+    stall = Exit(0.0, ENGINE, -1, "the tunnel stalled")
+    with pytest.raises(InvalidTrial, match="the tunnel stalled"):
+        measure(0.5, exits=exits, repair=lambda: exits.append(stall))
