@@ -22,7 +22,14 @@ def measure(cluster):
     """Measure a system that is broken for `broken_s`, and return the recorded recoveries."""
 
     def _measure(
-        broken_s, *, budget_s=1.0, repair=lambda: None, ended=None, damage=tuple, **about_host
+        broken_s,
+        *,
+        budget_s=1.0,
+        repair=lambda: None,
+        ended=None,
+        damage=tuple,
+        exits=(),
+        **about_host,
     ):
         clock = cluster.clock
         host = SimpleNamespace(**{"excuse": "", "overload": "", "late_s": 0.0, **about_host})
