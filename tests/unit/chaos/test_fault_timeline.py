@@ -12,7 +12,7 @@ from straybit.chaos.timeline import FaultTimeline
 
 @pytest.fixture
 def timeline():
-    """A timeline on which the first fault ends at 1, the second at 2, and so on."""
+    """A timeline whose clock advances by 1 whenever a fault begins or ends."""
     return FaultTimeline(SimpleNamespace(now=count(1).__next__), lambda: None)
 
 
@@ -22,7 +22,7 @@ def test_a_recovery_begins_when_the_last_fault_ends(timeline):
         with timeline.lasting("a partition"):
             pass
         assert timeline.recovering_since() is None
-    assert timeline.recovering_since() == 2
+    assert timeline.recovering_since() == 4
     timeline.settle()
     assert timeline.recovering_since() is None
 
@@ -38,4 +38,4 @@ def test_an_outage_ends_before_the_service_has_started(timeline):
     hosts.pause("db")
     with hosts.timed():
         hosts.restart("db")
-    assert during_start == [(1, True), (3, False)]
+    assert during_start == [(2, True), (6, False)]

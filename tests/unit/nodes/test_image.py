@@ -7,6 +7,8 @@ from ..test_arrows import PACKAGES, ROOT, imports, modules_of
 
 OUTSIDE = "straybit_faults.client"
 """The one module that only the harness uses."""
+NOT_ON_LINUX = {"psutil"}
+"""Packages that the proxy imports only where there is no /proc."""
 
 
 def test_the_image_has_what_nodes_and_proxy_import():
@@ -25,4 +27,4 @@ def test_the_image_has_what_nodes_and_proxy_import():
         installed[top][0].replace("_", "-") for top in tops - {*PACKAGES, *sys.stdlib_module_names}
     }
     lines = (ROOT / "nodes" / "requirements.txt").read_text().splitlines()
-    assert needed == {line for line in lines if not line.startswith("#")}
+    assert needed - NOT_ON_LINUX == {line for line in lines if not line.startswith("#")}

@@ -284,7 +284,7 @@ def test_a_target_is_restarted_if_the_setup_says_so(aftershock, outcome):
     (trial,) = campaign(WRONG_AFTER_RESTART, aftershock=aftershock)
     line = (
         f"straybit replay {flip_of(WRONG_AFTER_RESTART)} --target shop:Shop "
-        f"{'--aftershock ' * aftershock}--backend"
+        f"{'--aftershock ' * aftershock}--seed"
     )
     assert (trial.outcome, trial.replay[: len(line)]) == (outcome, line)
 
