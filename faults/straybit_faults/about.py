@@ -1,6 +1,7 @@
 """The meaning of a protocol's messages.
 
-It says which bytes are data, what counts as an error, and how to detect damage.
+It says which bytes are data, what a request does, what counts as an error,
+and how to detect damage.
 """
 
 from __future__ import annotations
@@ -9,6 +10,13 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 
 import msgspec
 
+from straybit_faults.operation import (
+    CallPart,
+    OperationKind,
+    ServerRole,
+    TransactionStatus,
+    WireOperation,
+)
 from straybit_faults.wire import Direction, Field, FieldClass
 
 COUNT = "count"
@@ -21,6 +29,8 @@ class WholeMessage(msgspec.Struct, frozen=True, kw_only=True):
     `kind` is the wire's name for it (`command`).
     `identity` is what it is about (`SET order:7`), also in the reply.
     The offsets of `fields` count from the first byte of `data`.
+    `is_complete` is False if the message was too long to be recorded in full.
+    For `statement`, see `Message`.
     """
 
     direction: Direction
@@ -28,6 +38,16 @@ class WholeMessage(msgspec.Struct, frozen=True, kw_only=True):
     identity: str
     data: bytes
     fields: tuple[Field, ...] = ()
+    is_complete: bool = True
+    statement: bytes = b""
+
+    def content_of(self, name: str) -> bytes:
+        """Return the bytes of the first field with this name; none if there is no such field."""
+        for field in self.fields:
+            if field.name == name:
+                end = None if field.length is None else field.at + field.length
+                return self.data[field.at : end]
+        return b""
 
 
 class Value(msgspec.Struct, frozen=True):
@@ -96,6 +116,14 @@ def by_kind(message: WholeMessage) -> str:
     return "error" if message.kind == "error" else ""
 
 
+def _default_operation(message: WholeMessage) -> WireOperation:
+    """Return an unknown operation, except for the kinds that version 0.5 took for deliveries."""
+    is_delivery = message.kind in ("deliver", "delivery", "get_ok", "push")
+    if is_delivery and message.direction is Direction.DOWN:
+        return WireOperation(OperationKind.DELIVER)
+    return WireOperation()
+
+
 class ProtocolInfo(msgspec.Struct, frozen=True, kw_only=True):
     """What is known about a protocol apart from the layout of its messages. Every part is optional.
 
@@ -113,6 +141,20 @@ class ProtocolInfo(msgspec.Struct, frozen=True, kw_only=True):
     `remedy` says what would notice damage in transit, in any message.
     `remedies` has more specific advice for some kinds of messages.
     `readable` says how to connect without encryption, so that a flip can be aimed at a value.
+
+    `follow` and `disrupt` also use the following; see `straybit_faults.operation`.
+
+    `role` says what the server does with data.
+    `operation` returns what a request does. Of a server's messages, it must know the deliveries.
+    `part` returns the place of a message in its call.
+    `transaction` returns what a reply says about the transaction on its connection, if anything.
+    `http_status` returns the HTTP status of a reply, or an empty string.
+    `has_errors_in_body` means that applications report errors inside successful replies.
+    `has_tables` means that resources are tables or collections, rather than keys.
+    `member_names` lists the values that only name the next one, as in a hash of Redis.
+    `reset_command` is a shell command that removes the data of the resource `{}`.
+    `state_command` is `package.module:function`, which takes the captured requests to a server,
+    and returns a shell command that prints what they wrote.
     """
 
     values: Callable[[WholeMessage], Iterable[Value]] = payload
@@ -126,6 +168,16 @@ class ProtocolInfo(msgspec.Struct, frozen=True, kw_only=True):
     readable: str = "connect without TLS"
     remedy: str = "use TLS, or send a checksum with each message"
     remedies: Mapping[str, str] = {}
+    role: ServerRole = ServerRole.SERVICE
+    operation: Callable[[WholeMessage], WireOperation] = _default_operation
+    part: Callable[[WholeMessage], CallPart] = lambda _: CallPart()
+    transaction: Callable[[WholeMessage], TransactionStatus | None] = lambda _: None
+    http_status: Callable[[WholeMessage], str] = lambda _: ""
+    has_errors_in_body: bool = False
+    has_tables: bool = False
+    member_names: frozenset[str] = frozenset()
+    reset_command: str = ""
+    state_command: str = ""
 
     def remedy_for(self, kind: str) -> str:
         """Return what would notice damage in a message of this kind."""

@@ -134,6 +134,8 @@ class Message(msgspec.Struct, frozen=True, dict=True):
     `is_trailer` marks headers that follow a body, as in HTTP/2.
     `passengers` are further messages in the same bytes, such as gossip that is added to a ping.
     They have this message's size, and some of its fields, under the same names.
+    `statement` is the text of the prepared statement that a request refers to.
+    `is_empty` marks a reply that brings nothing, such as that of a queue without a job.
     """
 
     kind: str
@@ -148,6 +150,8 @@ class Message(msgspec.Struct, frozen=True, dict=True):
     main_identity: str = ""
     is_trailer: bool = False
     passengers: tuple[Message, ...] = ()
+    statement: bytes = b""
+    is_empty: bool = False
 
     @property
     def fields(self) -> tuple[Field, ...]:

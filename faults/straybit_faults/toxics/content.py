@@ -140,6 +140,10 @@ class Content(Toxic, kw_only=True, omit_defaults=True):
         """Return the bits of the field that the client specified."""
         return []
 
+    def skips(self, message: Message) -> bool:
+        """Return whether a message does not count, although it has the right kind."""
+        return False
+
     def wants(self, state: dict[str, Any], decision: Decision | None, connection: int) -> bool:
         """Return whether the toxic needs a message.
 
@@ -252,7 +256,7 @@ class Matcher(Armed[Any]):
         the identity, the owner's entry and the process.
         """
         toxic: Content = self.attributes
-        if message.kind != toxic.message:
+        if message.kind != toxic.message or toxic.skips(message):
             return False
         if message.sender is not None and not _carries(toxic, message):
             return False

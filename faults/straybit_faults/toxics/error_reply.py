@@ -22,6 +22,11 @@ _GRACEFUL = b"\x7f\xff\xff\xff" + bytes(4)
 """The content of a GOAWAY that reports no error, and that any stream may have been processed."""
 
 
+def can_reply_with_error(wire: str, kind: str) -> bool:
+    """Return whether the toxic can be aimed at this kind of message."""
+    return kind in _KINDS.get(wire, ())
+
+
 class ErrorReply(Interruption, kw_only=True, omit_defaults=True):
     """The caller gets an empty reply with `status`, and the connection is closed.
 

@@ -27,7 +27,7 @@ class Truncate(Whole, kw_only=True, omit_defaults=True):
     @property
     def has_flip_id(self) -> bool:
         """Return whether the body is cut, since a flip id cannot name another field."""
-        return self.field in (None, "body")
+        return self.field in (None, "body") and not self.skip_empty
 
     def replace(self, state: Memory, claim: Claim) -> Copies:
         """Return the message up to the cut."""

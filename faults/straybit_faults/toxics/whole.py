@@ -10,7 +10,7 @@ from straybit_faults.flip import is_data_fault
 from straybit_faults.toxics.base import LineClock, Timer
 from straybit_faults.toxics.content import Content, Decision, Natural
 from straybit_faults.toxics.copies import Copy
-from straybit_faults.wire import Direction
+from straybit_faults.wire import Direction, Message
 
 __all__ = ["Claim", "Copies", "Decision", "Memory", "Natural", "Whole"]
 
@@ -63,7 +63,12 @@ class Claim:
 
 
 class Whole(Content, kw_only=True, omit_defaults=True):
-    """A content toxic that acts on a complete message."""
+    """A content toxic that acts on a complete message.
+
+    With `skip_empty`, replies that their wire calls empty do not count.
+    """
+
+    skip_empty: bool = False
 
     ends: ClassVar[bool] = False
     """Whether to close the connection after the message."""
@@ -81,7 +86,11 @@ class Whole(Content, kw_only=True, omit_defaults=True):
     @property
     def has_flip_id(self) -> bool:
         """Return whether flip ids can express the fault."""
-        return is_data_fault(self.fault)
+        return is_data_fault(self.fault) and not self.skip_empty
+
+    def skips(self, message: Message) -> bool:
+        """Return whether the message is an empty reply that does not count."""
+        return self.skip_empty and message.is_empty
 
     def check(self, direction: Direction) -> None:
         """Raise ValueError for an aim at bytes, since the toxic needs messages."""

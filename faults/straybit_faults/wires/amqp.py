@@ -17,8 +17,14 @@ from collections.abc import Callable, Iterator
 
 import msgspec
 
-from straybit_faults.about import ProtocolInfo
+from straybit_faults.about import ProtocolInfo, WholeMessage
 from straybit_faults.numbers import Form
+from straybit_faults.operation import (
+    CallPart,
+    OperationKind,
+    ServerRole,
+    WireOperation,
+)
 from straybit_faults.wire import Direction, Field, Message
 from straybit_faults.wire import FieldClass as C
 from straybit_faults.wires.framed import Framed, Frames, Kind, Kinds, Part, number
@@ -173,6 +179,7 @@ _FRAMES = Frames(
 _GENERATED = re.compile(r"(?<=\.gen-)[\w-]+|(?<=amq\.rabbitmq\.reply-to\.)\S+")
 _WORDS = frozenset({"channel", "method", "exchange", "routing_key", "name", "rest"})
 _DECLARE_EXCHANGE = b"\0\x28\0\x0a"
+_GET_EMPTY = b"\0\x3c\0\x48"
 _VERBS = frozenset(verb for verbs in _ABOUT_NAMES.values() for verb in verbs.values())
 
 
@@ -226,7 +233,43 @@ class _Session:
                 kind == "close" and rest == method
             ):  # a close names the method that failed
                 identity, error = request, "" if is_question and error == "404" else error
-        return msgspec.structs.replace(message, identity=identity, layout=fields, error=error)
+        is_empty = words.get("method") == _GET_EMPTY
+        return msgspec.structs.replace(
+            message, identity=identity, layout=fields, error=error, is_empty=is_empty
+        )
+
+
+# -- what the messages mean ------------------------------------------------------------------------
+
+_CONTENT = ("header", "body")
+_REQUESTS = {
+    **dict.fromkeys(("publish", *_CONTENT), OperationKind.PUBLISH),
+    **dict.fromkeys(("ack", "nack"), OperationKind.ACKNOWLEDGE),
+    **dict.fromkeys(("delete", "purge", "unbind"), OperationKind.WRITE),
+    "get": OperationKind.FETCH,
+}
+_UNNAMED_REQUESTS = {
+    b"\0\x3c\0\x5a": OperationKind.ACKNOWLEDGE,  # basic.reject
+    b"\0\x5a\0\x14": OperationKind.WRITE,  # tx.commit, which is about a channel, not a connection
+}
+
+
+def _operation(message: WholeMessage) -> WireOperation:
+    if message.direction is Direction.DOWN:
+        has_job = message.kind in ("deliver", "get_ok", *_CONTENT)
+        is_delivery = has_job and not message.identity.startswith("return")
+        return WireOperation(OperationKind.DELIVER if is_delivery else OperationKind.UNKNOWN)
+    kind = _REQUESTS.get(message.kind) or _UNNAMED_REQUESTS.get(message.content_of("method"))
+    return WireOperation(kind or OperationKind.SETUP)
+
+
+def _part(message: WholeMessage) -> CallPart:
+    """Return the place of a frame. A confirmation goes to the latest publication on its channel."""
+    kinds = ("publish", *_CONTENT) if message.direction is Direction.UP else ("ack", "nack")
+    name = "publish" if message.kind in kinds else message.identity
+    key = (message.content_of("channel"), name)
+    is_content = message.kind in _CONTENT
+    return CallPart(key=key, begins=not is_content, continues=is_content)
 
 
 WIRE = Framed(
@@ -242,5 +285,8 @@ WIRE = Framed(
         usual=("body", "body"),
         readable="connect without TLS, on port 5672",
         remedy="AMQP has no checksum: use TLS (amqps://), or send a checksum with each message",
+        role=ServerRole.BROKER,
+        operation=_operation,
+        part=_part,
     ),
 )

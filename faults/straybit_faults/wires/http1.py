@@ -25,12 +25,16 @@ from typing import ClassVar
 import msgspec
 
 from straybit_faults.about import ProtocolInfo, Value, WholeMessage, whole
+from straybit_faults.operation import (
+    CallPart,
+)
 from straybit_faults.wire import Conversation, Direction, Field, FieldClass, Message, Part, Wire
 from straybit_faults.wires import websocket
 from straybit_faults.wires.bounded import Pending
 from straybit_faults.wires.content_codings import body_encoding, parse_codings
 from straybit_faults.wires.header_names import header_class
 from straybit_faults.wires.http1_skimming import Skimmer, is_reply
+from straybit_faults.wires.http_operations import http_operation
 
 MAX_HEAD = 65_536
 """Maximum size of a head in bytes; most servers allow 8 to 64 KiB."""
@@ -463,6 +467,18 @@ def _unread(message: WholeMessage) -> Iterator[str]:
         yield websocket.FRAGMENTED
 
 
+def _status(message: WholeMessage) -> str:
+    is_reply = message.kind in ("reply", "continue", "upgrade")
+    return message.data[9:12].decode("latin-1") if is_reply else ""
+
+
+def _part(message: WholeMessage) -> CallPart:
+    if message.kind == "request":
+        return CallPart(begins=True, awaits_reply=True)
+    is_final = message.kind in ("reply", "upgrade")
+    return CallPart(ends_reply=is_final, is_optional=message.kind == "continue")
+
+
 def _error(message: WholeMessage) -> str:
     """Return the status, or the code of a WebSocket's close frame, if it is an error.
 
@@ -470,7 +486,7 @@ def _error(message: WholeMessage) -> str:
     """
     if message.kind == "control":
         return websocket.close_error(message.data)
-    status = message.data[9:12].decode("latin-1") if message.kind == "reply" else ""
+    status = _status(message)
     return status if status.startswith(("4", "5")) and status not in ("404", "410") else ""
 
 
@@ -510,6 +526,10 @@ class Http1Wire(Wire):
             **dict.fromkeys(("request", "reply"), _HTTP_REMEDY),
             "frame": "WebSocket has no checksum: use wss, or send a checksum in each message",
         },
+        operation=http_operation,
+        part=_part,
+        http_status=_status,
+        has_errors_in_body=True,
     )
 
     def open(self) -> Conversation:

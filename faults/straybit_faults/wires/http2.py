@@ -16,7 +16,10 @@ from collections.abc import Callable, Iterable, Iterator
 from hpack import Decoder, HPACKError
 from hpack.hpack import decode_integer
 
-from straybit_faults.about import ProtocolInfo, payload
+from straybit_faults.about import ProtocolInfo, WholeMessage, payload
+from straybit_faults.operation import (
+    CallPart,
+)
 from straybit_faults.wire import Direction, Field, Message
 from straybit_faults.wire import FieldClass as C
 from straybit_faults.wires.bounded import Recent
@@ -24,6 +27,7 @@ from straybit_faults.wires.content_codings import body_encoding, parse_codings
 from straybit_faults.wires.framed import Framed, Frames, Kind, Kinds, Part, number
 from straybit_faults.wires.grpc_messages import HEAD, Messages
 from straybit_faults.wires.header_names import header_class
+from straybit_faults.wires.http_operations import http_operation
 
 MAX_STREAMS = (
     4_096  # open requests on a connection that are remembered, and as many that have ended
@@ -230,6 +234,18 @@ class _Session:
         return 0 if data[4] else stream.messages[self.direction].pass_over(data[9:], size, 9, count)
 
 
+def _part(message: WholeMessage) -> CallPart:
+    """Return the place of a frame. Each stream is a call, apart from its flow control."""
+    if message.kind not in _BEFORE_CONTENT:
+        return CallPart()
+    return CallPart(
+        key=message.content_of("stream"),
+        continues=True,
+        is_optional=message.kind == "rst_stream",
+        is_main=message.kind == "data",
+    )
+
+
 WIRE = Framed(
     "http2",
     _FIRST,
@@ -249,5 +265,8 @@ WIRE = Framed(
         usual=("data", "data"),
         readable="connect without TLS, for example with grpc.insecure_channel",
         remedy="use TLS, or compress messages: the decompressor verifies a checksum",
+        operation=http_operation,
+        part=_part,
+        has_errors_in_body=True,
     ),
 )

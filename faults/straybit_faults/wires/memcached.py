@@ -16,8 +16,14 @@ from collections.abc import Callable
 
 import msgspec
 
-from straybit_faults.about import ProtocolInfo
-from straybit_faults.wire import Field, FieldClass, Message
+from straybit_faults.about import ProtocolInfo, WholeMessage
+from straybit_faults.operation import (
+    CallPart,
+    OperationKind,
+    ServerRole,
+    WireOperation,
+)
+from straybit_faults.wire import Direction, Field, FieldClass, Message
 from straybit_faults.wires.bounded import Pending
 from straybit_faults.wires.lines import LineKind, Lines
 
@@ -116,6 +122,32 @@ _PROTOCOL = dict.fromkeys(
     ("name", "status", "cas", "quiet", "options", "text"), FieldClass.PROTOCOL
 )
 
+_WRITES = frozenset(
+    {"set", "add", "replace", "append", "prepend", "cas", "delete", "incr", "decr", "touch"}
+    | {"ms", "md", "ma", "flush_all"}
+)
+_RETRIEVALS = frozenset({"get", "gets", "gat", "gats"})
+
+
+def _operation(message: WholeMessage) -> WireOperation:
+    command = message.identity.partition(" ")[0]
+    if command in ("get", "gets"):
+        return WireOperation(OperationKind.READ)
+    if command in _WRITES:
+        return WireOperation(OperationKind.WRITE)
+    return WireOperation()  # `gat` and `mg` may change a lifetime, or create an item
+
+
+def _part(message: WholeMessage) -> CallPart:
+    """Return the place of a message. The values of one retrieval have different identities."""
+    command = message.identity.partition(" ")[0]
+    if command not in _RETRIEVALS:
+        return CallPart()
+    if message.direction is Direction.UP:
+        return CallPart(key=command, begins=True, awaits_reply=True)
+    return CallPart(key=command, ends_reply=message.kind == "reply")
+
+
 WIRE = Lines(
     "memcached",
     (*_UP, LineKind("login", _UP[0].pattern)),
@@ -133,5 +165,8 @@ WIRE = Lines(
         remedy=(
             "memcached has no checksum on the wire: use TLS, or store a checksum with each value"
         ),
+        role=ServerRole.STORE,
+        operation=_operation,
+        part=_part,
     ),
 )

@@ -18,7 +18,13 @@ import msgspec
 
 from straybit_faults.about import COUNT, ProtocolInfo, Value, WholeMessage, payload, whole
 from straybit_faults.numbers import read_number
-from straybit_faults.wire import Field, Message
+from straybit_faults.operation import (
+    CallPart,
+    OperationKind,
+    ServerRole,
+    WireOperation,
+)
+from straybit_faults.wire import Direction, Field, Message
 from straybit_faults.wire import FieldClass as C
 from straybit_faults.wires.bounded import Recent
 from straybit_faults.wires.bson import fields_in
@@ -162,6 +168,31 @@ def _data(message: WholeMessage) -> Iterator[Value]:
         yield msgspec.structs.replace(value, name=name)
 
 
+_READS = frozenset({"find", "getMore", "count", "distinct", "explain", "aggregate"})
+_WRITES = frozenset({"insert", "update", "delete", "findAndModify", "bulkWrite"})
+_WRITING_STAGE = re.compile(rb"[\x02\x03]\$(?:out|merge)\0")
+"""The BSON element with which an aggregation stores its result."""
+
+
+def _operation(message: WholeMessage) -> WireOperation:
+    """Return the operation of a command.
+
+    `commitTransaction` is unknown, because its writes may have used other connections.
+    """
+    command = message.identity.partition(" ")[0]
+    if command in _WRITES or (command == "aggregate" and _WRITING_STAGE.search(message.data)):
+        return WireOperation(OperationKind.WRITE, replaces=command == "update")
+    if command == "aggregate" and not message.is_complete:
+        return WireOperation(looks_like_read=True)
+    return WireOperation(OperationKind.READ if command in _READS else OperationKind.UNKNOWN)
+
+
+def _part(message: WholeMessage) -> CallPart:
+    if message.direction is Direction.UP:
+        return CallPart(key=message.content_of("request_id"), begins=True)
+    return CallPart(key=message.content_of("response_to"))
+
+
 _SETUP = (
     "hello ismaster saslStart saslContinue authenticate ping buildInfo endSessions killCursors "
     "getParameter"
@@ -180,5 +211,10 @@ WIRE = Framed(
         usual=("message", "message"),
         readable="connect without tls=true",
         remedy="MongoDB has no checksum on the wire that its drivers use: connect with tls=true",
+        role=ServerRole.STORE,
+        operation=_operation,
+        part=_part,
+        has_tables=True,
+        state_command="straybit.targets.compose.state_commands:for_mongodb",
     ),
 )

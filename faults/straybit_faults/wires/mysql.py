@@ -15,12 +15,18 @@ from __future__ import annotations
 
 import msgspec
 
-from straybit_faults.about import COUNT, ProtocolInfo
+from straybit_faults.about import COUNT, ProtocolInfo, WholeMessage
 from straybit_faults.numbers import Form
+from straybit_faults.operation import (
+    CallPart,
+    ServerRole,
+    TransactionStatus,
+)
 from straybit_faults.wire import FieldClass as C
 from straybit_faults.wires.framed import Expected, Framed, Frames, Kind, Kinds, Part, Repeat, number
 from straybit_faults.wires.mysql_session import LONGEST, MysqlSession
 from straybit_faults.wires.sql import data_in_sql
+from straybit_faults.wires.sql_operations import sql_operation
 from straybit_faults.wires.tls import OPAQUE, RECORDS
 from straybit_faults.wires.tls import SETUP as TLS_SETUP
 
@@ -121,6 +127,19 @@ _CONTINUED: dict[str, Kind | Kinds] = {
     "data": Kind("data", (Part("data"),)),
 }
 
+_IN_TRANSACTION = 0x01  # SERVER_STATUS_IN_TRANS
+_OPTIONAL = frozenset({"prepare", "send_long_data", "reset", "close", "prepared", "progress"})
+
+
+def _transaction(reply: WholeMessage) -> TransactionStatus | None:
+    if reply.kind == "error":
+        return TransactionStatus.FAILED
+    status = reply.content_of("status")
+    if not status:
+        return None
+    return TransactionStatus.OPEN if status[0] & _IN_TRANSACTION else TransactionStatus.IDLE
+
+
 _SETUP = "LOGIN SET SHOW USE ROLLBACK INIT_DB PING CHANGE_USER RESET_CONNECTION SET_OPTION QUIT"
 WIRE = Framed(
     "mysql",
@@ -149,5 +168,12 @@ WIRE = Framed(
             "or --ssl-mode=DISABLED --get-server-public-key (mysql)"
         ),
         remedy="MySQL has no checksum on the wire: use TLS",
+        role=ServerRole.STORE,
+        operation=sql_operation,
+        part=lambda message: CallPart(is_optional=message.kind in _OPTIONAL),
+        transaction=_transaction,
+        has_tables=True,
+        reset_command="mysql -e 'delete from {}'",
+        state_command="straybit.targets.compose.state_commands:for_mysql",
     ),
 )

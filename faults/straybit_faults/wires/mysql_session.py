@@ -144,7 +144,7 @@ class MysqlSession:
                 words["values"], fields[-1].at, statement.params, named
             )
             layout = _label_params(fields[:-1], found, statement.sql)
-            return Message(kind, message.size, layout, statement.identity)
+            return Message(kind, message.size, layout, statement.identity, statement=statement.sql)
         return Message(
             kind,
             message.size,
@@ -152,6 +152,7 @@ class MysqlSession:
             statement.identity,
             error=message.error,
             main_identity=statement.main_identity,
+            statement=statement.sql,
         )
 
     def _ask(self, kind: str, words: defaultdict[str, bytes]) -> _Statement:

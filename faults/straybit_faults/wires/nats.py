@@ -14,6 +14,12 @@ from collections.abc import Callable, Iterator
 import msgspec
 
 from straybit_faults.about import ProtocolInfo, Value, WholeMessage, payload
+from straybit_faults.operation import (
+    CallPart,
+    OperationKind,
+    ServerRole,
+    WireOperation,
+)
 from straybit_faults.wire import Field, FieldClass, Message
 from straybit_faults.wires.bounded import Recent
 from straybit_faults.wires.header_names import header_class
@@ -99,6 +105,17 @@ def _data(message: WholeMessage) -> Iterator[Value]:
                 yield Value(f"headers.{name}", "headers", found.start(2), len(found[2]))
 
 
+def _operation(message: WholeMessage) -> WireOperation:
+    if message.kind == "delivery":
+        return WireOperation(OperationKind.DELIVER)
+    if message.kind != "publish":
+        return WireOperation()
+    if message.identity != "publish acknowledgement":
+        return WireOperation(OperationKind.PUBLISH)
+    is_postponed = message.content_of("payload").startswith((b"-NAK", b"+WPI"))
+    return WireOperation(OperationKind.WRITE if is_postponed else OperationKind.ACKNOWLEDGE)
+
+
 WIRE = Lines(
     "nats",
     (
@@ -128,5 +145,8 @@ WIRE = Lines(
         schemes={"nats": 4222},
         usual=("publish", "delivery"),
         remedy="NATS has no checksum on the wire: use TLS, or send a checksum with each message",
+        role=ServerRole.BROKER,
+        operation=_operation,
+        part=lambda message: CallPart(begins=message.kind == "publish"),
     ),
 )

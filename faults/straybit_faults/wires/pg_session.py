@@ -61,7 +61,11 @@ class _Statement(msgspec.Struct):
     def name(self, message: Message, fields: Iterable[Field]) -> Message:
         """Return the message with this statement's names, and these fields."""
         return msgspec.structs.replace(
-            message, identity=self.identity, main_identity=self.main_identity, layout=fields
+            message,
+            identity=self.identity,
+            main_identity=self.main_identity,
+            statement=self.sql,
+            layout=fields,
         )
 
 

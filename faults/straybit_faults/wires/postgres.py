@@ -24,6 +24,13 @@ from __future__ import annotations
 import re
 
 from straybit_faults.about import ProtocolInfo, WholeMessage
+from straybit_faults.operation import (
+    CallPart,
+    OperationKind,
+    ServerRole,
+    TransactionStatus,
+    WireOperation,
+)
 from straybit_faults.wire import FieldClass as C
 from straybit_faults.wires.framed import Expected, Frames, Kind, Kinds, Part, Repeat, number
 from straybit_faults.wires.pg_replication import COPIED
@@ -33,6 +40,7 @@ from straybit_faults.wires.pg_values import (
     data_in_postgres,
     unread_in_postgres,
 )
+from straybit_faults.wires.sql_operations import sql_operation
 from straybit_faults.wires.tls import OPAQUE, RECORDS
 from straybit_faults.wires.tls import SETUP as TLS_SETUP
 
@@ -215,6 +223,35 @@ def _error(message: WholeMessage) -> str:
 
 _SQLSTATE = re.compile(rb"\0C([0-9A-Z]{5})\0")
 
+
+def _operation(message: WholeMessage) -> WireOperation:
+    if message.kind == "notification_response":
+        return WireOperation(OperationKind.DELIVER)
+    return sql_operation(message, standard=True)
+
+
+_OPTIONAL = frozenset(
+    {"parse", "describe", "close", "flush", "sync"}
+    | {"parse_complete", "parameter_description", "close_complete", "notice_response"}
+)
+
+
+def _part(message: WholeMessage) -> CallPart:
+    kind = message.kind
+    return CallPart(is_optional=kind in _OPTIONAL, is_main=kind in ("bind", "command_complete"))
+
+
+def _transaction(reply: WholeMessage) -> TransactionStatus | None:
+    """Return the status. The COMMIT of a failed transaction gets no error, but the tag ROLLBACK."""
+    if reply.kind == "error_response":
+        return TransactionStatus.FAILED
+    if reply.kind == "command_complete" and reply.content_of("tag") == b"ROLLBACK":
+        return TransactionStatus.FAILED
+    if reply.kind != "ready_for_query":
+        return None
+    return TransactionStatus.IDLE if reply.content_of("status") == b"I" else TransactionStatus.OPEN
+
+
 _SETUP = (
     "STARTUP SET SHOW KEEPALIVE STATUS FEEDBACK gssenc_request encryption_accepted "
     "encryption_refused terminate"
@@ -252,5 +289,12 @@ WIRE = PostgresWire(
             "add sslmode=disable to the database's URL, or set PGSSLMODE=disable (not for JDBC)"
         ),
         remedy="PostgreSQL has no checksum on the wire: connect with sslmode=require",
+        role=ServerRole.STORE,
+        operation=_operation,
+        part=_part,
+        transaction=_transaction,
+        has_tables=True,
+        reset_command="psql -U postgres -c 'delete from {}'",
+        state_command="straybit.targets.compose.state_commands:for_postgres",
     ),
 )

@@ -17,6 +17,7 @@ from straybit_faults.wire import Wire
 
 GROUP = "straybit.wires"
 
+_ADVICE = "; give MODULE:ATTR"
 
 _given: dict[str, Wire] = {}
 _places: dict[str, str] = {}
@@ -75,6 +76,16 @@ def load_wires() -> Iterator[tuple[str, Wire]]:
             yield name, find_wire(name)
 
 
+def require_wires() -> None:
+    """Raise UnknownWireError if a wire cannot be loaded, since its traffic would go unread."""
+    for name in wire_names():
+        try:
+            find_wire(name)
+        except UnknownWireError as error:
+            problem = str(error).removesuffix(_ADVICE)
+            raise UnknownWireError(f"{problem}; repair or uninstall its package") from error
+
+
 def recognise_wire(opening: bytes, greeting: bytes = b"") -> str | None:
     """Return the name of the wire that matches the start of a connection, or None.
 
@@ -97,7 +108,7 @@ def _load(entry: EntryPoint) -> Wire:
             re.compile(getattr(wire, attribute, b""))
     except Exception as error:
         raise UnknownWireError(
-            f"wire {entry.value!r} cannot be loaded: {error}; give MODULE:ATTR"
+            f"wire {entry.value!r} cannot be loaded: {error}{_ADVICE}"
         ) from error
     missing = [name for name in vars(Wire) if not name.startswith("_") and not hasattr(wire, name)]
     if missing:

@@ -24,8 +24,12 @@ from collections.abc import Callable, Iterator
 from typing import ClassVar
 
 from straybit_faults.about import COUNT, ProtocolInfo, Value, WholeMessage, whole
+from straybit_faults.operation import (
+    ServerRole,
+)
 from straybit_faults.wire import Conversation, Direction, Field, FieldClass, Message, Part, Wire
 from straybit_faults.wires.bounded import Pending
+from straybit_faults.wires.resp_operations import resp_operation, resp_part, resp_transaction
 from straybit_faults.wires.resp_skimming import (
     is_exchange,
     is_one_reply,
@@ -245,8 +249,22 @@ class RespParser:
             else:
                 fields.append(Field("name", at, length, FieldClass.TYPE))
         return Message(
-            kind, self._pos, tuple(fields), identity, unnamed="" if identity else self.commands.lost
+            kind,
+            self._pos,
+            tuple(fields),
+            identity,
+            unnamed="" if identity else self.commands.lost,
+            is_empty=is_reply and self._is_empty(data, identity or ""),
         )
+
+    def _is_empty(self, data: bytes, command: str) -> bool:
+        """Return whether a reply is null, an empty list, or a list of streams without entries."""
+        if not self._parts or data.startswith((b"$-1", b"_")):
+            return True
+        if command.startswith("XREAD") and data[0] in _SIZED:
+            streams = _number(data, 0, data.index(b"\r\n"))
+            return len(self._parts) == streams
+        return False
 
     def _identity(self, kind: str, data: bytes) -> str | None:
         if kind == "reply":
@@ -438,6 +456,13 @@ _ABOUT = ProtocolInfo(
         "Redis and Valkey have no checksum on the wire: "
         "use TLS (rediss://), or store a checksum with each value"
     ),
+    role=ServerRole.STORE,
+    operation=resp_operation,
+    part=resp_part,
+    transaction=resp_transaction,
+    member_names=frozenset({"name"}),
+    reset_command="redis-cli flushdb",
+    state_command="straybit.targets.compose.state_commands:for_redis",
 )
 
 

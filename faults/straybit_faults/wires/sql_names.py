@@ -83,6 +83,15 @@ def _split(sql: bytes, standard: bool) -> Iterator[tuple[int, int]]:
     yield start, len(sql)
 
 
+def split_into_words(sql: bytes, *, standard: bool) -> Iterator[Iterator[str]]:
+    """Yield the tokens of each statement, in capitals and without comments."""
+    for start, stop in _split(sql, standard):
+        tokens = _TOKEN[standard].finditer(sql, start, stop)
+        yield (
+            token[0].upper().decode("latin-1") for token in tokens if token.lastgroup != "comment"
+        )
+
+
 def name_literals(sql: bytes, start: int, stop: int, *, standard: bool) -> dict[int, str]:
     """Return the names that one statement gives its literals, by the offsets of their content."""
     names = {}

@@ -15,8 +15,13 @@ from typing import Literal
 import msgspec
 
 from straybit.capture.credentials import learn_credentials
-from straybit_faults.about import WholeMessage, clip_fields
+from straybit_faults.about import ProtocolInfo, WholeMessage, clip_fields
 from straybit_faults.identity import matches
+from straybit_faults.operation import (
+    CallPart,
+    OperationKind,
+    WireOperation,
+)
 from straybit_faults.proxy.reader import ENDLESS, UnreadableError
 from straybit_faults.proxy.reader import Reader as WireReader
 from straybit_faults.sampling import ROW_KINDS, rows_to_omit
@@ -36,8 +41,7 @@ class CapturedMessage(WholeMessage, frozen=True, kw_only=True, dict=True):
     `turn` is the number of earlier messages on the connection, in both directions.
     `error` is an error code, if the wire's parser found one.
     `offset` is the position of the first byte in the sender's stream.
-    `is_complete` is False if the message was too long to be recorded in full.
-    For `main_identity`, see `Message`.
+    For `main_identity` and `is_empty`, see `Message`.
     If rows are sampled, `row` is the number of a row in its result,
     and `omitted_rows` counts the rows after it that were left out.
     """
@@ -49,7 +53,7 @@ class CapturedMessage(WholeMessage, frozen=True, kw_only=True, dict=True):
     turn: int = 0
     error: str = ""
     offset: int = 0
-    is_complete: bool = True
+    is_empty: bool = False
     main_identity: str = ""
     row: int = 0
     omitted_rows: int = 0
@@ -58,6 +62,26 @@ class CapturedMessage(WholeMessage, frozen=True, kw_only=True, dict=True):
     def leaves(self) -> list[Leaf]:
         """The values in the message's data, in its URL and in its headers."""
         return all_leaves(self.wire, self)
+
+    @property
+    def protocol(self) -> ProtocolInfo:
+        """What the message's wire says about its protocol."""
+        return about_wire(self.wire)
+
+    @cached_property
+    def operation(self) -> WireOperation:
+        """What the message asks for."""
+        operation = self.protocol.operation(self)
+        # A wire may list a rollback as set-up only to keep flips away from it.
+        ends_transaction = operation.kind in (OperationKind.COMMIT, OperationKind.ROLLBACK)
+        kind = OperationKind.SETUP if is_setup(self) and not ends_transaction else operation.kind
+        resource = operation.resource or self.identity.rpartition(" ")[2]
+        return msgspec.structs.replace(operation, kind=kind, resource=resource)
+
+    @cached_property
+    def part(self) -> CallPart:
+        """The place of the message in its call."""
+        return self.protocol.part(self)
 
     def field(self, name: str) -> Field | None:
         """Return the first field with this name."""
@@ -413,6 +437,8 @@ class _Stream:
             offset=pending.start,
             is_complete=is_complete,
             main_identity=message.main_identity,
+            statement=message.statement,
+            is_empty=message.is_empty,
             row=pending.row,
             omitted_rows=pending.omitted_rows,
         )

@@ -5,11 +5,18 @@ This module does no I/O.
 
 from __future__ import annotations
 
-from bisect import bisect_left, bisect_right
+from bisect import bisect_left
 from collections import defaultdict, deque
-from collections.abc import Collection, Iterable, Iterator, Sequence
+from collections.abc import Collection, Iterable, Sequence
+from functools import cached_property
 from operator import attrgetter
 
+from straybit.capture.calls import (
+    CapturedCall,
+    CapturedTransaction,
+    group_transactions,
+    pair_messages,
+)
 from straybit.capture.messages import CapturedMessage
 from straybit_faults.wire import Direction
 
@@ -20,14 +27,32 @@ _TIME = attrgetter("at")
 _TURN = attrgetter("turn")
 
 
+class ConnectionCalls:
+    """The `calls` of one connection."""
+
+    def __init__(self, messages: Iterable[CapturedMessage]) -> None:
+        self.calls = pair_messages(messages)
+        self._by_turn = {request.turn: call for call in self.calls for request in call.requests}
+
+    @cached_property
+    def transactions(self) -> dict[CapturedCall, CapturedTransaction]:
+        """The transaction of each call that has a request."""
+        return group_transactions(self.calls)
+
+    def call_of(self, request: CapturedMessage) -> CapturedCall | None:
+        """Return the call of a request; None for any other message."""
+        return self._by_turn.get(request.turn) if request.direction is Direction.UP else None
+
+
 class RunIndex:
-    """The messages of `run`, by their connection, and its requests by their link."""
+    """The calls of `run` by their connection, and its requests by their link."""
 
     def __init__(self, run: Sequence[CapturedMessage]) -> None:
         self.run = run
         self._by_connection: dict[tuple[str, int], list[CapturedMessage]] = defaultdict(list)
         for message in sorted(run, key=_TURN):
             self._by_connection[message.link, message.connection].append(message)
+        self._paired: dict[tuple[str, int], ConnectionCalls] = {}
         self._requests: dict[str, list[CapturedMessage]] = defaultdict(list)
         for message in sorted(run, key=_TIME):
             if message.direction is Direction.UP:
@@ -49,11 +74,16 @@ class RunIndex:
             earlier += requests[max(0, end - count) : end]
         return sorted(earlier, key=_TIME)[::-1][:count]
 
-    def later_on_connection(self, message: CapturedMessage) -> Iterator[CapturedMessage]:
-        """Yield the messages that follow a message on its connection, in both directions."""
-        messages = self._by_connection.get((message.link, message.connection), [])
-        for position in range(bisect_right(messages, message.turn, key=_TURN), len(messages)):
-            yield messages[position]
+    def connection_of(self, message: CapturedMessage) -> ConnectionCalls:
+        """Return the calls on a message's connection. They are paired when first needed."""
+        key = (message.link, message.connection)
+        if key not in self._paired:
+            self._paired[key] = ConnectionCalls(self._by_connection.get(key, ()))
+        return self._paired[key]
+
+    def connections(self) -> list[ConnectionCalls]:
+        """Return the calls of each connection."""
+        return [self.connection_of(messages[0]) for messages in self._by_connection.values()]
 
 
 _recent: deque[RunIndex] = deque(maxlen=MAX_INDEXED_RUNS)
@@ -68,3 +98,18 @@ def index_of(run: Sequence[CapturedMessage]) -> RunIndex:
     if isinstance(run, tuple):
         _recent.appendleft(index)
     return index
+
+
+def replies_to(
+    request: CapturedMessage, run: Sequence[CapturedMessage]
+) -> Sequence[CapturedMessage]:
+    """Return the messages that answer a request."""
+    call = index_of(run).connection_of(request).call_of(request)
+    return () if call is None else call.replies
+
+
+def is_rolled_back(request: CapturedMessage, run: Sequence[CapturedMessage]) -> bool:
+    """Return whether the transaction of a request was undone, or could not be committed."""
+    connection = index_of(run).connection_of(request)
+    call = connection.call_of(request)
+    return call is not None and connection.transactions[call].is_rolled_back

@@ -25,8 +25,8 @@ import msgspec
 from straybit.capture.candidates import PlannedFlip, data_in
 from straybit.capture.checksums import Checksums
 from straybit.capture.messages import CapturedMessage
+from straybit.capture.replies import error_in
 from straybit.check.observation import SubjectRun
-from straybit.experiment.wire_evidence import error_in
 from straybit.report.values import ChangedValue
 from straybit_faults.values import Leaf, plausible_bits
 from straybit_faults.wire import Direction, Field

@@ -10,13 +10,13 @@ from functools import reduce
 
 from straybit.capture.messages import CapturedMessage, is_setup
 from straybit.capture.unread import Unread
-from straybit.disrupt.calls import BackgroundTraffic, CapturedCall, calls_in
 from straybit.disrupt.changes import StateChange, Vocabulary
 from straybit.disrupt.driver import DisruptDriver
 from straybit.disrupt.effects import EffectModel, OrderSample
 from straybit.disrupt.errors import DisruptError
 from straybit.disrupt.model import MoveResult
 from straybit.disrupt.orders import Answers, answers_in, data_of, until_done, writes_of_test
+from straybit.disrupt.steps import BackgroundTraffic, OrderStep, steps_in
 from straybit.disrupt.unread import unread_traffic
 from straybit.quoting import gate
 from straybit.targets.compose.errors import FailingTestError
@@ -43,7 +43,7 @@ class UsualOrder:
     it place the same order again. `unread` is traffic whose messages may be missing in `calls`.
     """
 
-    calls: tuple[Sequence[CapturedCall], ...]
+    calls: tuple[Sequence[OrderStep], ...]
     background: BackgroundTraffic
     answers: Answers
     effects: EffectModel
@@ -124,7 +124,7 @@ class OrderRecorder:
             raise _no_effect(effects, has_reset=has_reset)
 
         driver.clean_runs = [*(run.messages for run in runs), third.messages]
-        calls = tuple(calls_in(run.messages, driver.background) for run in runs)
+        calls = tuple(steps_in(run.messages, driver.background) for run in runs)
         state_commands = " ".join(driver.stores.hints.state.values())
         answers = (answers_in(until_done(one, state_commands)) for one in calls)
         return UsualOrder(
@@ -161,7 +161,7 @@ class OrderRecorder:
         samples = [
             OrderSample(
                 StateChange(run.state_before, run.state),
-                data_of(calls_in(run.messages, self._driver.background)),
+                data_of(steps_in(run.messages, self._driver.background)),
             )
             for run in runs
         ]
@@ -185,7 +185,7 @@ def _messages_of(moves: Sequence[MoveResult]) -> tuple[CapturedMessage, ...]:
 
 
 def _is_repeatable(
-    run: MoveResult, calls: Sequence[Sequence[CapturedCall]], *, has_reset: bool
+    run: MoveResult, calls: Sequence[Sequence[OrderStep]], *, has_reset: bool
 ) -> bool:
     """Return whether the test uses the id that it is given, or always places the same order."""
     requests = [request for call in writes_of_test(calls[-1]) for request in call.requests]

@@ -7,10 +7,10 @@ import time
 from collections.abc import Iterable, Sequence
 
 from straybit.capture.messages import CapturedMessage
-from straybit.disrupt.calls import BackgroundTraffic, calls_in
-from straybit.disrupt.faults import CallFault, receiver_of, toxic_for
+from straybit.disrupt.faults import CallFault, receiver_of, steps_open_to, toxic_for
 from straybit.disrupt.model import ID_VARIABLE, Move, MoveResult, PlannedFault, Turn
 from straybit.disrupt.network import ArmedFault, DisruptNetwork
+from straybit.disrupt.steps import BackgroundTraffic, steps_in, steps_with
 from straybit.disrupt.stores import Stores
 from straybit.experiment.command import CommandRunner
 from straybit.experiment.model import Probe
@@ -118,9 +118,8 @@ class DisruptDriver:
     def _aim(self, planned: PlannedFault) -> ArmedFault:
         """Aim by the latest run that had the call: a service may have prepared or cached since."""
         for run in reversed(self.clean_runs):
-            if calls := [
-                call for call in calls_in(run, self.background) if call.key == planned.key
-            ]:
+            equal = steps_with(planned.key, steps_in(run, self.background))
+            if calls := steps_open_to(planned.fault, equal):
                 break
         call = calls[-1 if planned.is_last else 0]
         receiver = receiver_of(call.key)

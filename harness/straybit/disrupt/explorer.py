@@ -129,15 +129,27 @@ def describe_progress(done: int, count: int, elapsed_s: float, time_s: float | N
 
 def _choose(plan: Sequence[PlannedFault], options: DisruptOptions) -> list[PlannedFault]:
     """Return the faults that `--repeat` and `--only` leave. Raises DisruptError if none is left."""
-    chosen = [planned for planned in plan if options.repeat in (None, planned.id)]
+    chosen = [planned for planned in plan if options.repeat in (None, *planned.ids)]
     if not chosen:
         raise DisruptError(f"The test does not cause {options.repeat}. Run without --repeat.")
     if options.only:
-        chosen = [one for one in chosen if any(_has_words(one, text) for text in options.only)]
+        named = {planned for text in options.only for planned in _named_by(text, chosen)}
+        chosen = [planned for planned in chosen if planned in named]
     if not chosen:
         example = describe_call(describe_plan(plan[0]))
         raise DisruptError(f'No disruption matches --only. Use words of a line like "{example}".')
     return chosen
+
+
+def _named_by(text: str, plan: Sequence[PlannedFault]) -> list[PlannedFault]:
+    """Return the faults whose lines have these words, or else those whose aliases have them."""
+    if named := [planned for planned in plan if _has_words(planned, text)]:
+        return named
+    return [
+        planned
+        for planned in plan
+        if any(_has_words(spelling, text) for spelling in planned.spellings)
+    ]
 
 
 def _has_words(planned: PlannedFault, text: str) -> bool:

@@ -10,10 +10,15 @@ from dataclasses import dataclass
 from enum import StrEnum
 from typing import Any
 
+from straybit.capture.calls import without_optional
+from straybit.capture.message_names import general_name
 from straybit.capture.messages import CapturedMessage
-from straybit.disrupt.calls import CallKey, CapturedCall
-from straybit.targets.compose.conversation import general_name
+from straybit.disrupt.steps import CallKey, OrderStep
 from straybit_faults.identity import matches
+from straybit_faults.operation import (
+    OperationKind,
+)
+from straybit_faults.toxics.error_reply import can_reply_with_error
 from straybit_faults.wire import Direction
 
 DOWN_S = 2.0
@@ -21,10 +26,6 @@ LATE_S = 6.0
 """How late a late reply is: later than the timeout of 5 s that many clients have."""
 MAX_KILL_S = 60.0
 """How long a service that is to be killed stays cut off, unless straybit ends that earlier."""
-
-_HTTP_WIRES = ("http1", "http2")
-_STEADY_KINDS = ("bind", "command_complete", "data")
-"""Kinds that a call always has, whether or not its statement was prepared before."""
 
 
 class CallFault(StrEnum):
@@ -67,9 +68,8 @@ class AimedToxic:
     attributes: dict[str, Any]
 
 
-def faults_for(call: CapturedCall, *, may_kill: bool) -> list[CallFault]:
+def faults_for(call: OrderStep, *, may_kill: bool) -> list[CallFault]:
     """Return the faults that can happen to a call."""
-    is_http = call.messages[0].wire in _HTTP_WIRES
     possible = {CallFault.DOWN}
     if may_kill and call.is_write:
         possible.add(CallFault.KILLED)
@@ -79,11 +79,20 @@ def faults_for(call: CapturedCall, *, may_kill: bool) -> list[CallFault]:
         possible |= {CallFault.REPLY_LOST, CallFault.REPLY_LATE}
     if call.replies and _size_to_cut(_main(call.replies)) > 1:
         possible.add(CallFault.REPLY_CUT)
-    if is_http and call.requests:
+    if _can_get_error(call.requests):
         possible |= {CallFault.ERROR_BEFORE, CallFault.THROTTLED}
-    if is_http and call.replies and call.is_write:
+    if _can_get_error(call.replies) and call.is_write:
         possible.add(CallFault.ERROR_AFTER)
     return [fault for fault in CallFault if fault in possible]
+
+
+def _can_get_error(messages: Sequence[CapturedMessage]) -> bool:
+    return bool(messages) and can_reply_with_error(messages[0].wire, _first(messages).kind)
+
+
+def steps_open_to(fault: CallFault, steps: Sequence[OrderStep]) -> list[OrderStep]:
+    """Return the steps to which a fault can happen. Of equal calls, some may have no reply."""
+    return [step for step in steps if fault in faults_for(step, may_kill=True)]
 
 
 def receiver_of(key: CallKey) -> str:
@@ -93,7 +102,7 @@ def receiver_of(key: CallKey) -> str:
 
 def toxic_for(
     fault: CallFault,
-    call: CapturedCall,
+    call: OrderStep,
     run: Sequence[CapturedMessage],
     receiver_links: Sequence[str],
 ) -> AimedToxic:
@@ -102,9 +111,8 @@ def toxic_for(
     `receiver_links` are all links of the call's receiver.
     """
     messages = call.replies if fault.hits_reply or not call.requests else call.requests
-    # Once a gRPC client has the headers of a reply, it no longer retries the call.
-    is_whole_reply = fault.hits_reply and fault is not CallFault.REPLY_CUT
-    message = messages[0] if is_whole_reply and messages[0].wire == "http2" else _main(messages)
+    is_whole_reply = messages is call.replies and fault is not CallFault.REPLY_CUT
+    message = _first(messages) if is_whole_reply else _main(messages)
     attributes: dict[str, Any]
     match fault:
         case CallFault.REPLY_LOST | CallFault.REQUEST_LOST:
@@ -125,37 +133,46 @@ def toxic_for(
                 "links": [link for link in receiver_links if link != call.key.link],
             }
         case _:
-            message = messages[0]
+            message = _first(messages)
             kind, attributes = "error_reply", {"status": int(fault.split()[0])}
-    return AimedToxic(kind, message.direction, attributes | _aim_at(message, run, call.min_size))
+    return AimedToxic(kind, message.direction, attributes | _aim_at(message, run, call))
+
+
+def _first(messages: Sequence[CapturedMessage]) -> CapturedMessage:
+    """Return the first message that comes again, whether or not a statement is prepared by then."""
+    return without_optional(messages)[0]
 
 
 def _main(messages: Sequence[CapturedMessage]) -> CapturedMessage:
-    return next((message for message in messages if message.kind in _STEADY_KINDS), messages[0])
+    return next((message for message in messages if message.part.is_main), _first(messages))
 
 
 def _size_to_cut(reply: CapturedMessage) -> int:
     body = reply.field("body")
     if body is None:
-        return 0 if reply.wire == "http1" else len(reply.data)
+        return 0 if reply.protocol.http_status(reply) else len(reply.data)
     return reply.size_of(body)
 
 
 def _aim_at(
-    message: CapturedMessage, run: Sequence[CapturedMessage], min_size: int
+    message: CapturedMessage, run: Sequence[CapturedMessage], call: OrderStep
 ) -> dict[str, Any]:
     aim: dict[str, Any] = {"wire": message.wire, "message": message.kind}
     pattern = "*"
     if message.identity != message.kind:
         pattern = aim["identity"] = general_name(message.identity)
-    if min_size:
-        aim["min_size"] = min_size
+    if call.min_size:
+        aim["min_size"] = call.min_size
+    skips_empty = call.operation.kind is OperationKind.FETCH
+    if skips_empty:
+        aim["skip_empty"] = True
     stream = (message.link, message.direction, message.kind)
     counted = [
         other
         for other in run
         if (other.link, other.direction, other.kind) == stream
-        and len(other.data) >= min_size
+        and len(other.data) >= call.min_size
+        and not (skips_empty and other.is_empty)
         and matches(pattern, other.identity)
     ]
     aim["ordinal"] = next((n for n, other in enumerate(counted) if other is message), 0)

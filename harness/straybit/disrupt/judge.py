@@ -17,7 +17,6 @@ from dataclasses import dataclass, field, replace
 from typing import TypeVar
 
 from straybit.disrupt.baseline import UsualOrder
-from straybit.disrupt.calls import CapturedCall, calls_in, find_hit
 from straybit.disrupt.changes import State, StateChange
 from straybit.disrupt.effects import Effect, Extent, OrderData
 from straybit.disrupt.faults import CallFault
@@ -25,6 +24,7 @@ from straybit.disrupt.model import AppliedFault, Move, MoveResult, PlannedFault,
 from straybit.disrupt.orders import Promise, data_of, promise_in
 from straybit.disrupt.recovery import RecoveryBounds, is_steady, measure_recovery
 from straybit.disrupt.results import OrderVerdict, TimelineEvent
+from straybit.disrupt.steps import OrderStep, find_hit, steps_in, steps_with
 from straybit.disrupt.timeline import timeline_of
 from straybit.disrupt.verdicts import OrderFacts, rule_on
 from straybit.experiment.model import Attempts, Probe
@@ -122,7 +122,7 @@ class _Trial:
 
     def __post_init__(self) -> None:
         self._usual = self.judge.usual
-        self._calls = calls_in(self.run.messages, self._usual.background)
+        self._calls = steps_in(self.run.messages, self._usual.background)
         self._order = data_of(self._calls)
         self.moves.append(self.run)
 
@@ -131,8 +131,10 @@ class _Trial:
     ) -> Turns[FaultResult]:
         """Return the result. It has no verdict if the trial should be repeated."""
         applied = self.run.applied
-        hit = None if applied is None else find_hit(self._calls, applied.receipt)
-        if applied is None or hit is None or hit.key != self.planned.key:
+        target = steps_with(self.planned.key, self._usual.calls[-1])[0]
+        wire = target.messages[0].wire
+        hit = None if applied is None else find_hit(self._calls, applied.receipt, wire)
+        if applied is None or hit is None or not hit.is_like(target):
             yield from self._recover(Move.ORDER_AFTER_RESET)
             reason = "the fault hit another message" if applied else "the message did not come"
             result = FaultResult(planned=self.planned, verdict=None, reason=self.run.miss or reason)
@@ -185,9 +187,7 @@ class _Trial:
             return "the state was not read often enough to time the order"
         return ""
 
-    def _result_of(
-        self, facts: OrderFacts, applied: AppliedFault, hit: CapturedCall
-    ) -> FaultResult:
+    def _result_of(self, facts: OrderFacts, applied: AppliedFault, hit: OrderStep) -> FaultResult:
         verdict, reason = rule_on(facts, self.judge.budget_s)
         recovered_s = None if facts.recovery is None else round(facts.recovery.at_most_s, 1)
         return FaultResult(
@@ -204,7 +204,7 @@ class _Trial:
         self.moves.append(result)
         return result
 
-    def _promise_in(self, calls: list[CapturedCall], run: MoveResult) -> Promise:
+    def _promise_in(self, calls: list[OrderStep], run: MoveResult) -> Promise:
         return promise_in(calls, self._usual.answers, has_passed=not run.failure)
 
     # -- recovery ----------------------------------------------------------------------------------
@@ -229,7 +229,7 @@ class _Trial:
 
     def _account_for(self, run: MoveResult, state_before: State) -> None:
         self._note_if_pending(run)
-        calls = calls_in(run.messages, self._usual.background)
+        calls = steps_in(run.messages, self._usual.background)
         if self._promise_in(calls, run) is Promise.ALL:
             self.later_orders.append(data_of(calls))
             return
@@ -294,7 +294,7 @@ class _Trial:
         """Return whether a service has not yet repeated a write whose result it does not know."""
         key, fault = self.planned.key, self.planned.fault
         count = sum(call.key == key and call.is_write for call in self._calls)
-        usual_count = sum(call.key == key for call in self._usual.calls[-1])
+        usual_count = len(steps_with(key, self._usual.calls[-1]))
         is_unsure = fault.hits_reply or fault is CallFault.KILLED
         return is_unsure and key.caller != TEST and 0 < count <= usual_count
 
@@ -305,7 +305,7 @@ class _Trial:
         while failures < MAX_REPEATS or self.moves[-1].at < deadline:
             run = yield from self._move(Move.REPEAT)
             if not run.failure:
-                self._order = data_of(calls_in(run.messages, self._usual.background))
+                self._order = data_of(steps_in(run.messages, self._usual.background))
                 return (yield from self._await_repeat(run))
             failures += 1
         return None

@@ -7,9 +7,9 @@ from dataclasses import dataclass, field
 from enum import Enum, auto
 
 from straybit.capture.messages import CapturedMessage
-from straybit.disrupt.calls import CallKey
 from straybit.disrupt.changes import State
 from straybit.disrupt.faults import CallFault
+from straybit.disrupt.steps import CallKey
 from straybit_faults.receipt import Receipt
 
 ID_VARIABLE = "STRAYBIT_ID"
@@ -18,11 +18,25 @@ ID_VARIABLE = "STRAYBIT_ID"
 
 @dataclass(frozen=True)
 class PlannedFault:
-    """One fault on the first call of a kind, or on the last of several."""
+    """One fault on the first call of a kind, or on the last of several.
+
+    For `aliases`, see `OrderStep`.
+    """
 
     key: CallKey
     fault: CallFault
     is_last: bool = False
+    aliases: frozenset[CallKey] = field(default=frozenset(), compare=False)
+
+    @property
+    def spellings(self) -> list[PlannedFault]:
+        """The fault under its own key, and under each alias."""
+        return [self, *(PlannedFault(key, self.fault, self.is_last) for key in self.aliases)]
+
+    @property
+    def ids(self) -> set[str]:
+        """The ids to which the fault answers."""
+        return {spelling.id for spelling in self.spellings}
 
     @property
     def id(self) -> str:

@@ -10,15 +10,14 @@ from collections import Counter
 from collections.abc import Iterable, Sequence
 from enum import Enum, auto
 
-from straybit.disrupt.calls import CapturedCall
+from straybit.capture.replies import refusal_in
 from straybit.disrupt.effects import OrderData
-from straybit.targets.compose.conversation import refusal_in
+from straybit.disrupt.steps import OrderStep
 from straybit.targets.compose.traffic import TEST
 
-Answers = Counter[tuple[str, bytes]]
+Answers = Counter[tuple[str, str]]
 """Counts the test's writes that were answered with success, by name and status."""
 
-_TABLE_WIRES = ("postgres", "mysql", "mongodb")
 _LOGIN = re.compile(r"log_?in|sign_?in|token|session|oauth|/auth", re.IGNORECASE)
 
 
@@ -30,26 +29,30 @@ class Promise(Enum):
     ALL = auto()
 
 
-def writes_of_test(calls: Iterable[CapturedCall]) -> list[CapturedCall]:
-    """Return the test's requests that change something. A login only counts if it is alone."""
+def writes_of_test(calls: Iterable[OrderStep]) -> list[OrderStep]:
+    """Return the test's requests that change something.
+
+    Logins, and calls that look like reads, only count if there are no others.
+    """
     writes = [call for call in calls if call.key.caller == TEST and call.requests and call.is_write]
-    return [call for call in writes if not is_login(call)] or writes
+    writes = [call for call in writes if not is_login(call)] or writes
+    return [call for call in writes if call.is_likely_write] or writes
 
 
-def is_login(call: CapturedCall) -> bool:
+def is_login(call: OrderStep) -> bool:
     """Return whether the name of a call says that it is about a session."""
     return _LOGIN.search(call.key.name) is not None
 
 
-def writes_other_table(call: CapturedCall, state_commands: str) -> bool:
+def writes_other_table(call: OrderStep, state_commands: str) -> bool:
     """Return whether a call is about a table that no `state` command names."""
-    if not call.requests or call.requests[0].wire not in _TABLE_WIRES:
+    if not call.requests or not call.requests[0].protocol.has_tables:
         return False
     table = re.findall(r"\w+", call.key.after or call.key.name)[-1:]
     return not set(table) <= set(re.findall(r"\w+", state_commands))
 
 
-def until_done(calls: Sequence[CapturedCall], state_commands: str) -> Sequence[CapturedCall]:
+def until_done(calls: Sequence[OrderStep], state_commands: str) -> Sequence[OrderStep]:
     """Return the calls of a baseline run without those that only clean up, such as a logout.
 
     If the application runs inside the test's command, its order is placed once a job is delivered.
@@ -58,14 +61,14 @@ def until_done(calls: Sequence[CapturedCall], state_commands: str) -> Sequence[C
         index
         for index, call in enumerate(calls)
         if call.key.caller != TEST
-        and call.is_write
+        and call.is_likely_write
         and not writes_other_table(call, state_commands)
     ]
     deliveries = (index for index, call in enumerate(calls) if call.key.is_delivery)
     return calls[: inner_writes[-1] if inner_writes else next(deliveries, len(calls))]
 
 
-def data_of(calls: Iterable[CapturedCall]) -> OrderData:
+def data_of(calls: Iterable[OrderStep]) -> OrderData:
     """Return the values that the test sent in its writes."""
     data: dict[str, str] = {}
     for call in writes_of_test(calls):
@@ -75,19 +78,17 @@ def data_of(calls: Iterable[CapturedCall]) -> OrderData:
     return data
 
 
-def answers_in(calls: Iterable[CapturedCall]) -> Answers:
+def answers_in(calls: Iterable[OrderStep]) -> Answers:
     """Count the successful answers to the test's writes."""
     answers: Answers = Counter()
     for call in writes_of_test(calls):
         if call.replies and not any(map(refusal_in, call.replies)):
             reply = call.replies[-1]
-            status = reply.field("status") if reply.wire == "http1" else None
-            code = b"" if status is None else reply.data[status.at : status.at + 3]
-            answers[call.key.name, code] += 1
+            answers[call.key.name, reply.protocol.http_status(reply)] += 1
     return answers
 
 
-def promise_in(calls: Sequence[CapturedCall], usual: Answers, *, has_passed: bool) -> Promise:
+def promise_in(calls: Sequence[OrderStep], usual: Answers, *, has_passed: bool) -> Promise:
     """Return what the test was promised. `calls` must lack those whose reply it did not get."""
     answers = answers_in(calls) & usual
     if has_passed or (usual and answers == usual):

@@ -140,7 +140,7 @@ class DisruptRecorder:
         )
         self._journal.write(trial)
         if disruption.verdict.is_finding:
-            is_known = (disruption.id, disruption.verdict) in self._known
+            is_known = any((id_, disruption.verdict) in self._known for id_ in result.planned.ids)
             text = f"{title} does no {'new ' if is_known else ''}harm"
             detail = f"{title}: {why}"
             self._journal.write(

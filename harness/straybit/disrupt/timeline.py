@@ -8,11 +8,11 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from itertools import groupby
 
-from straybit.disrupt.calls import CapturedCall
+from straybit.capture.replies import refusal_in
 from straybit.disrupt.faults import CallFault
 from straybit.disrupt.model import AppliedFault, MoveResult
 from straybit.disrupt.results import TimelineEvent
-from straybit.targets.compose.conversation import refusal_in
+from straybit.disrupt.steps import OrderStep
 from straybit.targets.compose.traffic import ends_of
 
 WRITES_BEFORE = 3
@@ -23,8 +23,8 @@ MAX_RUNS = 6
 def timeline_of(
     fault: CallFault,
     applied: AppliedFault,
-    hit: CapturedCall,
-    calls: Sequence[CapturedCall],
+    hit: OrderStep,
+    calls: Sequence[OrderStep],
     moves: Sequence[MoveResult],
 ) -> tuple[TimelineEvent, ...]:
     """Return the writes around the call that was `hit`, the fault, and the runs of the test."""
@@ -43,7 +43,7 @@ def timeline_of(
     return tuple(TimelineEvent(round(moment.at_s, 2) + 0.0, moment.what) for moment in moments)
 
 
-def _describe(call: CapturedCall) -> str:
+def _describe(call: OrderStep) -> str:
     sender, receiver = ends_of(call.messages[0])
     refusal = next(filter(None, map(refusal_in, call.replies)), "")
     return f"{sender} -> {receiver}: {call.key.name}" + (f", {refusal}" if refusal else "")

@@ -13,9 +13,10 @@ from typing import NamedTuple
 from straybit.capture.candidates import PlannedFlip
 from straybit.capture.link_names import display_name
 from straybit.capture.messages import Capture, CapturedMessage, is_setup
+from straybit.capture.replies import error_in
 from straybit.capture.rows import with_ordinals
+from straybit.capture.unread import UNKNOWN_WIRE
 from straybit_faults.identity import matches
-from straybit_faults.values import about_wire
 from straybit_faults.wire import Direction
 
 MAX_SHORTFALL_BYTES = 32
@@ -68,15 +69,6 @@ def locate(flip: PlannedFlip, capture: Capture) -> LocatedMessage:
 
 
 # -- error replies ---------------------------------------------------------------------------------
-
-
-def error_in(message: CapturedMessage) -> str:
-    """Return the error code of a reply, `alert` for any TLS alert, or an empty string."""
-    if message.kind == "alert":
-        return "alert"
-    if message.direction is Direction.UP:
-        return ""
-    return message.error or about_wire(message.wire).error(message)
 
 
 def _new_errors(run: LocatedMessage, baselines: Sequence[LocatedMessage]) -> Iterator[str]:
@@ -135,7 +127,7 @@ def _is_complete(
     """Return whether the connection carried as much as in a baseline run."""
     shortest = min(_conversation_length(flip, baseline) for baseline in baselines)
     ends_as_baseline = _last_message(run) in map(_last_message, baselines)
-    if flip.wire == "turns" and (_closer(run) == "client" or ends_as_baseline):
+    if flip.wire == UNKNOWN_WIRE and (_closer(run) == "client" or ends_as_baseline):
         shortest -= MAX_SHORTFALL_BYTES
     return _conversation_length(flip, run) >= shortest
 
@@ -144,7 +136,7 @@ def _conversation_length(flip: PlannedFlip, run: LocatedMessage) -> int:
     """Count the conversation's messages, or its bytes if messages cannot be told apart."""
     return sum(
         len(message.data)
-        if flip.is_encrypted or message.wire == "turns"
+        if flip.is_encrypted or message.wire == UNKNOWN_WIRE
         else 1 + message.omitted_rows
         for message in _conversation(run)
     )
@@ -178,7 +170,7 @@ def _retries(run: LocatedMessage, baselines: Sequence[LocatedMessage]) -> Iterat
     message = run.message
     if message is None:
         return
-    if message.wire == "turns" and message.direction is Direction.DOWN:
+    if message.wire == UNKNOWN_WIRE and message.direction is Direction.DOWN:
         return  # in an unknown protocol, timing decides how bytes are split into messages
     baseline_counts = [
         _count_requests(baseline.message, baseline.exchange)

@@ -11,16 +11,11 @@ from itertools import groupby
 from straybit.follow.baseline import Baseline
 from straybit.follow.hops import LOGGED_BUT_USED, OPEN, Hop, HopVerdict
 from straybit.follow.places import Place
+from straybit.follow.requests import (
+    is_lasting_write,
+)
 from straybit.quoting import gate
-from straybit.targets.compose.conversation import is_lasting_write, target_of
 from straybit.targets.compose.traffic import TEST
-
-_RESETS = {
-    "postgres": "psql -U postgres -c 'delete from {}'",
-    "mysql": "mysql -e 'delete from {}'",
-    "resp": "redis-cli flushdb",
-}
-"""Commands that remove what a write has left in a table or under a key."""
 
 
 def advise(hops: Sequence[Hop]) -> list[str]:
@@ -96,6 +91,7 @@ def describe_breakdown(
 
 def _resets(route: Sequence[Place]) -> Iterator[str]:
     for place in route:
-        if is_lasting_write(place.sent) and place.sent.wire in _RESETS:
-            command = _RESETS[place.sent.wire].format(gate.quote(target_of(place.sent)))
+        template = place.sent.protocol.reset_command
+        if template and is_lasting_write(place.sent):
+            command = template.replace("{}", gate.quote(place.sent.operation.resource))
             yield f"{place.receiver}={command}"

@@ -13,8 +13,8 @@ from typing import Any, NamedTuple
 
 import msgspec
 
+from straybit.capture.message_names import general_name
 from straybit.capture.messages import CapturedMessage
-from straybit.targets.compose.conversation import general_name
 from straybit_faults.identity import matches
 from straybit_faults.values import Leaf
 from straybit_faults.values.places import Match, Rows, ValueAim

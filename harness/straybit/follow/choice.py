@@ -11,6 +11,7 @@ from functools import cached_property
 
 from straybit.capture.logins import Conversations
 from straybit.capture.messages import Capture, CapturedMessage, is_setup
+from straybit.capture.run_index import replies_to
 from straybit.follow.hops import HopVerdict, Route
 from straybit.follow.route import Kind, kind_of, receiver_of, sender_of
 from straybit.follow.spelling import Excerpt
@@ -23,7 +24,7 @@ from straybit.follow.value import (
     value_in_run,
 )
 from straybit.quoting import gate
-from straybit.targets.compose.conversation import replies_to
+from straybit.quoting.patterns import is_secret_name
 from straybit.targets.compose.traffic import TEST, ends_of, link_ends
 from straybit_faults.values import Leaf
 
@@ -38,7 +39,7 @@ _KOMBU_WRAPPER = ".__value__"
 """How Celery's JSON wraps a decimal number."""
 
 _SECRET = re.compile(r"pass|secret|token|auth(?!or)|cookie|session|credential|api.?key|csrf", re.I)
-"""Names of values that are never followed by default, since reports show the value."""
+"""Names under which only an amount is followed by default, since reports show the value."""
 _LOGIN_NAME = re.compile(r"user|login|email|client|grant|scope", re.I)
 _NOT_DATA = re.compile(
     r"(?:^|[._])(?:status|(?:status_?)?code|ok|success|result|version|jsonrpc|method|operation_?name"
@@ -127,7 +128,7 @@ def value_called(name: str, runs: Sequence[Capture]) -> str:
     for message in messages:
         # The names of the members of a Redis hash are values, too.
         whole_values = (one.leaf for one in find_matches(name, message) if one.word is None)
-        if any((message.wire, leaf.name) != ("resp", "name") for leaf in whole_values):
+        if any(leaf.name not in message.protocol.member_names for leaf in whole_values):
             return name
     messages.sort(key=lambda message: (ends_of(message)[0] != TEST, TEST not in ends_of(message)))
     for candidate in _candidates(runs[-2].messages, messages):
@@ -239,7 +240,8 @@ def _is_data(candidate: _Candidate, logins: Conversations) -> bool:
         return False
     if logins.is_login(message) and candidate.sort is not _Sort.AMOUNT:
         return False
-    if _SECRET.search(leaf.path) or gate.mask(leaf.text) != leaf.text:
+    may_be_secret = _SECRET.search(leaf.path) and candidate.sort is not _Sort.AMOUNT
+    if may_be_secret or is_secret_name(leaf.name) or gate.mask(leaf.text) != leaf.text:
         return False
     if _LOGIN_NAME.search(leaf.name) and any("pass" in one.name.lower() for one in message.leaves):
         return False

@@ -10,29 +10,31 @@ from collections.abc import Collection, Iterable, Iterator, Sequence
 from itertools import chain
 
 from straybit.capture.messages import CapturedMessage, is_setup
+from straybit.capture.replies import refusal_in
+from straybit.capture.run_index import replies_to
 from straybit.capture.unread import UNKNOWN_WIRE
 from straybit.follow.findings import FlipFindings
+from straybit.follow.requests import (
+    has_same_target,
+    is_acknowledgement,
+    is_hand_over,
+    is_lasting_write,
+    is_removal,
+    is_to_database,
+    may_store_data,
+    only_selects,
+    refused_request,
+)
 from straybit.follow.route import kind_of, sender_of
 from straybit.follow.shapes import Trait
 from straybit.follow.signs import SignType
 from straybit.follow.trail import Carrier, Fate
 from straybit.follow.value import MIN_DISTINCTIVE_LENGTH, fold
 from straybit.quoting import gate
-from straybit.targets.compose.conversation import (
-    has_same_target,
-    is_acknowledgement,
-    is_hand_over,
-    is_lasting_write,
-    is_lookup,
-    is_removal,
-    is_to_database,
-    may_store_data,
-    refusal_in,
-    refused_request,
-    replies_to,
-    verb_of,
-)
 from straybit.targets.compose.traffic import TEST, ends_of
+from straybit_faults.operation import (
+    ServerRole,
+)
 from straybit_faults.values import about_wire
 from straybit_faults.values.flips import to_decimal
 from straybit_faults.wire import Direction
@@ -88,7 +90,7 @@ def _routine_complaints(flip: FlipFindings) -> Iterator[str]:
 def _missing_proofs(flip: FlipFindings) -> Iterator[str]:
     """Yield the ways in which the run differed from one in which the right value went on."""
     trail, message = flip.trail, flip.finder.flipped
-    if is_removal(message) or (is_to_database(message) and is_lookup(message)):
+    if only_selects(message):
         yield "the value only selects data here"
     if trail.missing or Fate.STOPPED in trail.states.values():
         if not flip.finder.wrong:
@@ -115,7 +117,7 @@ def _blind_spots(flip: FlipFindings) -> Iterator[str]:
     for carrier in trail.carriers:
         if is_lasting_write(carrier.message):
             yield "the wrong value was written, and later replaced or rolled back"
-        if verb_of(carrier.message).upper() in ("XADD", "LRANGE"):
+        if carrier.message.operation.keeps:
             yield f"the wrong value stays in {carrier.message.identity}"
     yield from _strays(flip)
     for carrier in trail.carriers:
@@ -289,7 +291,8 @@ def _uses_on_the_way(flip: FlipFindings, checker: str, way: Collection[Carrier])
     arrivals = [one.message for one in way if one.receiver == checker]
     arrived_at = min((message.at for message in arrivals), default=flip.finder.flipped.at)
     for carrier in sorted(way, key=lambda one: one.message.at):
-        if carrier.receiver == checker:
+        # A broker confirms a job whatever its consumer does with it.
+        if carrier.receiver == checker or carrier.message.protocol.role is ServerRole.BROKER:
             continue
         if is_to_database(carrier.message):
             for place in flip.trail.missing:

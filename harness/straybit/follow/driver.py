@@ -7,6 +7,7 @@ import time
 
 import msgspec
 
+from straybit.capture.message_names import is_page_asset
 from straybit.capture.messages import Capture, CapturedMessage
 from straybit.experiment.model import Probe
 from straybit.experiment.rerun import RerunDriver
@@ -14,7 +15,6 @@ from straybit.experiment.runner import OutOfTimeError, Runner
 from straybit.follow.model import Action, RunObservation, Step
 from straybit.follow.places import Place
 from straybit.follow.route import Kind, kind_of
-from straybit.targets.compose.conversation import is_page_asset
 from straybit.targets.compose.services import ComposeServices
 from straybit.targets.compose.traffic import TEST, ComposeTraffic, ends_of
 from straybit_faults.receipt import Receipt

@@ -8,10 +8,14 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field, replace
 
+from straybit.capture.message_names import general_name
 from straybit.capture.messages import CapturedMessage
+from straybit.capture.replies import refusal_in, status_of
+from straybit.capture.run_index import replies_to
 from straybit.follow.history import RunHistory
 from straybit.follow.model import RunObservation, Step
 from straybit.follow.places import UNKNOWN, Place
+from straybit.follow.requests import is_removal, request_behind
 from straybit.follow.route import Spot, find_changes, kind_of, receiver_of, sender_of
 from straybit.follow.shapes import Trait, traits_of
 from straybit.follow.signs import Normaliser, Sign, SignType, count_signs, sign_of_reply
@@ -26,14 +30,6 @@ from straybit.follow.value import (
     value_in_run,
 )
 from straybit.quoting import gate
-from straybit.targets.compose.conversation import (
-    general_name,
-    is_removal,
-    refusal_in,
-    replies_to,
-    request_behind,
-    status_of,
-)
 from straybit.targets.compose.traffic import TEST, ends_of
 from straybit_faults.receipt import Receipt
 from straybit_faults.values.flips import CHANGED_BYTE, DAMAGED, to_decimal
@@ -265,11 +261,13 @@ def _new_signs(finder: TrailFinder) -> Iterator[tuple[Sign, str]]:
     for sign, words in _refusals(finder.flipped, run.messages, normalise):
         if sign not in usual_refusals:
             yield sign, words
-    status = status_of(replies_to(finder.flipped, run.messages))
+    replies = replies_to(finder.flipped, run.messages)
+    status = status_of(replies)
     usual_status = status_of(replies_to(finder.place.sent, history.baseline.messages))
-    if status and usual_status and status != usual_status and finder.flipped.wire == "http1":
+    is_http = any(reply.protocol.http_status(reply) for reply in replies)
+    if is_http and status and usual_status and status != usual_status:
         words = f"answered with HTTP {status.decode()}xx instead of {usual_status.decode()}xx"
-        if not any(map(refusal_in, replies_to(finder.flipped, run.messages))):
+        if not any(map(refusal_in, replies)):
             yield Sign(ends_of(finder.flipped)[1], SignType.CHANGE, words), words
 
     if run.failure is not None and not run.hung:

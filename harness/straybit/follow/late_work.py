@@ -9,11 +9,18 @@ from collections.abc import Iterable, Sequence
 
 from straybit.capture.messages import Capture, CapturedMessage
 from straybit.follow.choice import values_of
+from straybit.follow.requests import (
+    asks_for,
+    is_hand_over,
+    is_lasting_write,
+)
 from straybit.follow.route import Kind, kind_of
 from straybit.follow.shapes import traits_of
 from straybit.follow.value import carries, value_in_run
-from straybit.targets.compose.conversation import is_hand_over, is_lasting_write, verb_of
 from straybit.targets.compose.traffic import TEST, ends_of
+from straybit_faults.operation import (
+    OperationKind,
+)
 from straybit_faults.wire import Direction
 
 MAX_WATCHED_VALUES = 10
@@ -39,7 +46,7 @@ def messages_with(values: Sequence[str], run: Sequence[CapturedMessage]) -> list
 
 
 def _writes_an_amount(message: CapturedMessage) -> bool:
-    is_posted = message.direction is Direction.UP and verb_of(message) in ("POST", "PUT", "PATCH")
+    is_posted = asks_for(message, OperationKind.WRITE) and not message.operation.removes
     if not is_posted and not is_lasting_write(message):
         return False
     return any(trait.amount is not None for trait in traits_of([message]))

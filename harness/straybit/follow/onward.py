@@ -9,8 +9,12 @@ import math
 from collections.abc import Sequence
 
 from straybit.capture.messages import CapturedMessage
+from straybit.capture.run_index import replies_to
 from straybit.follow.places import Place
-from straybit.targets.compose.conversation import has_same_target, is_to_database, replies_to
+from straybit.follow.requests import has_same_target, is_to_database
+from straybit_faults.operation import (
+    ServerRole,
+)
 from straybit_faults.wire import Direction
 
 
@@ -67,6 +71,8 @@ class OnwardPlaces:
         ]
 
     def _answered_at(self, place: Place) -> float:
+        if place.sent.protocol.role is ServerRole.BROKER:  # it may deliver after it has confirmed
+            return math.inf
         replies = replies_to(place.sent, self._run)
         return replies[-1].at if replies else math.inf
 

@@ -12,7 +12,8 @@ import msgspec
 
 from straybit.capture.logins import Conversations
 from straybit.capture.messages import Capture, CapturedMessage, is_setup
-from straybit.experiment.wire_evidence import error_in
+from straybit.capture.replies import error_in
+from straybit.capture.run_index import replies_to
 from straybit.follow.aims import (
     ContentAim,
     LeafAim,
@@ -21,6 +22,7 @@ from straybit.follow.aims import (
     WholeFieldAim,
     choose_aims,
 )
+from straybit.follow.requests import is_lookup, is_to_database, request_behind
 from straybit.follow.route import Kind, holds_data, kind_of
 from straybit.follow.spelling import Excerpt, Spelling, find_value, plausible_flips
 from straybit.follow.value import (
@@ -33,12 +35,6 @@ from straybit.follow.value import (
     kinds_with,
     spellings_by_separator,
     value_in_run,
-)
-from straybit.targets.compose.conversation import (
-    is_lookup,
-    is_to_database,
-    replies_to,
-    request_behind,
 )
 from straybit.targets.compose.traffic import TEST, ends_of
 from straybit_faults.aim import places_of

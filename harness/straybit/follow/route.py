@@ -10,8 +10,8 @@ import re
 from collections import defaultdict
 from collections.abc import Iterable, Mapping, Sequence
 
+from straybit.capture.message_names import general_name
 from straybit.capture.messages import CapturedMessage
-from straybit.targets.compose.conversation import general_name
 from straybit.targets.compose.traffic import link_ends
 from straybit_faults.wire import Direction, FieldClass
 

@@ -14,10 +14,13 @@ from decimal import Decimal
 from typing import NamedTuple
 
 from straybit.capture.messages import CapturedMessage, is_setup
+from straybit.capture.replies import refusal_in
+from straybit.follow.requests import asks_for, is_to_database
 from straybit.follow.route import Kind, kind_of
-from straybit.targets.compose.conversation import is_fetch, is_lookup, refusal_in, status_of
+from straybit_faults.operation import (
+    OperationKind,
+)
 from straybit_faults.values.flips import to_decimal
-from straybit_faults.wire import Direction
 
 _FLAG = re.compile(rb'"[\w-]{1,40}"\s*:\s*(?:true|false|null)\b')
 _AMOUNT_IN_TEXT = re.compile(r"(?<![\d.])(?<!\d:)\d{1,9}(?:\.\d{1,4}|,\d\d)(?![.,]?\d)")
@@ -45,18 +48,19 @@ def traits_of(messages: Iterable[CapturedMessage]) -> set[Trait]:
 
 def _traits(message: CapturedMessage) -> Iterator[Trait]:
     kind = kind_of(message)
-    status = status_of([message]) if message.wire == "http1" else b""
-    yield Trait(kind, f"status {status.decode()}xx" if status else "")
+    status = message.protocol.http_status(message)
+    yield Trait(kind, f"status {status[0]}xx" if status else "")
     if refusal_in(message):  # an error may quote what it has computed
         return
     for flag in _FLAG.findall(message.data):
         yield Trait(kind, flag.decode())
-    has_indices = message.wire == "resp" and (is_lookup(message) or is_fetch(message))
+    is_about_keys = is_to_database(message) and not message.protocol.has_tables
+    has_indices = is_about_keys and asks_for(message, OperationKind.READ, OperationKind.FETCH)
     for leaf in message.leaves:
         if leaf.field.startswith("header."):
             continue
         yield Trait(kind, leaf.path)
-        if has_indices and message.direction is Direction.UP:  # or timeouts, but no amounts
+        if has_indices:  # or timeouts, but no amounts
             continue
         if _AMOUNT_NAME.search(leaf.name) and (amount := to_decimal(leaf.text)) is not None:
             yield Trait(kind, leaf.path, abs(amount))

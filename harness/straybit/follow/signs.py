@@ -12,10 +12,11 @@ from collections.abc import Iterator
 from enum import IntEnum
 from typing import NamedTuple
 
+from straybit.capture.message_names import general_name
 from straybit.capture.messages import CapturedMessage, is_setup
+from straybit.capture.replies import refusal_in
 from straybit.follow.model import RunObservation
 from straybit.quoting.complaints import Complaint
-from straybit.targets.compose.conversation import general_name, refusal_in
 from straybit.targets.compose.traffic import ends_of
 from straybit_faults.wire import Direction
 

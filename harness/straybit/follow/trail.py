@@ -11,13 +11,23 @@ from dataclasses import dataclass
 from enum import Enum, auto
 from functools import cached_property
 
+from straybit.capture.message_names import general_name
 from straybit.capture.messages import CapturedMessage, is_setup
-from straybit.experiment.wire_evidence import error_in
+from straybit.capture.replies import error_in, refusal_in, status_of
+from straybit.capture.run_index import is_rolled_back, replies_to
 from straybit.follow.aims import LeafAim
 from straybit.follow.history import RunHistory
 from straybit.follow.model import RunObservation
 from straybit.follow.onward import OnwardPlaces
 from straybit.follow.places import UNKNOWN, Place, PlaceKey
+from straybit.follow.requests import (
+    has_same_target,
+    is_dead_letter,
+    is_lasting_write,
+    is_lookup,
+    is_removal,
+    only_selects,
+)
 from straybit.follow.route import Kind, kind_of
 from straybit.follow.value import (
     MIN_DISTINCTIVE_LENGTH,
@@ -26,20 +36,6 @@ from straybit.follow.value import (
     count_in_text,
     find_matches,
     find_outside_leaves,
-)
-from straybit.targets.compose.conversation import (
-    general_name,
-    has_same_target,
-    is_dead_letter,
-    is_lasting_write,
-    is_lookup,
-    is_removal,
-    is_rolled_back,
-    is_to_database,
-    refusal_in,
-    replies_to,
-    status_of,
-    verb_of,
 )
 from straybit.targets.compose.traffic import TEST, ends_of
 from straybit_faults.values.layers import is_compression
@@ -319,7 +315,7 @@ class TrailFinder:
             is_kept = not is_rolled_back(message, run) and not _is_overwritten(message, right)
             return f"{receiver} acknowledged the write" if replies and is_kept else ""
 
-        is_query = is_removal(message) or (is_to_database(message) and is_lookup(message))
+        is_query = only_selects(message)
         is_echoed = bool(self.wrong) and any(carries(reply, self.wrong) for reply in replies)
         if not is_query and place is not None and self._goes_on(place, is_echoed=is_echoed):
             return ""
@@ -381,7 +377,7 @@ def _is_overwritten(write: CapturedMessage, right: Iterable[Place]) -> bool:
         is_lasting_write(place.sent)
         and place.sent.link == write.link
         and has_same_target(place.sent, write)
-        and verb_of(place.sent).upper() == "UPDATE"
+        and place.sent.operation.replaces
         and place.kind != kind_of(write)
         for place in right
     )

@@ -31,12 +31,12 @@ from straybit.follow.doubts import doubt_about_check, doubt_about_harmless
 from straybit.follow.findings import FlipFindings
 from straybit.follow.hops import LOGGED_BUT_USED, NO_COMPLAINT, FlipVerdict, HopVerdict
 from straybit.follow.places import UNKNOWN, Place
+from straybit.follow.requests import has_same_target, is_to_database, refused_request
 from straybit.follow.route import Spot, kind_of, sender_of
 from straybit.follow.signs import Normaliser, Sign, SignType
 from straybit.follow.trail import Carrier, Fate
 from straybit.quoting import gate
 from straybit.quoting.complaints import COMMAND_ERRORS, SERVICE_LOGS, names_a_check
-from straybit.targets.compose.conversation import has_same_target, is_to_database, refused_request
 from straybit.targets.compose.traffic import TEST, link_ends
 from straybit_faults.wire import Direction
 

@@ -13,8 +13,8 @@ import pytest
 from straybit.capture.addresses import parse_server_address
 from straybit.capture.candidates import data_in
 from straybit.capture.messages import Capture, CapturedMessage, TrafficReader, is_setup
+from straybit.capture.replies import error_in
 from straybit.check.pytest.fixture import OwnLink
-from straybit.experiment.wire_evidence import error_in
 from straybit.state.sources import source_of
 from straybit.trial.errors import InvalidTrial
 from straybit_faults.traffic import TrafficEvent

@@ -19,8 +19,8 @@ from straybit.backends.clock import LIVE
 from straybit.capture.candidates import data_in
 from straybit.capture.messages import CapturedMessage, is_setup
 from straybit.capture.proxy_links import ProxyLinks, ProxyProcess
+from straybit.capture.replies import error_in
 from straybit.check.pytest.fixture import OwnLink
-from straybit.experiment.wire_evidence import error_in
 
 pytestmark = [pytest.mark.fetched, pytest.mark.timeout(300)]
 

@@ -3,10 +3,10 @@
 from types import SimpleNamespace
 
 from straybit.capture.messages import CapturedMessage
-from straybit.disrupt.calls import BackgroundTraffic, calls_in, find_hit
 from straybit.disrupt.faults import CallFault, faults_for, toxic_for
 from straybit.disrupt.orders import answers_in, until_done
 from straybit.disrupt.planner import describe_gaps
+from straybit.disrupt.steps import BackgroundTraffic, find_hit, steps_in
 from straybit_faults.receipt import Receipt
 from straybit_faults.wire import Direction
 
@@ -27,6 +27,7 @@ def conversation(wire, *lines, link="app:server", at=0):
                 identity=identity,
                 data=data.encode() or b"-",
                 fields=(),
+                is_empty=data == "*-1",
                 at=at + len(messages),
                 turn=len(messages),
             )
@@ -39,7 +40,7 @@ def query(text):
 
 
 def names(run, idle=()):
-    return [call.key[1:] for call in calls_in(run, BackgroundTraffic(idle))]
+    return [call.key[1:] for call in steps_in(run, BackgroundTraffic(idle))]
 
 
 def test_a_commit_is_named_after_its_write_and_that_of_a_read_is_left_out():
@@ -51,7 +52,7 @@ def test_a_commit_is_named_after_its_write_and_that_of_a_read_is_left_out():
         ("UPDATE stock", "", False),
         ("COMMIT", "UPDATE stock", False),
     ]
-    [*_, commit] = calls_in(run, BackgroundTraffic(()))
+    [*_, commit] = steps_in(run, BackgroundTraffic(()))
     assert toxic_for(CallFault.REPLY_LOST, commit, run, ()).attributes["ordinal"] == 1
 
 
@@ -63,19 +64,19 @@ def test_the_reply_that_is_lost_is_that_to_the_execution_of_a_prepared_statement
         "> bind execute sync: INSERT INTO invoice",
         "< bind_complete command_complete ready_for_query: INSERT INTO invoice",
     )
-    [call] = calls_in(run, BackgroundTraffic(()))
+    [call] = steps_in(run, BackgroundTraffic(()))
 
     toxic = toxic_for(CallFault.REPLY_LOST, call, run, ())
-    assert (toxic.direction, toxic.attributes["message"]) == (Direction.DOWN, "command_complete")
+    assert (toxic.direction, toxic.attributes["message"]) == (Direction.DOWN, "bind_complete")
 
 
 def test_only_the_poll_that_brings_a_job_is_disrupted():
     empty = ("> command: BRPOP jobs", "< reply: BRPOP jobs = *-1")
     run = conversation("resp", *empty, empty[0], "< reply: BRPOP jobs = a job for 19.99", *empty)
-    [call] = calls_in(run, BackgroundTraffic(()))
+    [call] = steps_in(run, BackgroundTraffic(()))
 
     aim = toxic_for(CallFault.REPLY_LOST, call, run, ()).attributes
-    assert (aim["ordinal"], aim["min_size"]) == (0, 9)
+    assert (aim["ordinal"], aim["skip_empty"]) == (0, True)
     assert CallFault.REQUEST_LOST not in faults_for(call, may_kill=True)
 
 
@@ -84,7 +85,7 @@ def test_a_poll_that_is_disrupted_is_not_listed_as_left_out():
     idle = BackgroundTraffic(
         conversation("resp", poll, "< reply: BRPOP jobs = *-1", "> command: INCR beats")
     )
-    calls = calls_in(conversation("resp", poll, "< reply: BRPOP jobs = a job for 19.99"), idle)
+    calls = steps_in(conversation("resp", poll, "< reply: BRPOP jobs = a job for 19.99"), idle)
     effects = SimpleNamespace(logs=[], uncompared=[])
 
     [gap] = describe_gaps(SimpleNamespace(calls=[calls], background=idle, effects=effects))
@@ -116,7 +117,7 @@ def test_a_publication_is_one_call_with_its_confirmation():
         "< ack: ack",
         "< deliver header body: deliver shop orders",
     )
-    publication, delivery = calls_in(run, BackgroundTraffic(()))
+    publication, delivery = steps_in(run, BackgroundTraffic(()))
 
     assert [reply.kind for reply in publication.replies] == ["ack"]
     assert toxic_for(CallFault.KILLED, delivery, run, ()).attributes["message"] == "body"
@@ -133,7 +134,7 @@ def test_an_order_is_accepted_before_the_test_cleans_up():
         *post("/leave", 20),
         *conversation("postgres", *query("UPDATE visitor"), link="web:db", at=30),
     ]
-    calls = until_done(calls_in(run, BackgroundTraffic(())), "select * from invoice")
+    calls = until_done(steps_in(run, BackgroundTraffic(())), "select * from invoice")
 
     assert [name for name, _ in answers_in(calls)] == ["POST /orders"]
 
@@ -142,4 +143,4 @@ def test_a_request_that_was_cut_off_before_its_body_is_known_by_its_receipt():
     place = {"link": "a:b", "proxy": "a:b", "direction": Direction.UP}
     receipt = Receipt(message="request", identity="POST /orders/7", **place)
 
-    assert find_hit([], receipt).key[:2] == ("a:b", "POST /orders/*")
+    assert find_hit([], receipt, "http1").key[:2] == ("a:b", "POST /orders/*")

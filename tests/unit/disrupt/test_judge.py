@@ -8,12 +8,12 @@ import pytest
 
 from straybit.capture.messages import CapturedMessage
 from straybit.disrupt.baseline import UsualOrder
-from straybit.disrupt.calls import BackgroundTraffic, CallKey, calls_in
 from straybit.disrupt.changes import StateChange
 from straybit.disrupt.effects import EffectModel, OrderSample
 from straybit.disrupt.faults import CallFault
 from straybit.disrupt.judge import DisruptionJudge
 from straybit.disrupt.model import AppliedFault, Move, MoveResult, PlannedFault, Turn
+from straybit.disrupt.steps import BackgroundTraffic, CallKey, steps_in
 from straybit.experiment.loop import settle
 from straybit.experiment.model import Probe
 from straybit_faults.receipt import Receipt
@@ -104,9 +104,9 @@ class Shop:
 def judge(shop, *, budget_s=5.0, accumulates=True):
     changes = [StateChange({}, {"db": f"invoice|{id}|19.99"}) for id in (901, 907, 915)]
     usual = UsualOrder(
-        calls=(calls_in(messages_at(0.0), IDLE),),
+        calls=(steps_in(messages_at(0.0), IDLE),),
         background=IDLE,
-        answers=Counter({("POST /orders", b""): 1}),
+        answers=Counter({("POST /orders", ""): 1}),
         effects=EffectModel([OrderSample(change, {}) for change in changes]),
         took_s=TEST_S,
         max_took_s=TEST_S,

@@ -7,6 +7,7 @@ from pathlib import Path
 import msgspec
 import pytest
 
+from straybit.capture.message_names import general_name
 from straybit.follow.advice import advise
 from straybit.follow.bits import choose_flips, order_flips
 from straybit.follow.comparison import HopProtection, compare_routes, new_holes
@@ -19,7 +20,6 @@ from straybit.follow.hops import (
 from straybit.follow.page import route_html, route_svg
 from straybit.follow.text import format_route, headline
 from straybit.journal.result import RunResult
-from straybit.targets.compose.conversation import general_name
 
 DOCS = Path(__file__).parents[3] / "docs"
 UNNOTICED, TEST, NOTICED, HARMLESS, UNSEEN = HopVerdict

@@ -35,13 +35,13 @@ import msgspec
 from straybit.capture.candidates import PlannedFlip, data_in
 from straybit.capture.checksums import Checksums
 from straybit.capture.messages import CapturedMessage
+from straybit.capture.replies import error_in
 from straybit.check.judge import FlipEvidence
 from straybit.check.observation import SubjectRun
 from straybit.check.tracing.digests import FlippedBytes, damage_in, find_damage
 from straybit.experiment.command_output import ErrorWithSuccess
 from straybit.experiment.confirm import happens_again
 from straybit.experiment.model import Attempts, Probe
-from straybit.experiment.wire_evidence import error_in
 from straybit.report.values import ChangedValue
 from straybit_faults.wire import Direction
 

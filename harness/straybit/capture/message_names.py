@@ -1,0 +1,29 @@
+"""The names by which messages are compared between runs.
+
+This module does no I/O.
+"""
+
+from __future__ import annotations
+
+import re
+from functools import lru_cache
+
+from straybit.capture.messages import CapturedMessage
+from straybit.capture.recording import generalise
+
+MAX_REMEMBERED_NAMES = 16_384
+
+_PAGE_ASSET = re.compile(r"GET [^?]*\.(?:m?js|css|woff2?|ttf|otf|eot|(?:js|css)\.map)(?:\?|$)")
+_TOKEN = re.compile(r"(?<![\w-])(?=[\w-]*[A-Z]{2})(?=[\w-]*[a-z])(?:(?<==)[\w-]{16,}|[\w-]{32,})")
+"""An id in Base64, which may have no digit, and may begin or end with a separator."""
+
+
+@lru_cache(maxsize=MAX_REMEMBERED_NAMES)
+def general_name(identity: str) -> str:
+    """Return an identity with `*` for its ids and tokens."""
+    return generalise(_TOKEN.sub("0", identity))
+
+
+def is_page_asset(message: CapturedMessage) -> bool:
+    """Return whether a message asks for a script, a style sheet or a font, or delivers one."""
+    return _PAGE_ASSET.match(message.identity) is not None
