@@ -1,0 +1,169 @@
+"""From the bytes of a connection to its calls, its transactions, and the plan of `disrupt`."""
+
+from types import SimpleNamespace
+
+import pytest
+
+from straybit.capture.calls import ReplyStatus
+from straybit.capture.messages import Capture, TrafficReader
+from straybit.capture.run_index import index_of, is_rolled_back, replies_to
+from straybit.disrupt.explorer import _choose
+from straybit.disrupt.faults import CallFault, toxic_for
+from straybit.disrupt.judge import FaultResult
+from straybit.disrupt.model import PlannedFault
+from straybit.disrupt.options import DisruptOptions
+from straybit.disrupt.planner import plan_faults
+from straybit.disrupt.recorder import DisruptRecorder
+from straybit.disrupt.results import OrderVerdict
+from straybit.disrupt.steps import BackgroundTraffic, CallKey, steps_in
+from straybit.follow.choice import values_of
+from straybit_faults.traffic import TrafficEvent
+from straybit_faults.wire import Direction
+
+LINK = "test:db"
+
+
+def capture(wire, *chunks):
+    """Return the messages in chunks that the client and the server send by turns."""
+    events = [
+        TrafficEvent(
+            seq=number,
+            t=float(number),
+            proxy=LINK,
+            connection=0,
+            event="data",
+            direction=Direction.DOWN if number % 2 else Direction.UP,
+            data=chunk,
+        )
+        for number, chunk in enumerate(chunks)
+    ]
+    return TrafficReader({LINK: wire}).read(events).messages
+
+
+def frame(kind, body):
+    return kind + (len(body) + 4).to_bytes(4) + body
+
+
+def query(sql, status=b"T", *, tag=b"OK", rows=b""):
+    return frame(b"Q", sql + b"\0"), rows + frame(b"C", tag + b"\0") + frame(b"Z", status)
+
+
+def transaction(*statements, end=b"COMMIT", tag=b"COMMIT"):
+    chunks = [chunk for sql in (b"BEGIN", *statements) for chunk in query(sql)]
+    return capture("postgres", *chunks, *query(end, b"I", tag=tag))
+
+
+def steps_of(run, idle=()):
+    return steps_in(run, BackgroundTraffic(idle))
+
+
+def plan_of(run):
+    return plan_faults(SimpleNamespace(calls=[steps_of(run)]), "", has_containers=False)
+
+
+@pytest.mark.parametrize(
+    ("statements", "after"),
+    [
+        ([b"SELECT charge(1999)"], "SELECT ..."),
+        ([b"UPDATE stock", b"SELECT audit()"], "UPDATE stock"),
+        ([b"UPDATE stock", b"SAVEPOINT a", b"ROLLBACK TO a"], "UPDATE stock"),
+        ([b"UPDATE stock", b"BEGIN"], "UPDATE stock"),
+    ],
+)
+def test_the_commit_of_a_possible_write_is_disrupted(statements, after):
+    """Neither a function, a savepoint nor a second BEGIN hides it."""
+    assert steps_of(transaction(*statements))[-1].key == CallKey(LINK, "COMMIT", after)
+
+
+def test_a_health_check_does_not_hide_a_function_with_its_name():
+    """Both are called `SELECT ...`, but only one may write."""
+    idle = capture("postgres", *query(b"SELECT 1"))
+    run = capture("postgres", *query(b"SELECT 1"), *query(b"SELECT charge(1999)"))
+    (step,) = steps_of(run, idle)
+    assert toxic_for(CallFault.REQUEST_LOST, step, run, ()).attributes["ordinal"] == 1
+
+
+def test_the_server_says_what_was_rolled_back():
+    """A COMMIT may roll back, and a ROLLBACK does not undo what autocommit has stored."""
+    failed = transaction(b"UPDATE stock", tag=b"ROLLBACK")
+    assert is_rolled_back(failed[3], failed)
+    stored = capture("postgres", *query(b"UPDATE stock", b"I"), *query(b"ROLLBACK", b"I"))
+    assert not is_rolled_back(stored[0], stored)
+
+
+@pytest.mark.parametrize("fault", [CallFault.REPLY_LOST, CallFault.REPLY_LATE])
+def test_a_fault_on_a_reply_begins_before_its_rows(fault):
+    """A client that stops at the first row meets the fault as well."""
+    rows = frame(b"T", b"\0\1cents\0" + bytes(18)) + frame(b"D", b"\0\1\0\0\0\4" + b"1999")
+    run = capture("postgres", *query(b"SELECT cents FROM price", rows=rows))
+    (step,) = steps_of(run)
+    assert toxic_for(fault, step, run, ()).attributes["message"] == "row_description"
+
+
+@pytest.mark.parametrize(
+    ("command", "reply", "is_job"),
+    [
+        (b"LPOP jobs", b"$1\r\n7", True),
+        (b"LPOP jobs", b"$0\r\n", True),
+        (b"LPOP jobs", b"$-1", False),
+        (b"LPOP jobs", b"_", False),
+        (b"LPOP jobs", b"-WRONGTYPE not a list", False),
+        (b"BRPOP jobs 1", b"*-1", False),
+        (b"XREADGROUP GROUP a b STREAMS jobs 0", b"*1\r\n*2\r\n$4\r\njobs\r\n*0", False),
+    ],
+)
+def test_the_wire_says_whether_a_fetch_brings_a_job(command, reply, is_job):
+    """The size of the reply does not matter."""
+    steps = steps_of(capture("resp", command + b"\r\n", reply + b"\r\n"))
+    assert [step.key.is_delivery for step in steps] == [True] * is_job
+
+
+def test_a_call_without_a_reply_gets_only_the_faults_of_a_request():
+    """Of two equal calls, only the first has a reply to lose."""
+    run = capture("turns", b"order 7\n", b"stored\n", b"bye\n")
+    (connection,) = index_of(run).connections()
+    assert [call.status for call in connection.calls] == [ReplyStatus.SUCCESS, ReplyStatus.MISSING]
+    on_last = {planned.fault for planned in plan_of(run) if planned.is_last}
+    assert on_last == {CallFault.REQUEST_LOST, CallFault.DOWN}
+
+
+def test_equal_commands_in_a_pipeline_get_their_own_replies():
+    """The error of the second does not count for the first."""
+    run = capture("resp", b"INCRBY n 1\r\nINCRBY n x\r\n", b":1\r\n-ERR no number\r\n")
+    assert [replies_to(request, run) for request in run[:2]] == [[run[2]], [run[3]]]
+
+
+def test_a_wire_that_says_nothing_has_writes_with_replies():
+    """Its operations are unknown, and a reply follows its request."""
+    (step,) = steps_of(capture("framed", b"\0\0\0\3GET", b"\0\0\0\2OK"))
+    assert (step.operation.kind, step.is_write, len(step.replies)) == ("unknown", True, 1)
+
+
+@pytest.mark.parametrize(
+    ("run", "former", "present"),
+    [
+        (transaction(b"UPDATE stock", end=b"COMMIT;"), "COMMIT;", ("COMMIT;", "UPDATE stock")),
+        (capture("resp", b"STRLEN a\r\nINCR b\r\n", b":1\r\n:1\r\n"), "STRLEN a", ("INCR b",)),
+    ],
+)
+def test_a_renamed_call_answers_to_its_former_name(run, former, present):
+    """`--repeat`, `--only` and baselines from version 0.5 still find it."""
+    former_id = PlannedFault(CallKey(LINK, former), CallFault.REPLY_LOST).id
+    options = DisruptOptions(test=["true"], repeat=former_id, only=[former])
+    (planned,) = _choose(plan_of(run), options)
+    assert planned.key == CallKey(LINK, *present)
+
+    records = []
+    baseline = SimpleNamespace(findings=[SimpleNamespace(id=former_id, verdict="lost")])
+    recorder = DisruptRecorder(SimpleNamespace(write=records.append, start=0), options, baseline)
+    recorder.begin([planned], [planned], (), ())
+    recorder.add(FaultResult(planned=planned, verdict=OrderVerdict.LOST, reason=""))
+    assert records[-1].met
+
+
+def test_a_passengers_fare_is_no_password():
+    """`follow` chooses an amount unless its name is that of a secret."""
+    body = b'{"passenger_fare": 19.99, "passcode": 4711, "password": 3.14}'
+    request = b"POST /tickets HTTP/1.1\r\nContent-Length: %d\r\n\r\n%s" % (len(body), body)
+    run = Capture(capture("http1", request, b"HTTP/1.1 204 OK\r\n\r\n"))
+    assert values_of([run, run]) == ["19.99"]
