@@ -145,7 +145,8 @@ class ProtocolInfo(msgspec.Struct, frozen=True, kw_only=True):
     `follow` and `disrupt` also use the following; see `straybit_faults.operation`.
 
     `role` says what the server does with data.
-    `operation` returns what a request does. Of a server's messages, it must know the deliveries.
+    `operation` returns what a request does.
+    Of a server's messages, it must know deliveries, and replies to a fetch that waits for its job.
     `part` returns the place of a message in its call.
     `transaction` returns what a reply says about the transaction on its connection, if anything.
     `http_status` returns the HTTP status of a reply, or an empty string.

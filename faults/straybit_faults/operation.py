@@ -76,6 +76,7 @@ class CallPart(msgspec.Struct, frozen=True, kw_only=True):
     Of several such requests, the oldest is answered first.
 
     A message `is_optional` if it only prepares or tidies up, so that equal calls may lack it.
+    A reply `is_preamble` if it has no result, and may be sent before the request is executed.
     A request or a reply is of no use to its receiver without the message that `is_main`.
     """
 
@@ -85,6 +86,7 @@ class CallPart(msgspec.Struct, frozen=True, kw_only=True):
     awaits_reply: bool = False
     ends_reply: bool = False
     is_optional: bool = False
+    is_preamble: bool = False
     is_main: bool = False
 
 

@@ -227,6 +227,8 @@ _SQLSTATE = re.compile(rb"\0C([0-9A-Z]{5})\0")
 def _operation(message: WholeMessage) -> WireOperation:
     if message.kind == "notification_response":
         return WireOperation(OperationKind.DELIVER)
+    if message.kind == "function_call":  # it has the identity of the statement before it
+        return WireOperation()
     return sql_operation(message, standard=True)
 
 
@@ -238,7 +240,11 @@ _OPTIONAL = frozenset(
 
 def _part(message: WholeMessage) -> CallPart:
     kind = message.kind
-    return CallPart(is_optional=kind in _OPTIONAL, is_main=kind in ("bind", "command_complete"))
+    return CallPart(
+        is_optional=kind in _OPTIONAL,
+        is_preamble=kind in ("bind_complete", "no_data"),
+        is_main=kind in ("bind", "command_complete"),
+    )
 
 
 def _transaction(reply: WholeMessage) -> TransactionStatus | None:

@@ -112,7 +112,7 @@ def toxic_for(
     """
     messages = call.replies if fault.hits_reply or not call.requests else call.requests
     is_whole_reply = messages is call.replies and fault is not CallFault.REPLY_CUT
-    message = _first(messages) if is_whole_reply else _main(messages)
+    message = _start_of_reply(messages) if is_whole_reply else _main(messages)
     attributes: dict[str, Any]
     match fault:
         case CallFault.REPLY_LOST | CallFault.REQUEST_LOST:
@@ -141,6 +141,15 @@ def toxic_for(
 def _first(messages: Sequence[CapturedMessage]) -> CapturedMessage:
     """Return the first message that comes again, whether or not a statement is prepared by then."""
     return without_optional(messages)[0]
+
+
+def _start_of_reply(replies: Sequence[CapturedMessage]) -> CapturedMessage:
+    """Return a message before which the caller learns nothing of the result.
+
+    If that holds for the main one, it is best, because it shows that the request was executed.
+    """
+    results = [reply for reply in without_optional(replies) if not reply.part.is_preamble]
+    return results[0] if results and results[0].part.is_main else _first(replies)
 
 
 def _main(messages: Sequence[CapturedMessage]) -> CapturedMessage:

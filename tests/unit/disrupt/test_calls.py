@@ -67,7 +67,7 @@ def test_the_reply_that_is_lost_is_that_to_the_execution_of_a_prepared_statement
     [call] = steps_in(run, BackgroundTraffic(()))
 
     toxic = toxic_for(CallFault.REPLY_LOST, call, run, ())
-    assert (toxic.direction, toxic.attributes["message"]) == (Direction.DOWN, "bind_complete")
+    assert (toxic.direction, toxic.attributes["message"]) == (Direction.DOWN, "command_complete")
 
 
 def test_only_the_poll_that_brings_a_job_is_disrupted():
