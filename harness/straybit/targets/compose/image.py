@@ -15,6 +15,7 @@ from straybit.backends.containers.building import (
     requirements,
 )
 from straybit.backends.containers.engine import Engine
+from straybit.targets.compose.wire_packages import wire_checks, wire_files
 
 BASE_IMAGE = "python:3.12-slim"
 PROXY_DEPENDENCIES = (
@@ -49,7 +50,7 @@ CMD ["--host", "0.0.0.0"]
 def proxy_image(engine: Engine, say: Callable[[str], None]) -> str:
     """Return the name of the proxy image. STRAYBIT_PROXY_IMAGE overrides the default.
 
-    The default image is built if it is missing. Raises EngineError.
+    The default image is built if it is missing. Raises EngineError and UnknownWireError.
     """
     if name := os.environ.get("STRAYBIT_PROXY_IMAGE"):
         return name
@@ -68,8 +69,8 @@ def build_context() -> bytes:
     """
     packages = [*requirements(PROXY_DEPENDENCIES), *CODECS]
     dependencies = " ".join(f"'{package}'" for package in packages)
-    dockerfile = DOCKERFILE.format(base=BASE_IMAGE, dependencies=dependencies)
+    dockerfile = DOCKERFILE.format(base=BASE_IMAGE, dependencies=dependencies) + wire_checks()
     content = {"Dockerfile": dockerfile.encode()}
-    for path, data in (metadata_files() | package_files("straybit_faults")).items():
+    for path, data in (metadata_files() | package_files("straybit_faults") | wire_files()).items():
         content[f"straybit/{path}"] = data
     return pack_context(content)
