@@ -19,12 +19,7 @@ import msgspec
 
 from straybit_faults.about import ProtocolInfo, WholeMessage
 from straybit_faults.numbers import Form
-from straybit_faults.operation import (
-    CallPart,
-    OperationKind,
-    ServerRole,
-    WireOperation,
-)
+from straybit_faults.operation import CallPart, OperationKind, ServerRole, WireOperation
 from straybit_faults.wire import Direction, Field, Message
 from straybit_faults.wire import FieldClass as C
 from straybit_faults.wires.framed import Framed, Frames, Kind, Kinds, Part, number

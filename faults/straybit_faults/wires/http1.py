@@ -25,9 +25,7 @@ from typing import ClassVar
 import msgspec
 
 from straybit_faults.about import ProtocolInfo, Value, WholeMessage, whole
-from straybit_faults.operation import (
-    CallPart,
-)
+from straybit_faults.operation import CallPart
 from straybit_faults.wire import Conversation, Direction, Field, FieldClass, Message, Part, Wire
 from straybit_faults.wires import websocket
 from straybit_faults.wires.bounded import Pending

@@ -17,9 +17,7 @@ from hpack import Decoder, HPACKError
 from hpack.hpack import decode_integer
 
 from straybit_faults.about import ProtocolInfo, WholeMessage, payload
-from straybit_faults.operation import (
-    CallPart,
-)
+from straybit_faults.operation import CallPart
 from straybit_faults.wire import Direction, Field, Message
 from straybit_faults.wire import FieldClass as C
 from straybit_faults.wires.bounded import Recent

@@ -17,12 +17,7 @@ from collections.abc import Callable
 import msgspec
 
 from straybit_faults.about import ProtocolInfo, WholeMessage
-from straybit_faults.operation import (
-    CallPart,
-    OperationKind,
-    ServerRole,
-    WireOperation,
-)
+from straybit_faults.operation import CallPart, OperationKind, ServerRole, WireOperation
 from straybit_faults.wire import Direction, Field, FieldClass, Message
 from straybit_faults.wires.bounded import Pending
 from straybit_faults.wires.lines import LineKind, Lines

@@ -18,12 +18,7 @@ import msgspec
 
 from straybit_faults.about import COUNT, ProtocolInfo, Value, WholeMessage, payload, whole
 from straybit_faults.numbers import read_number
-from straybit_faults.operation import (
-    CallPart,
-    OperationKind,
-    ServerRole,
-    WireOperation,
-)
+from straybit_faults.operation import CallPart, OperationKind, ServerRole, WireOperation
 from straybit_faults.wire import Direction, Field, Message
 from straybit_faults.wire import FieldClass as C
 from straybit_faults.wires.bounded import Recent

@@ -17,11 +17,7 @@ import msgspec
 
 from straybit_faults.about import COUNT, ProtocolInfo, WholeMessage
 from straybit_faults.numbers import Form
-from straybit_faults.operation import (
-    CallPart,
-    ServerRole,
-    TransactionStatus,
-)
+from straybit_faults.operation import CallPart, ServerRole, TransactionStatus
 from straybit_faults.wire import FieldClass as C
 from straybit_faults.wires.framed import Expected, Framed, Frames, Kind, Kinds, Part, Repeat, number
 from straybit_faults.wires.mysql_session import LONGEST, MysqlSession

@@ -14,12 +14,7 @@ from collections.abc import Callable, Iterator
 import msgspec
 
 from straybit_faults.about import ProtocolInfo, Value, WholeMessage, payload
-from straybit_faults.operation import (
-    CallPart,
-    OperationKind,
-    ServerRole,
-    WireOperation,
-)
+from straybit_faults.operation import CallPart, OperationKind, ServerRole, WireOperation
 from straybit_faults.wire import Field, FieldClass, Message
 from straybit_faults.wires.bounded import Recent
 from straybit_faults.wires.header_names import header_class

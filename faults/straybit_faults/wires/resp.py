@@ -24,9 +24,7 @@ from collections.abc import Callable, Iterator
 from typing import ClassVar
 
 from straybit_faults.about import COUNT, ProtocolInfo, Value, WholeMessage, whole
-from straybit_faults.operation import (
-    ServerRole,
-)
+from straybit_faults.operation import ServerRole
 from straybit_faults.wire import Conversation, Direction, Field, FieldClass, Message, Part, Wire
 from straybit_faults.wires.bounded import Pending
 from straybit_faults.wires.resp_operations import resp_operation, resp_part, resp_transaction

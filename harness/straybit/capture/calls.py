@@ -18,12 +18,7 @@ from functools import cached_property
 
 from straybit.capture.messages import CapturedMessage, is_setup
 from straybit.capture.replies import error_in
-from straybit_faults.operation import (
-    CallPart,
-    OperationKind,
-    TransactionStatus,
-    WireOperation,
-)
+from straybit_faults.operation import CallPart, OperationKind, TransactionStatus, WireOperation
 from straybit_faults.wire import Direction
 
 

@@ -17,11 +17,7 @@ import msgspec
 from straybit.capture.credentials import learn_credentials
 from straybit_faults.about import ProtocolInfo, WholeMessage, clip_fields
 from straybit_faults.identity import matches
-from straybit_faults.operation import (
-    CallPart,
-    OperationKind,
-    WireOperation,
-)
+from straybit_faults.operation import CallPart, OperationKind, WireOperation
 from straybit_faults.proxy.reader import ENDLESS, UnreadableError
 from straybit_faults.proxy.reader import Reader as WireReader
 from straybit_faults.sampling import ROW_KINDS, rows_to_omit

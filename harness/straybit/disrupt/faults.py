@@ -15,9 +15,7 @@ from straybit.capture.message_names import general_name
 from straybit.capture.messages import CapturedMessage
 from straybit.disrupt.steps import CallKey, OrderStep
 from straybit_faults.identity import matches
-from straybit_faults.operation import (
-    OperationKind,
-)
+from straybit_faults.operation import OperationKind
 from straybit_faults.toxics.error_reply import can_reply_with_error
 from straybit_faults.wire import Direction
 

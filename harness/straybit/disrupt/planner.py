@@ -18,9 +18,7 @@ from straybit.disrupt.model import PlannedFault
 from straybit.disrupt.orders import is_login, writes_other_table
 from straybit.disrupt.steps import CallKey, OrderStep, steps_with
 from straybit.targets.compose.traffic import TEST
-from straybit_faults.operation import (
-    ServerRole,
-)
+from straybit_faults.operation import ServerRole
 
 MAX_NAMED = 5
 

@@ -12,9 +12,7 @@ from pkgutil import resolve_name
 
 from straybit.capture.messages import CapturedMessage
 from straybit.targets.compose.traffic import link_ends
-from straybit_faults.operation import (
-    OperationKind,
-)
+from straybit_faults.operation import OperationKind
 from straybit_faults.wire import Direction
 
 _PASSING = re.compile(r"session|cache|lock|token|csrf|heartbeat", re.IGNORECASE)

@@ -17,11 +17,7 @@ from straybit.capture.message_names import general_name
 from straybit.capture.messages import CapturedMessage, is_setup
 from straybit.capture.run_index import ConnectionCalls, index_of
 from straybit.targets.compose.traffic import link_ends
-from straybit_faults.operation import (
-    OperationKind,
-    ServerRole,
-    WireOperation,
-)
+from straybit_faults.operation import OperationKind, ServerRole, WireOperation
 from straybit_faults.receipt import Receipt
 from straybit_faults.wire import Direction
 

@@ -32,9 +32,7 @@ from straybit.follow.trail import Carrier, Fate
 from straybit.follow.value import MIN_DISTINCTIVE_LENGTH, fold
 from straybit.quoting import gate
 from straybit.targets.compose.traffic import TEST, ends_of
-from straybit_faults.operation import (
-    ServerRole,
-)
+from straybit_faults.operation import ServerRole
 from straybit_faults.values import about_wire
 from straybit_faults.values.flips import to_decimal
 from straybit_faults.wire import Direction

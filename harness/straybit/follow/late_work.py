@@ -18,9 +18,7 @@ from straybit.follow.route import Kind, kind_of
 from straybit.follow.shapes import traits_of
 from straybit.follow.value import carries, value_in_run
 from straybit.targets.compose.traffic import TEST, ends_of
-from straybit_faults.operation import (
-    OperationKind,
-)
+from straybit_faults.operation import OperationKind
 from straybit_faults.wire import Direction
 
 MAX_WATCHED_VALUES = 10

@@ -12,9 +12,7 @@ from straybit.capture.messages import CapturedMessage
 from straybit.capture.run_index import replies_to
 from straybit.follow.places import Place
 from straybit.follow.requests import has_same_target, is_to_database
-from straybit_faults.operation import (
-    ServerRole,
-)
+from straybit_faults.operation import ServerRole
 from straybit_faults.wire import Direction
 
 

@@ -14,10 +14,7 @@ from straybit.capture.recording import generalise
 from straybit.capture.replies import refusal_in
 from straybit.capture.run_index import index_of, replies_to
 from straybit.targets.compose.traffic import link_ends
-from straybit_faults.operation import (
-    OperationKind,
-    ServerRole,
-)
+from straybit_faults.operation import OperationKind, ServerRole
 from straybit_faults.wire import Direction
 
 MAX_OPEN_REQUESTS = 8

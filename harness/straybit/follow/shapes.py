@@ -17,9 +17,7 @@ from straybit.capture.messages import CapturedMessage, is_setup
 from straybit.capture.replies import refusal_in
 from straybit.follow.requests import asks_for, is_to_database
 from straybit.follow.route import Kind, kind_of
-from straybit_faults.operation import (
-    OperationKind,
-)
+from straybit_faults.operation import OperationKind
 from straybit_faults.values.flips import to_decimal
 
 _FLAG = re.compile(rb'"[\w-]{1,40}"\s*:\s*(?:true|false|null)\b')

@@ -14,9 +14,7 @@ from collections.abc import Iterable, Iterator, Sequence
 
 from straybit.capture.message_names import general_name
 from straybit.capture.messages import CapturedMessage
-from straybit_faults.operation import (
-    OperationKind,
-)
+from straybit_faults.operation import OperationKind
 
 _REDIS_READERS = {
     r"SET\w*|INCR\w*|DECR\w*|APPEND": "get {}",
