@@ -29,6 +29,7 @@ from straybit.journal.records import (
     RunEnded,
     Sample,
     SubRun,
+    Suite,
     Table,
     TrialPhases,
     Verdict,
@@ -367,3 +368,9 @@ def test_a_journal_with_too_many_trials_has_no_verdict(tmp_path):
     assert result.reasons == (
         "journal.ndjson has more than 100 events; a report needs a run with fewer trials",
     )
+
+
+def test_a_suite_with_unfinished_tests_has_no_verdict():
+    """The reason counts them."""
+    result = fold([started("pytest"), Suite(tests=("test_a", "test_b")), RunEnded()])
+    assert (result.verdict, result.reasons) == ("no-verdict", ("2 of 2 tests did not finish",))

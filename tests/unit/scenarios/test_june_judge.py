@@ -75,6 +75,7 @@ def refused(write, **changed):
         source=NODE,
         defence="content-checksum",
         why="not what was promised",
+        algorithm="md5",
         **changed,
     )
 
@@ -239,7 +240,7 @@ def test_a_trial_tells_what_was_seen_of_its_request():
     )
     why = "not what was promised"
     assert trial.detections == (
-        Detection(by="content-checksum", service=NODE, at_s=2.01, detail=why),
+        Detection(by="content-checksum", service=NODE, at_s=2.01, detail=why, algorithm="md5"),
     )
 
 
