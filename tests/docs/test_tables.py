@@ -11,7 +11,7 @@ from pages import PAGES, ROOT, links
 from straybit.disrupt.results import OrderVerdict
 from straybit.outcome import Outcome
 from straybit_faults.toxics import TOXICS
-from straybit_faults.toxics.content import Content
+from straybit_faults.toxics.whole import Whole
 from straybit_faults.wires.registry import GROUP
 
 DOCS = ROOT / "docs"
@@ -61,7 +61,7 @@ def test_every_fault_is_listed_with_its_attributes():
             )
             rows[name] = (attributes, incident)
     assert rows.keys() == TOXICS.keys() - {"noop", "observe"}
-    shared = {field.name for field in msgspec.structs.fields(Content)}
+    shared = {field.name for field in msgspec.structs.fields(Whole)}
     for name, (attributes, incident) in rows.items():
         own = [
             field.name for field in msgspec.structs.fields(TOXICS[name]) if field.name not in shared
