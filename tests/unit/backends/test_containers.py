@@ -343,6 +343,14 @@ def test_only_a_resource_that_is_busy_is_tried_again(
     assert (len(asked), errors) == (attempts, (said,) * is_left)
 
 
+def test_a_removal_may_take_longer_than_other_calls(engine):
+    """Otherwise a busy machine ends a suite that has passed with an error."""
+    limits = []
+    engine.api.remove_container = lambda *_, **__: limits.append(engine.api.timeout)
+    leftovers.remove(engine, leftovers.Leftover("a-run", "", False, containers=("a",)))
+    assert limits == [120]
+
+
 ROUTES = """\
 Iface\tDestination\tGateway \tFlags\tRefCnt\tUse\tMetric\tMask\t\tMTU\tWindow\tIRTT
 eth0\t00000000\t010200C0\t0003\t0\t0\t0\t00000000\t0\t0\t0

@@ -21,6 +21,12 @@ Engine 20.10 can report this for an unused network until the engine is restarted
 BEING_REMOVED = "already in progress"
 """Part of the engine's error message for a container that it is removing by itself."""
 
+REMOVAL_TIMEOUT_S = 120
+"""Time limit for one removal.
+
+On a busy machine, the first after a cluster's stop took over 20 s.
+"""
+
 MAX_ATTEMPTS = 10
 """Number of attempts to remove one resource. They take about six seconds."""
 
@@ -80,8 +86,10 @@ def remove(engine: Engine, leftover: Leftover) -> tuple[str, ...]:
 
     Containers are removed one at a time:
     engine 20.10 may deadlock if many leave a network at once (moby 46661).
+    `engine` keeps the longer time limit of a removal.
     """
     api = engine.api
+    api.timeout = REMOVAL_TIMEOUT_S
     kinds: list[tuple[str, tuple[str, ...], Callable[[str], None]]] = [
         ("container", leftover.containers, partial(api.remove_container, force=True, v=True)),
         ("network", leftover.networks, api.remove_network),
