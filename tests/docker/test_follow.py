@@ -12,8 +12,8 @@ from pathlib import Path
 import pytest
 
 from straybit.follow.hops import HopVerdict
-from straybit.follow.subjects import through_containers
-from straybit.targets.compose.choice import ApplicationChoice
+from straybit.follow.options import FollowOptions
+from straybit.follow.subjects import open_tracer
 from straybit.targets.compose.hints import Hints
 
 pytestmark = [pytest.mark.docker, pytest.mark.timeout(300)]
@@ -136,13 +136,8 @@ def test_runs_without_a_changed_bit_report_nothing(application, monkeypatch):
     for name, value in application("plain").items():
         monkeypatch.setenv(name, value)
     monkeypatch.chdir(APPLICATION)
-    with through_containers(
-        ORDER,
-        ApplicationChoice(),
-        Hints(state={"queue": "redis-cli get invoice"}),
-        print,
-        control=True,
-    ) as tracer:
+    options = FollowOptions(test=ORDER, hints=Hints(state={"queue": "redis-cli get invoice"}))
+    with open_tracer(options, print, control=True) as tracer:
         found = tracer.follow("19.99")
     assert {hop.verdict for hop in found} == {HopVerdict.HARMLESS}
     assert sum(hop.flips for hop in found) >= 20

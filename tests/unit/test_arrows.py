@@ -68,6 +68,7 @@ LAYERS = (
     ("capture",),
     ("experiment",),
     ("targets",),
+    ("application",),
     FRONT_DOORS,
     ("cli", "pytest_plugin", "testing", "straybit"),
 )

@@ -1,23 +1,17 @@
-"""What `follow` and `disrupt` have in common: their options, and the folder of a run."""
+"""The options that `follow` and `disrupt` have in common."""
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator
-from contextlib import contextmanager
-from pathlib import Path
+from collections.abc import Callable, Mapping
+from typing import Any
 
 import click
 
-from straybit.backends.signals import interruption
 from straybit.cli._applications import application_options, may_restart_option
 from straybit.cli._options import F, convert, together
-from straybit.experiment.baseline_file import (
-    is_same_file,
-    refuse_to_overwrite,
-)
-from straybit.journal.file import Journal
-from straybit.journal.records import Error, Interrupted
 from straybit.quoting import gate
+from straybit.targets.compose.choice import ApplicationChoice
+from straybit.targets.compose.hints import Hints
 
 
 def _parse_pair(text: str) -> tuple[str, str]:
@@ -39,7 +33,10 @@ def option_by_service(name: str, metavar: str, help_text: str) -> Callable[[F], 
 
 
 def subject_options(command: F) -> F:
-    """Add the options that name an application, its data, and what may be done to it."""
+    """Add the options that name an application, its data, and what may be done to it.
+
+    The command takes them as `**subject`, and passes them to `subject_fields`.
+    """
     options: Callable[[F], F] = together(
         application_options,
         click.option(
@@ -62,29 +59,14 @@ def subject_options(command: F) -> F:
     return options(command)
 
 
-def remove_old_files(
-    folder: Path, names: Iterable[str], *, result: str, baseline: Path | None
-) -> None:
-    """Remove the files of an earlier run, which could be mistaken for this run's result.
-
-    The baseline stays. Raises ValueError if it has one of these names other than `result`.
-    """
-    others = [name for name in names if name != result]
-    refuse_to_overwrite(baseline, folder, others)
-    for name in others:
-        (folder / name).unlink(missing_ok=True)
-    if not is_same_file(folder / result, baseline):
-        (folder / result).unlink(missing_ok=True)
-
-
-@contextmanager
-def recording_errors(journal: Journal) -> Iterator[None]:
-    """Write any error that the block raises to the journal."""
-    try:
-        yield
-    except (KeyboardInterrupt, Exception) as error:
-        if interruption(error) is None:
-            journal.write(Error(what=str(error) or type(error).__name__))
-        else:
-            journal.write(Interrupted())
-        raise
+def subject_fields(subject: Mapping[str, Any]) -> dict[str, Any]:
+    """Convert the values of `subject_options` to keyword arguments for `SubjectOptions`."""
+    application = ApplicationChoice(subject["files"], subject["containers"], subject["labels"])
+    hints = Hints(
+        reset=dict(subject["reset"]),
+        state=dict(subject["state"]),
+        notices=dict(subject.get("notices", ())),
+        may_damage=subject["may_damage"],
+        may_restart=subject["may_restart"],
+    )
+    return {"application": application, "through": subject["through"], "hints": hints}

@@ -10,10 +10,11 @@ from pathlib import Path
 
 import click
 
+from straybit.application.folder import recording_errors, remove_old_files
 from straybit.cli._applications import say
 from straybit.cli._errors import one_line
 from straybit.cli._options import DURATION, is_given, seed_option, time_option
-from straybit.cli._subjects import recording_errors, remove_old_files, subject_options
+from straybit.cli._subjects import subject_fields, subject_options
 from straybit.disrupt.errors import DisruptError, NoStateError
 from straybit.disrupt.explorer import explore
 from straybit.disrupt.files import ALL_FILES, REPORT_FILE, load_report, read_report, rewrite
@@ -28,15 +29,12 @@ from straybit.experiment.baseline_file import (
     is_same_file,
     record_result_is_baseline,
 )
-from straybit.experiment.command import require_program
 from straybit.experiment.progress import RunProgress
 from straybit.journal.file import JOURNAL, Journal
 from straybit.journal.records import Verdict
 from straybit.journal.result import exit_code
 from straybit.quoting import gate
 from straybit.report.write import as_json
-from straybit.targets.compose.choice import ApplicationChoice
-from straybit.targets.compose.hints import Hints
 from straybit_faults.client import ProxyError
 
 DEFAULT_FOLDER = Path("straybit-out/disrupt")
@@ -85,14 +83,6 @@ REPEAT_FOLDER = Path("straybit-out/disrupt-repeat")
 )
 @click.argument("test", nargs=-1, required=True, metavar="-- COMMAND...")
 def command(
-    files: tuple[str, ...],
-    containers: tuple[str, ...],
-    labels: tuple[str, ...],
-    through: tuple[str, ...],
-    reset: tuple[tuple[str, str], ...],
-    state: tuple[tuple[str, str], ...],
-    may_damage: tuple[str, ...],
-    may_restart: tuple[str, ...],
     budget_s: float,
     wait_s: float | None,
     baseline: Path | None,
@@ -104,6 +94,7 @@ def command(
     prints_json: bool,
     out: Path,
     test: tuple[str, ...],
+    **subject: object,
 ) -> None:
     """Repeat the test COMMAND, and lose, cut or delay one message each time.
 
@@ -120,9 +111,7 @@ def command(
         out = REPEAT_FOLDER
     options = DisruptOptions(
         test=test,
-        application=ApplicationChoice(files, containers, labels),
-        through=through,
-        hints=Hints(dict(reset), dict(state), may_damage=may_damage, may_restart=may_restart),
+        **subject_fields(subject),
         budget_s=budget_s,
         wait_s=wait_s,
         seed=seed,
@@ -133,7 +122,7 @@ def command(
     )
     with one_line():
         remove_old_files(out, ALL_FILES, result=REPORT_FILE, baseline=baseline)
-        _check_options(options)
+        options.validate()
         earlier = None if baseline is None else read_report(baseline)
         out.mkdir(parents=True, exist_ok=True)
         try:
@@ -151,17 +140,6 @@ def command(
     if result.verdict is Verdict.NO_VERDICT:
         raise click.UsageError(" ".join(result.reasons))
     sys.exit(exit_code(result.verdict))
-
-
-def _check_options(options: DisruptOptions) -> None:
-    """Raise ValueError if the options contradict each other, or if the test cannot be run."""
-    require_program(options.test[0])
-    needs_containers = options.hints.may_restart or options.application != ApplicationChoice()
-    if options.through and needs_containers:
-        raise ValueError(
-            "--file, --container, --label and --may-restart need containers. "
-            "They cannot be used with --through."
-        )
 
 
 def _run(

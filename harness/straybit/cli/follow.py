@@ -6,19 +6,18 @@ import os
 import shlex
 import sys
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import AbstractContextManager, ExitStack, contextmanager
+from contextlib import ExitStack, contextmanager
 from pathlib import Path
 
 import click
 
-from straybit.capture.allowlist import HostAllowlist
+from straybit.application.folder import recording_errors, remove_old_files
 from straybit.cli._applications import say
 from straybit.cli._errors import one_line
 from straybit.cli._options import DURATION, is_given, seed_option, time_option
 from straybit.cli._subjects import (
     option_by_service,
-    recording_errors,
-    remove_old_files,
+    subject_fields,
     subject_options,
 )
 from straybit.experiment.allowance import TimeAllowance
@@ -26,7 +25,6 @@ from straybit.experiment.baseline_file import (
     is_same_file,
     record_result_is_baseline,
 )
-from straybit.experiment.command import require_program
 from straybit.experiment.progress import RunProgress
 from straybit.follow.baseline import LATE_S
 from straybit.follow.errors import TraceError
@@ -34,7 +32,7 @@ from straybit.follow.files import ALL_FILES, ROUTE_FILE, load_route, read_route,
 from straybit.follow.hops import Route
 from straybit.follow.options import FollowOptions
 from straybit.follow.recorder import BaselineRecorder
-from straybit.follow.subjects import through_containers, through_servers
+from straybit.follow.subjects import open_tracer
 from straybit.follow.text import format_route
 from straybit.follow.tracer import ValueTracer
 from straybit.journal.file import JOURNAL, Journal
@@ -42,8 +40,6 @@ from straybit.journal.records import Verdict
 from straybit.journal.result import exit_code
 from straybit.quoting import gate
 from straybit.report.write import as_json
-from straybit.targets.compose.choice import ApplicationChoice
-from straybit.targets.compose.hints import Hints
 from straybit.targets.compose.unread import describe_unread
 from straybit_faults.client import ProxyError
 
@@ -88,16 +84,7 @@ MAX_SUGGESTED_VALUES = 3
 )
 @click.argument("test", nargs=-1, required=True, metavar="-- COMMAND...")
 def command(
-    files: tuple[str, ...],
-    containers: tuple[str, ...],
-    labels: tuple[str, ...],
     value: str | None,
-    through: tuple[str, ...],
-    reset: tuple[tuple[str, str], ...],
-    state: tuple[tuple[str, str], ...],
-    notices: tuple[tuple[str, str], ...],
-    may_damage: tuple[str, ...],
-    may_restart: tuple[str, ...],
     baseline: Path | None,
     late_s: float | None,
     repeat: str | None,
@@ -106,6 +93,7 @@ def command(
     prints_json: bool,
     out: Path,
     test: tuple[str, ...],
+    **subject: object,
 ) -> None:
     """Repeat the test COMMAND, and flip one bit of a value on each hop between services.
 
@@ -118,16 +106,13 @@ def command(
     Proxies are attached to the running containers, and removed when this command ends.
     """  # noqa: D301 - click looks for the character \b, after which it wraps no lines
     gate.learn_environment(os.environ.items())
-    hints = Hints(dict(reset), dict(state), dict(notices), may_damage, may_restart=may_restart)
     if repeat and not is_given("out"):
         out = REPEAT_FOLDER
     with one_line():
         remove_old_files(out, ALL_FILES, result=ROUTE_FILE, baseline=baseline)
         options = FollowOptions(
             test=test,
-            application=ApplicationChoice(files, containers, labels),
-            through=through,
-            hints=hints,
+            **subject_fields(subject),
             value=value,
             seed=seed,
             repeat=repeat,
@@ -155,14 +140,7 @@ def command(
 
 def _check_options(options: FollowOptions, baseline: Path | None) -> None:
     """Raise ValueError if the options contradict each other, or if the test cannot be run."""
-    require_program(options.test[0])
-    hints = options.hints
-    needs_containers = hints.reset or hints.state or hints.notices or hints.may_restart
-    if options.through and (needs_containers or options.application != ApplicationChoice()):
-        raise ValueError(
-            "--file, --container, --label, --reset, --state, --notices and --may-restart "
-            "need containers. They cannot be used with --through."
-        )
+    options.validate()
     if options.repeat and baseline is not None:
         raise ValueError("--baseline compares all hops. It cannot be used with --repeat.")
 
@@ -194,7 +172,7 @@ def _follow(
     try:
         with progress.shown(), ExitStack() as cleanup:
             with allowance.preparing():
-                tracer = cleanup.enter_context(_open_subject(options, progress.say))
+                tracer = cleanup.enter_context(open_tracer(options, progress.say))
             cleanup.callback(progress.show, "Removing the proxies")
             progress.show("Finding the route")
             values = tracer.values(options.value)
@@ -235,16 +213,6 @@ def _hop_display(progress: RunProgress) -> Callable[[str], None]:
             progress.say(hop)
 
     return show
-
-
-def _open_subject(
-    options: FollowOptions, say: Callable[[str], None]
-) -> AbstractContextManager[ValueTracer]:
-    if options.through:
-        allowlist = HostAllowlist(options.hints.may_damage)
-        return through_servers(options.test, options.through, allowlist, say)
-    late_s = LATE_S if options.late_s is None else options.late_s
-    return through_containers(options.test, options.application, options.hints, say, late_s=late_s)
 
 
 def _print_route(folder: Path, other_values: Sequence[str], *, prints_json: bool) -> None:

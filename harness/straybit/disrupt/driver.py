@@ -6,12 +6,12 @@ import secrets
 import time
 from collections.abc import Iterable, Sequence
 
+from straybit.application.state import Stores
 from straybit.capture.messages import CapturedMessage
 from straybit.disrupt.faults import CallFault, receiver_of, steps_open_to, toxic_for
 from straybit.disrupt.model import ID_VARIABLE, Move, MoveResult, PlannedFault, Turn
 from straybit.disrupt.network import ArmedFault, DisruptNetwork
 from straybit.disrupt.steps import BackgroundTraffic, steps_in, steps_with
-from straybit.disrupt.stores import Stores
 from straybit.experiment.command import CommandRunner
 from straybit.experiment.model import Probe
 from straybit.experiment.rerun import RerunDriver

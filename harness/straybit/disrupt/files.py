@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
 import msgspec
 
+from straybit.application.folder import COMMON_FILES, details_in, read_saved_output
 from straybit.disk import replace_files
 from straybit.disrupt.page import report_html, report_markdown
 from straybit.disrupt.results import Disruption, DisruptReport, OrderVerdict
@@ -16,9 +16,7 @@ from straybit.disrupt.text import describe_call, describe_untried
 from straybit.experiment.baseline_file import (
     may_write_result,
 )
-from straybit.inputs.files import read_json_bytes
-from straybit.journal.file import JOURNAL, JournalRefused, intact_records
-from straybit.journal.records import Detail, Verdict
+from straybit.journal.records import Verdict
 from straybit.journal.result import RunResult
 from straybit.quoting import gate
 from straybit.report.run_junit import RunCase, run_junit_xml, without_verdict
@@ -28,7 +26,7 @@ DETAIL_OF = "disrupt"
 """Marks the `Detail` records of this command. Each of them updates the report."""
 
 REPORT_FILE = "disruptions.json"
-ALL_FILES = (JOURNAL, REPORT_FILE, "result.json", "report.html", "summary.md", "junit.xml")
+ALL_FILES = (*COMMON_FILES, REPORT_FILE)
 
 _DECODER = msgspec.json.Decoder(DisruptReport)
 
@@ -61,15 +59,12 @@ def load_report(folder: Path) -> DisruptReport | None:
     report: dict[str, Any] = {}
     disruptions = []
     untried: dict[str, Any] = {}
-    with suppress(JournalRefused):  # `load_result` reports this error
-        for record in intact_records(folder / JOURNAL):
-            if not isinstance(record, Detail) or record.of != DETAIL_OF:
-                continue
-            report |= record.data
-            untried |= {call["id"]: call for call in record.data.get("untried", ())}
-            if disruption := record.data.get("disruption"):
-                disruptions.append(disruption)
-                untried.pop(disruption["id"], None)
+    for detail in details_in(folder, DETAIL_OF):
+        report |= detail
+        untried |= {call["id"]: call for call in detail.get("untried", ())}
+        if disruption := detail.get("disruption"):
+            disruptions.append(disruption)
+            untried.pop(disruption["id"], None)
     if not report:
         return None
     report |= {"disruptions": disruptions, "untried": list(untried.values())}
@@ -78,11 +73,7 @@ def load_report(folder: Path) -> DisruptReport | None:
 
 def read_report(path: Path) -> DisruptReport:
     """Return the report in a file that a user has saved. Raises ValueError and OSError."""
-    try:
-        return _DECODER.decode(read_json_bytes(path))
-    except msgspec.DecodeError as error:
-        message = f"{path} is not the output of `straybit disrupt --json`: {error}"
-        raise ValueError(message) from error
+    return read_saved_output(path, DETAIL_OF, _DECODER)
 
 
 def _unclear(report: DisruptReport) -> list[Disruption]:

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 
+from straybit.application.options import SubjectOptions
 from straybit.quoting import gate
-from straybit.targets.compose.subject import SubjectOptions
 
 BUDGET_S = 5.0
 MIN_PATIENCE_S = 15.0
@@ -20,7 +20,6 @@ class DisruptOptions(SubjectOptions):
 
     budget_s: float = BUDGET_S
     wait_s: float | None = None
-    seed: int = 0
     time_s: float | None = None
     only: Sequence[str] = ()
     repeat: str | None = None

@@ -9,6 +9,7 @@ from collections.abc import Mapping, Sequence
 
 import msgspec
 
+from straybit.application.folder import begin_journal
 from straybit.capture.unread import Unread
 from straybit.disrupt.files import DETAIL_OF
 from straybit.disrupt.judge import FaultResult
@@ -23,7 +24,6 @@ from straybit.disrupt.results import (
 )
 from straybit.disrupt.text import describe_call
 from straybit.journal.file import Journal
-from straybit.journal.head import describe_run, run_id
 from straybit.journal.records import Detail, Error, Expectation, RunEnded, Trial, TrialPhases
 from straybit.outcome import Outcome
 
@@ -52,17 +52,13 @@ class DisruptRecorder:
         self._known = {(finding.id, finding.verdict) for finding in known}
         self._waiting: list[PlannedFault] = []
         self._has_verdict = False
-        started = describe_run(
-            "disrupt",
-            id=run_id("disrupt", options.seed),
-            target="servers" if options.through else "compose",
-            backend="process" if options.through else "docker",
-            command=options.command_line(),
+        begin_journal(
+            journal,
+            DETAIL_OF,
+            options,
+            command_line=options.command_line(),
             defended="the application's own retries",
-            seed=options.seed,
         )
-        journal.write(started)
-        self._write_detail()
 
     def begin(
         self,

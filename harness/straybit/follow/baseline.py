@@ -114,7 +114,7 @@ def record_baseline(
     return Baseline(
         observations=tuple(observations),
         idle=idle,
-        is_reset=services is not None and bool(services.hints.reset),
+        is_reset=driver.stores is not None and bool(driver.stores.hints.reset),
         hosts_application=services is None,
         state_delay_s=driver.rerun.linger_s,
     )

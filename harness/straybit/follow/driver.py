@@ -7,6 +7,7 @@ import time
 
 import msgspec
 
+from straybit.application.state import Stores
 from straybit.capture.message_names import is_page_asset
 from straybit.capture.messages import Capture, CapturedMessage
 from straybit.experiment.model import Probe
@@ -59,10 +60,15 @@ class FollowDriver:
     """Runs the test, and collects the messages, logs and states of each run."""
 
     def __init__(
-        self, runner: Runner, network: FollowNetwork, services: ComposeServices | None
+        self,
+        runner: Runner,
+        network: FollowNetwork,
+        services: ComposeServices | None,
+        stores: Stores | None,
     ) -> None:
         self.network = network
         self.services = services
+        self.stores = stores
         self.rerun = RerunDriver(runner, network, services, drains=True)
         self.deadline = math.inf
         """The monotonic time after which no flip begins."""
@@ -82,6 +88,8 @@ class FollowDriver:
 
     def observe(self, flip: Step | None = None) -> RunObservation:
         """Run the test once."""
+        if self.services is None and self.stores is not None:
+            self.stores.reset()  # containers are reset by the rerun driver, once they all run
         run = self.rerun.run(TEST, fault=flip)
         gaps = () if self.services is None else sorted(self.services.proxies.gaps())
         return RunObservation(
@@ -96,7 +104,7 @@ class FollowDriver:
 
     def read_states(self) -> dict[str, str]:
         """Return the output of each `state` command."""
-        return {} if self.services is None else self.services.print_state()
+        return {} if self.stores is None else self.stores.print_state()
 
     def _restore(self, place: Place) -> RunObservation:
         """Restart the sender and the receiver of a message in turn, until the test passes."""

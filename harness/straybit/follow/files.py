@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from contextlib import suppress
 from pathlib import Path
 
 import msgspec
 
+from straybit.application.folder import COMMON_FILES, details_in, read_saved_output
 from straybit.disk import replace_files
 from straybit.experiment.baseline_file import (
     may_write_result,
@@ -15,9 +15,7 @@ from straybit.experiment.baseline_file import (
 from straybit.follow.hops import HopVerdict, Route
 from straybit.follow.page import route_html, route_markdown, route_svg
 from straybit.follow.text import describe_hop
-from straybit.inputs.files import read_json_bytes
-from straybit.journal.file import JOURNAL, JournalRefused, intact_records
-from straybit.journal.records import Detail, Verdict
+from straybit.journal.records import Verdict
 from straybit.journal.result import RunResult
 from straybit.quoting import gate
 from straybit.report.run_junit import RunCase, run_junit_xml, without_verdict
@@ -28,17 +26,9 @@ DETAIL_OF = "follow"
 """Marks the `Detail` records of this command. The last one with a `route` is the current one."""
 
 ROUTE_FILE = "way.json"
-ALL_FILES = (
-    JOURNAL,
-    ROUTE_FILE,
-    "way.svg",
-    "result.json",
-    "report.html",
-    "summary.md",
-    "junit.xml",
-)
+ALL_FILES = (*COMMON_FILES, ROUTE_FILE, "way.svg")
 
-_ROUTE_DECODER = msgspec.json.Decoder(Route)
+_DECODER = msgspec.json.Decoder(Route)
 
 
 def rewrite(folder: Path) -> RunResult:
@@ -68,21 +58,14 @@ def rewrite(folder: Path) -> RunResult:
 def load_route(folder: Path) -> Route | None:
     """Return the last route in the folder's journal, or None if no route was recorded."""
     latest = None
-    with suppress(JournalRefused):  # `load_result` reports this error
-        for record in intact_records(folder / JOURNAL):
-            if isinstance(record, Detail) and record.of == DETAIL_OF:
-                latest = record.data.get("route", latest)
+    for detail in details_in(folder, DETAIL_OF):
+        latest = detail.get("route", latest)
     return None if latest is None else gate.mask_data(msgspec.convert(latest, Route))
 
 
 def read_route(path: Path) -> Route:
     """Return the route in a way.json that a user has saved. Raises ValueError and OSError."""
-    try:
-        return _ROUTE_DECODER.decode(read_json_bytes(path))
-    except msgspec.DecodeError as error:
-        raise ValueError(
-            f"{path} is not the output of `straybit follow --json`: {error}"
-        ) from error
+    return read_saved_output(path, DETAIL_OF, _DECODER)
 
 
 def _not_tested(route: Route) -> Iterator[str]:

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import dataclass, replace
 
+from straybit.application.options import SubjectOptions
 from straybit.quoting import gate
-from straybit.targets.compose.subject import SubjectOptions
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -14,7 +14,6 @@ class FollowOptions(SubjectOptions):
     """The options that decide what is flipped."""
 
     value: str | None = None
-    seed: int = 0
     repeat: str | None = None
     late_s: float | None = None
 

@@ -10,6 +10,7 @@ from collections.abc import Callable
 
 import msgspec
 
+from straybit.application.folder import begin_journal
 from straybit.follow.comparison import HopProtection, compare_routes, new_holes
 from straybit.follow.files import DETAIL_OF
 from straybit.follow.hops import OPEN, Hop, HopVerdict, Route
@@ -18,7 +19,6 @@ from straybit.follow.options import FollowOptions
 from straybit.follow.text import describe_hop, describe_verdict, headline
 from straybit.follow.tracer import HopListener
 from straybit.journal.file import Journal
-from straybit.journal.head import describe_run, run_id
 from straybit.journal.records import Detail, Detection, Error, Expectation, RunEnded, Trial
 from straybit.outcome import Evidence, judge
 
@@ -35,17 +35,13 @@ class BaselineRecorder(HopListener):
         self._route: Route | None = None
         self.on_progress: Callable[[str], None] = lambda _: None
         self.warnings: list[str] = []
-        started = describe_run(
-            "follow",
-            id=run_id("follow", options.seed),
-            target="servers" if options.through else "compose",
-            backend="process" if options.through else "docker",
-            command=options.command_line(),
+        begin_journal(
+            journal,
+            DETAIL_OF,
+            options,
+            command_line=options.command_line(),
             defended="the application's own checks",
-            seed=options.seed,
         )
-        journal.write(started)
-        journal.write(Detail(of=DETAIL_OF, data={}))
 
     def progressed(self, line: str) -> None:
         """See Listener."""

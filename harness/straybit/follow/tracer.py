@@ -14,6 +14,7 @@ from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from dataclasses import replace
 
+from straybit.application.state import Stores
 from straybit.backends.containers.containers import service_of
 from straybit.experiment.loop import ExperimentLimits, run_experiment
 from straybit.experiment.model import Probe
@@ -56,6 +57,7 @@ class ValueTracer:
     """Repeats a test with flips in the traffic of an application. Call `record` first.
 
     `services` are the application's containers, if it has any.
+    `stores` resets and prints its data. By default, `services` does.
     If `control` is true, all steps run as usual, but no bit is changed.
     For `idle_s`, `late_s` and `max_unprotected`, see the constants that are their defaults.
     """
@@ -68,12 +70,14 @@ class ValueTracer:
         traffic: ComposeTraffic,
         services: ComposeServices | None = None,
         *,
+        stores: Stores | None = None,
         control: bool = False,
         idle_s: float = IDLE_S,
         late_s: float = LATE_S,
         max_unprotected: int = MAX_UNPROTECTED_FLIPS,
     ) -> None:
-        self._driver = FollowDriver(runner, FollowNetwork(traffic, control=control), services)
+        network = FollowNetwork(traffic, control=control)
+        self._driver = FollowDriver(runner, network, services, stores or services)
         self._by_path = services is None or services.proxies.aims_at_paths
         self._idle_s = idle_s
         self._late_s = late_s

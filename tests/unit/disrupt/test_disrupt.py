@@ -63,7 +63,7 @@ class Bank(BaseHTTPRequestHandler):
 @pytest.fixture
 def disrupt(tmp_path, monkeypatch):
     """Runs the command on a new bank. The result has the JSON report as `report`, if it exists."""
-    monkeypatch.setattr("straybit.targets.compose.subject.ProxyProcess", LocalProxy)
+    monkeypatch.setattr("straybit.application.servers.ProxyProcess", LocalProxy)
     monkeypatch.setattr("straybit.disrupt.explorer.QUIET_S", 0.1)
     monkeypatch.setattr("straybit.disrupt.driver.LOOK_PAUSE_S", 0.02)
     monkeypatch.setattr("straybit.disrupt.baseline.SPARE_S", 0.0)

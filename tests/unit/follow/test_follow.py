@@ -16,10 +16,10 @@ from unittest.mock import Mock, patch
 import pytest
 from click.testing import CliRunner
 
-from straybit.capture.allowlist import HostAllowlist
+from straybit.application.session import open_session
 from straybit.cli.follow import command as follow_command
 from straybit.follow.files import ALL_FILES, rewrite
-from straybit.follow.subjects import through_servers
+from straybit.follow.options import FollowOptions
 from straybit.follow.tracer import ValueTracer
 
 from ..faults.conftest import LocalProxy
@@ -99,7 +99,7 @@ def in_this_process(arguments, environment):
     """
     with (
         patch("straybit.follow.subjects.ValueTracer", partial(ValueTracer, idle_s=0.0)),
-        patch("straybit.targets.compose.subject.ProxyProcess", LocalProxy),
+        patch("straybit.application.servers.ProxyProcess", LocalProxy),
     ):
         done = CliRunner().invoke(
             follow_command, arguments, env=environment, catch_exceptions=False
@@ -296,21 +296,20 @@ def test_a_check_of_the_range_protects_nothing_and_secrets_stay_out(shop, tmp_pa
 def test_a_server_is_named_after_the_variable_with_its_host(monkeypatch, variables, names):
     """Each server gets a link of its own, and none is called like the test."""
     server = Mock(host="127.0.0.1", port=3, **{"create.return_value.address": ("127.0.0.1", 3)})
-    monkeypatch.setattr("straybit.targets.compose.subject.ProxyServer", lambda *_: server)
+    monkeypatch.setattr("straybit.application.servers.ProxyServer", lambda *_: server)
     monkeypatch.setattr(
-        "straybit.targets.compose.subject.ProxyProcess", lambda: Mock(address=("127.0.0.1", 3))
+        "straybit.application.servers.ProxyProcess", lambda: Mock(address=("127.0.0.1", 3))
     )
-    monkeypatch.setattr("straybit.follow.subjects.ValueTracer", Mock())
     for name, value in variables.items():
         monkeypatch.setenv(name, value)
-    with through_servers(["true"], [*variables], HostAllowlist(()), print):
+    with open_session(FollowOptions(test=["true"], through=[*variables]), print):
         created = {call.args[0] for call in server.create.call_args_list}
     assert sorted(created) == [f"test:{name}" for name in names]
 
 
 def test_no_file_shows_the_passwords_in_a_command(tmp_path, monkeypatch):
     """They are masked in the test's command, and in the options of straybit."""
-    monkeypatch.setattr("straybit.cli.follow.through_containers", Mock(side_effect=OSError("no")))
+    monkeypatch.setattr("straybit.cli.follow.open_tracer", Mock(side_effect=OSError("no")))
     test = ["true", "curl", "-u", "me:sesame1", "http://me:sesame2@web", "--password", "sesame3"]
     refusal("--reset", "db=mysql -psesame4", "--out", str(tmp_path), "--", *test)
     assert "http://me:***@web" in (tmp_path / "report.html").read_text()

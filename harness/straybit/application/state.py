@@ -5,9 +5,9 @@ from __future__ import annotations
 import subprocess
 from typing import Protocol
 
-from straybit.disrupt.errors import DisruptError
 from straybit.quoting import gate
 from straybit.targets.compose.hints import Hints
+from straybit.trial.errors import TargetError
 
 COMMAND_TIMEOUT_S = 60.0
 MAX_ERROR_LENGTH = 200
@@ -32,12 +32,12 @@ class LocalStores:
         self.hints = hints
 
     def reset(self) -> None:
-        """See Stores. Raises DisruptError."""
+        """See Stores. Raises TargetError."""
         for name, command in self.hints.reset.items():
             _run(f"--reset {name}", command)
 
     def print_state(self) -> dict[str, str]:
-        """See Stores. Raises DisruptError."""
+        """See Stores. Raises TargetError."""
         return {name: _run(f"--state {name}", text) for name, text in self.hints.state.items()}
 
 
@@ -51,10 +51,8 @@ def _run(option: str, command: str) -> str:
             check=False,
         )
     except subprocess.TimeoutExpired:
-        raise DisruptError(
-            f"{option} took more than {COMMAND_TIMEOUT_S:g} s. Print less."
-        ) from None
+        raise TargetError(f"{option} took more than {COMMAND_TIMEOUT_S:g} s. Print less.") from None
     if done.returncode:
         errors = gate.quote(done.stderr.decode(errors="replace").strip())[-MAX_ERROR_LENGTH:]
-        raise DisruptError(f"{option} exited with {done.returncode}: {errors}. Fix the command.")
+        raise TargetError(f"{option} exited with {done.returncode}: {errors}. Fix the command.")
     return done.stdout.decode(errors="backslashreplace")
