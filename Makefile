@@ -34,10 +34,10 @@ UNIT ?= tests/unit
 LOWEST := .venv-lowest
 # The oldest supported Python, since old releases have no wheels for newer ones.
 LOWEST_PYTHON ?= python3.11
-LOWEST_TESTS ?= tests/unit/workload/test_s3_clients.py tests/unit/cli tests/plugin/test_plugin.py tests/plugin/test_link.py \
+LOWEST_TESTS ?= tests/integration/workload/test_s3_clients.py tests/unit/cli tests/integration/cli tests/plugin/test_plugin.py tests/plugin/test_link.py \
 	tests/plugin/test_check.py::test_a_suite_on_redis_is_checked_without_configuration \
-	tests/unit/nodes/test_edges.py::test_a_node_without_a_sound_configuration_says_so \
-	tests/unit/storage/test_replica_rpc.py::test_what_cannot_be_used_is_a_failed_leg \
+	tests/integration/nodes/test_edges.py::test_a_node_without_a_sound_configuration_says_so \
+	tests/integration/nodes/storage/test_replica_rpc.py::test_what_cannot_be_used_is_a_failed_leg \
 	tests/unit/trial/test_faults.py::test_invalid_flips_are_refused_with_the_valid_choices
 JUDGES := tests/unit/test_outcome.py tests/unit/report/test_result.py tests/unit/test_stats.py tests/unit/scenarios/test_june_judge.py tests/unit/scenarios/test_july_judge.py
 
@@ -50,7 +50,7 @@ S3RVER := 3.7.1
 JDBC := 42.7.15
 DRIVERS := $(CACHE)/drivers
 
-S3_READY := $(S3_CLIENTS)/.ready-$(shell cat tests/unit/storage/clients/requirements.txt tests/unit/storage/clients/*/* | cksum | cut -d' ' -f1)
+S3_READY := $(S3_CLIENTS)/.ready-$(shell cat tests/integration/nodes/storage/clients/requirements.txt tests/integration/nodes/storage/clients/*/* | cksum | cut -d' ' -f1)
 checksum = $(shell cat $(addprefix tests/clients/,$(1)) | cksum | cut -d' ' -f1)
 DRIVERS_PYTHON := $(DRIVERS)/python/.ready-$(call checksum,python/requirements.txt)
 DRIVERS_NODE := $(DRIVERS)/node/.ready-$(call checksum,node/package.json)
@@ -176,10 +176,10 @@ controls: $(VENV)/.dev ## run 10,000 simulated and 500 real trials that change n
 
 conformance: $(VENV)/.dev $(TOXIPROXY) ## compare the proxy with the real Toxiproxy, and test it with the clients for Node and Go
 	@command -v npm >/dev/null || { echo "the client for Node is fetched with npm, and there is none on the path: install Node.js" >&2; exit 2; }
-	STRAYBIT_CLIENTS=$(CACHE)/clients STRAYBIT_TOXIPROXY=$(TOXIPROXY) $(PYTEST) tests/unit/faults/test_clients.py tests/unit/faults/test_conformance.py tests/unit/faults/test_toxics.py $(PYTEST_ARGS)
+	STRAYBIT_CLIENTS=$(CACHE)/clients STRAYBIT_TOXIPROXY=$(TOXIPROXY) $(PYTEST) tests/integration/faults/test_clients.py tests/integration/faults/test_conformance.py tests/integration/faults/test_toxics.py $(PYTEST_ARGS)
 
 commands: $(VENV)/.dev $(S3_READY) $(MONGOD) ## run commands, and clients of databases and brokers, with flipped bits; needs the programs in .ci/run
-	STRAYBIT_AWS=$(S3_CLIENTS)/bin/aws STRAYBIT_MONGOD=$(MONGOD) $(PYTEST) $(SPREAD_CLUSTERS) tests/unit/check tests/unit/state tests/docs -m fetched $(PYTEST_ARGS)
+	STRAYBIT_AWS=$(S3_CLIENTS)/bin/aws STRAYBIT_MONGOD=$(MONGOD) $(PYTEST) $(SPREAD_CLUSTERS) $(addprefix tests/integration/,capture check state) tests/docs -m fetched $(PYTEST_ARGS)
 
 clients: $(VENV)/.dev client-programs ## flip a random amount between real servers and their usual clients in four languages; needs the programs in .ci/run
 	STRAYBIT_DRIVERS=$(DRIVERS) STRAYBIT_MONGOD=$(MONGOD) $(PYTEST) tests/clients $(PYTEST_ARGS)
@@ -191,20 +191,20 @@ systems: $(VENV)/.dev ## repeat the main findings in etcd, NATS, PostgreSQL, Val
 	$(PYTEST) $(SPREAD) tests/systems $(PYTEST_ARGS)
 
 browser: $(VENV)/.dev ## test reports in Chromium: on a phone, without scripts, and from a hostile journal; needs Chromium
-	$(PYTEST) tests/unit/report/test_browser.py -m fetched $(PYTEST_ARGS)
+	$(PYTEST) tests/integration/report/test_browser.py -m fetched $(PYTEST_ARGS)
 
 s3-clients: $(VENV)/.dev $(S3_READY) ## test a storage node with aws, s3cmd, rclone and the MinIO client
-	STRAYBIT_S3_CLIENTS=$(S3_CLIENTS)/bin $(PYTEST) tests/unit/storage/test_clients.py $(PYTEST_ARGS)
+	STRAYBIT_S3_CLIENTS=$(S3_CLIENTS)/bin $(PYTEST) tests/integration/nodes/storage/test_clients.py $(PYTEST_ARGS)
 
 proxy-long: $(VENV)/.dev ## test the proxy with 300,000 random conversations, 100,000 streams, 105,000 flips, and 10 GB compared byte by byte
-	STRAYBIT_EXAMPLES=100000 $(BIN)/pytest --timeout 7200 --durations=4 tests/unit/faults/test_owners.py tests/unit/faults/test_editing.py
-	STRAYBIT_EXAMPLES=30000 $(BIN)/pytest --timeout 7200 --durations=4 tests/unit/faults/test_aim.py -k "no_other or repair or sockets"
-	STRAYBIT_BULK_MB=10000 $(BIN)/pytest --timeout 7200 tests/unit/faults/test_toxics.py -k no_byte
+	STRAYBIT_EXAMPLES=100000 $(BIN)/pytest --timeout 7200 --durations=4 tests/unit/faults/proxy/test_owners.py tests/unit/faults/proxy/test_editing.py
+	STRAYBIT_EXAMPLES=30000 $(BIN)/pytest --timeout 7200 --durations=4 tests/integration/faults/test_aim.py -k "no_other or repair or sockets"
+	STRAYBIT_BULK_MB=10000 $(BIN)/pytest --timeout 7200 tests/integration/faults/test_toxics.py -k no_byte
 
 storage-long: $(VENV)/.dev ## run 10,000 operations while nodes are killed and paused and disks fail, on processes and in the simulator
 	STRAYBIT_OPERATIONS=10000 STRAYBIT_ROT_EVERY=10 $(BIN)/pytest --timeout 7200 tests/cluster/test_storm.py
-	STRAYBIT_OPERATIONS=10000 $(BIN)/pytest --timeout 7200 tests/unit/storage/test_linearizable.py
-	STRAYBIT_MODEL_EXAMPLES=2000 $(BIN)/pytest --timeout 7200 tests/unit/storage/test_model.py
+	STRAYBIT_OPERATIONS=10000 $(BIN)/pytest --timeout 7200 tests/unit/nodes/storage/test_linearizable.py
+	STRAYBIT_MODEL_EXAMPLES=2000 $(BIN)/pytest --timeout 7200 tests/integration/nodes/storage/test_model.py
 
 FUZZ_SECONDS ?= 600
 FUZZ_JOBS ?= 2
@@ -308,10 +308,10 @@ $(TOXIPROXY):
 $(S3_READY):
 	@command -v go >/dev/null || { echo "rclone is built with Go, and there is none on the path: install Go 1.23 or newer" >&2; exit 2; }
 	$(S3_CLIENTS)/bin/python -m pip --version >/dev/null 2>&1 || $(PYTHON) -m venv --clear $(S3_CLIENTS)
-	$(S3_CLIENTS)/bin/pip install --quiet --disable-pip-version-check -r tests/unit/storage/clients/requirements.txt
-	mkdir -p $(S3_CLIENTS)/rclone && cp tests/unit/storage/clients/rclone/* $(S3_CLIENTS)/rclone/
+	$(S3_CLIENTS)/bin/pip install --quiet --disable-pip-version-check -r tests/integration/nodes/storage/clients/requirements.txt
+	mkdir -p $(S3_CLIENTS)/rclone && cp tests/integration/nodes/storage/clients/rclone/* $(S3_CLIENTS)/rclone/
 	cd $(S3_CLIENTS)/rclone && go mod tidy && CGO_ENABLED=0 go build -ldflags '-s -w' -o ../bin/rclone .
-	mkdir -p $(S3_CLIENTS)/functional && cp tests/unit/storage/clients/functional/* $(S3_CLIENTS)/functional/
+	mkdir -p $(S3_CLIENTS)/functional && cp tests/integration/nodes/storage/clients/functional/* $(S3_CLIENTS)/functional/
 	cd $(S3_CLIENTS)/functional && cp -f "$$(go mod download -json github.com/minio/minio-go/v7 | sed -n 's/.*"Dir": "\(.*\)".*/\1/p')/functional_tests.go" . \
 		&& go mod tidy && CGO_ENABLED=0 go build -o ../bin/functional functional_tests.go select.go
 	@touch $@

@@ -47,6 +47,8 @@ STRAYBIT = Project(
         "tests/unit/experiment",
         "tests/unit/systems/test_settle.py",
         "tests/unit/journal",
+        "tests/integration/journal",
+        "tests/integration/workload",
         *(f"tests/unit/report/test_{name}.py" for name in ("result", "texts", "page")),
         *("tests/unit/scenarios", "tests/unit/trial", "tests/unit/campaign", "tests/unit/workload"),
         *(
@@ -54,19 +56,19 @@ STRAYBIT = Project(
             "tests/unit/backends/test_stalls.py",
             "tests/unit/backends/test_observers.py",
         ),
-        "tests/unit/storage/test_host_faults.py",
+        "tests/integration/nodes/storage/test_host_faults.py",
         *(
-            f"tests/unit/simulator/test_{name}.py"
+            f"tests/integration/simulator/test_{name}.py"
             for name in ("verdicts", "evidence", "backend", "gates", "served", "host_trials")
         ),
         *(
-            f"tests/unit/simulator/test_{name}.py"
-            for name in ("june", "july", "bad_links", "chaos")
+            f"tests/integration/simulator/test_{name}.py"
+            for name in ("june", "july", "bad_links", "chaos", "stepped")
         ),
         *(
-            "tests/unit/cli/test_campaigns.py",
-            "tests/targets/test_guard.py",
-            "tests/targets/test_campaigns.py",
+            "tests/integration/cli/test_campaigns.py",
+            "tests/integration/targets/test_guard.py",
+            "tests/integration/targets/test_campaigns.py",
         ),
     ),
     known=(

@@ -27,6 +27,9 @@ SLOW_FOLDERS = {"docs", "plugin", "quality", "released"}
 REQUIRED = "STRAYBIT_REQUIRE_DOCKER"
 """Set by `make test-docker` and CI: there a missing engine is a failure, and no skip."""
 
+# In its importlib mode, pytest adds no folder to the path.
+sys.path.insert(0, str(TESTS / "support"))
+
 settings.register_profile("straybit", deadline=None, suppress_health_check=[HealthCheck.too_slow])
 settings.register_profile("few", settings.get_profile("straybit"), max_examples=20)
 # tests do not time: on a busy machine a slow example is no fault

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 HERE = Path(__file__).parent
-sys.path += [str(HERE), str(HERE.parent / "unit" / "check")]
+sys.path.append(str(HERE))
 
 import brokers  # noqa: E402 - found through the path above
 import servers  # noqa: E402

@@ -5,7 +5,7 @@ then no acknowledged write was lost,
 undone or repeated, and no read gave a wrong value or went back in time.
 In the end all copies are equal.
 `make storage-long` makes 10,000 operations;
-`tests/unit/storage/test_linearizable.py` shows what the checker finds.
+`tests/unit/nodes/storage/test_linearizable.py` shows what the checker finds.
 """
 
 import os
@@ -14,6 +14,7 @@ import threading
 import time
 
 import pytest
+from linearizable import History
 
 from straybit.chaos.host_faults import BitRot, Kill, Pause, apply_fault, heal
 from straybit.targets.reference.control import ControlError
@@ -23,8 +24,6 @@ from straybit.workload.s3_clients import S3
 from straybit_nodes.defences import GROUPS
 from straybit_nodes.storage.placement import holders
 from straybit_nodes.topology import Region, Topology
-
-from ..linearizable import History
 
 pytestmark = [pytest.mark.alone, pytest.mark.proof, pytest.mark.timeout(3600)]
 

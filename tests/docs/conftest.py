@@ -1,5 +1,5 @@
 """Lets these tests import `pages` and `snippets`,
-and the servers and runs of pytest that other tests use.
+and the runs of pytest that other tests use.
 """
 
 import sys
@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 
 HERE = Path(__file__).parent
-sys.path[:0] = [str(HERE), str(HERE.parent / "plugin"), str(HERE.parent / "unit" / "check")]
+sys.path[:0] = [str(HERE), str(HERE.parent / "plugin")]
 
 
 @pytest.fixture(scope="session")

@@ -12,7 +12,8 @@ from decimal import Decimal
 from pathlib import Path
 from random import Random
 
-sys.path.append(str(Path(__file__).parents[1] / "unit/faults"))
+sys.path.append(str(Path(__file__).parents[1] / "support"))
+sys.path.append(str(Path(__file__).parents[1] / "unit/faults/wires"))
 
 import brotli
 import bson

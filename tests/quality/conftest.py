@@ -1,6 +1,6 @@
-"""Make `weak_nodes` and the benchmarks importable; pytest's importlib mode would not find them."""
+"""Make the benchmarks importable; pytest's importlib mode would not find them."""
 
 import sys
 from pathlib import Path
 
-sys.path[:0] = [str(Path(__file__).parent), str(Path(__file__).parents[2] / "benchmarks")]
+sys.path.insert(0, str(Path(__file__).parents[2] / "benchmarks"))

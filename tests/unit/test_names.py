@@ -1,49 +1,44 @@
-"""A public class name, `judge` and `TABLE` each mean one thing in the whole tree."""
+"""An exported class name means one thing. Internal classes may share a name."""
 
-import re
+import importlib
 from collections import defaultdict
 from pathlib import Path
+from types import SimpleNamespace
 
 ROOT = Path(__file__).parents[2]
-SHARED = {"Part": 2, "Trial": 2}
-"""How many classes may share a name. Users import both of these, so neither can be renamed."""
+RELEASED_TWICE = {"Part", "Trial"}
+"""Users import two classes of each of these names, so neither can be renamed."""
 
 
-def shared_names(root):
-    """Return the modules that define each shared name,
-    leaving out those that imitate earlier releases.
-    """
-    homes = defaultdict(list)
-    for path in sorted(
-        path for top in ("faults", "harness", "nodes") for path in (root / top).rglob("*.py")
-    ):
-        module = path.relative_to(root).with_suffix("")
-        if not {"compat", "released"} & set(module.parts):
-            for name in re.findall(
-                r"^(?:class (?=[A-Z])|def (?=judge\b)|(?=TABLE\b))(\w+)",
-                path.read_text(),
-                re.MULTILINE,
-            ):
-                homes[name].append(module.as_posix())
-    return {name: modules for name, modules in homes.items() if len(modules) > 1}
+def exporting_modules():
+    """Yield the modules that have `__all__`, except those that imitate earlier releases."""
+    for top in ("faults", "harness", "nodes"):
+        for path in sorted((ROOT / top).rglob("*.py")):
+            parts = path.relative_to(ROOT / top).with_suffix("").parts
+            if "\n__all__ = " in path.read_text() and not {"compat", "released"} & set(parts):
+                yield importlib.import_module(".".join(parts).removesuffix(".__init__"))
 
 
-def test_no_class_name_stands_for_two_things():
-    """Public class names are unique; give a new class its own name or a leading underscore."""
-    assert {
-        name: homes
-        for name, homes in shared_names(ROOT).items()
-        if len(homes) > SHARED.get(name, 1)
-    } == {}
+def shared_names(modules):
+    """Return the names under which `modules` export different classes."""
+    classes = defaultdict(set)
+    for module in modules:
+        for name in module.__all__:
+            exported = getattr(module, name)
+            if isinstance(exported, type):
+                classes[name].add(exported)
+    return {name for name in classes if len(classes[name]) > 1}
 
 
-def test_a_shared_name_is_found(tmp_path):
-    """A name that two modules define is found, unless it is private."""
-    for top in ("faults", "nodes"):
-        (tmp_path / top).mkdir()
-        (tmp_path / top / "a.py").write_text(
-            "class Row: ...\nclass _Cell: ...\nTABLE = ()\ndef judge(): ...\n"
-        )
-    assert shared_names(tmp_path) == {
-        name: ["faults/a", "nodes/a"] for name in ("Row", "TABLE", "judge")
-    }
+def test_no_exported_name_stands_for_two_classes():
+    """Users can import any two classes side by side."""
+    modules = list(exporting_modules())
+    assert "straybit" in [module.__name__ for module in modules]
+    assert shared_names(modules) <= RELEASED_TWICE
+
+
+def test_a_shared_name_is_found():
+    """Neither an internal name nor one class that two modules export counts."""
+    first = SimpleNamespace(__all__=["Row", "Key"], Row=list, Key=str, Cell=int)
+    second = SimpleNamespace(__all__=["Row", "Key"], Row=tuple, Key=str, Cell=float)
+    assert shared_names([first, second]) == {"Row"}

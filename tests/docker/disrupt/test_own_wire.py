@@ -8,7 +8,7 @@ import pytest
 
 pytestmark = [pytest.mark.docker, pytest.mark.timeout(600)]
 
-TOY = Path(__file__).parents[2] / "unit" / "meaning" / "toy"
+TOY = Path(__file__).parents[2] / "integration" / "disrupt" / "toy"
 
 
 def test_the_proxies_know_the_wire_of_another_package(start_application):

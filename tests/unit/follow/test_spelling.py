@@ -6,12 +6,11 @@ import random
 import struct
 
 import pytest
+from alphabet import UNICODE
 from hypothesis import given
 from hypothesis import strategies as st
 
 from straybit.follow.spelling import Excerpt, find_value, is_like, plausible_flips
-
-from ..alphabet import UNICODE
 
 
 @pytest.mark.parametrize(

@@ -9,6 +9,7 @@ from types import SimpleNamespace
 import google_crc32c
 import msgspec
 import pytest
+from alphabet import UNICODE
 from hypothesis import HealthCheck, given, settings
 from hypothesis import strategies as st
 
@@ -30,8 +31,6 @@ from straybit.journal.records import (
     Sample,
     Trial,
 )
-
-from ..alphabet import UNICODE
 
 STARTED = RunStarted(
     straybit="0.1.0",

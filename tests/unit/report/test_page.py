@@ -8,6 +8,7 @@ from pathlib import Path
 
 import msgspec
 import pytest
+from alphabet import UNICODE
 from hypothesis import given, settings
 from hypothesis import strategies as st
 from report_samples import (
@@ -47,8 +48,6 @@ from straybit.report.values import change_of
 from straybit.report.write import load_result, write_reports
 from straybit_faults.receipt import Receipt
 from straybit_faults.wire import Direction
-
-from ..alphabet import UNICODE
 
 VOID = {"meta", "br", "link", "img", "input", "hr"}
 DRAWN = {"line", "rect", "circle", "path", "polygon"}

@@ -1,6 +1,0 @@
-"""Lets these tests import `servers`, which other tests use as well."""
-
-import sys
-from pathlib import Path
-
-sys.path.insert(0, str(Path(__file__).parents[1] / "check"))

@@ -1,0 +1,151 @@
+"""What trials see of a compose application whose containers are only lists."""
+
+from types import SimpleNamespace
+from unittest.mock import Mock
+
+import pytest
+
+from straybit import BitFlip
+from straybit.backends.containers.engine import EngineError
+from straybit.target import Answer
+from straybit.targets.compose.hints import Hints
+from straybit.targets.compose.services import ComposeServices
+from straybit.targets.compose.system import ComposeSystem
+from straybit.trial.errors import TargetError
+from straybit.trial.trial import Trial
+from straybit.workload.endpoints import S3Endpoints
+
+from ...trial.conftest import FakeCluster
+
+FLIP = BitFlip("web:queue", value="19.99")
+WRONG = Answer(request="", wrong="billed 99.99")
+LOST = Answer(request="the traffic", lost=True)
+
+
+class Shop(ComposeServices):
+    """Each run of the traffic bills the waiting orders and one more,
+    and gets the next of `answers`.
+    """
+
+    def __init__(self):
+        self.application = SimpleNamespace(model={"services": {}})
+        self.proxies = SimpleNamespace(close_gaps=set, callers=list)
+        self.hints = Hints(reset={"db": "reset"}, state={"db": "state"})
+        self.names, self.rows, self.waiting, self.answers = [], [], [], []
+
+    def shell(self, service, command):
+        if command == "reset":
+            self.rows = []
+        return "\n".join(self.rows)
+
+    def send(self):
+        self.rows, self.waiting = [*self.rows, *self.waiting, "19.99"], []
+        return [self.answers.pop(0)] if self.answers else []
+
+
+@pytest.fixture
+def shop():
+    """The services."""
+    return Shop()
+
+
+@pytest.fixture
+def system(shop):
+    """The system at the beginning of a trial."""
+    system = ComposeSystem(Mock(services=shop, s3_endpoints=S3Endpoints()), shop.send)
+    system.learn()
+    assert system.prepare([FLIP]) == []
+    return system
+
+
+def test_an_order_that_is_billed_twice_is_damage(shop, system):
+    """A line too many counts if only the traffic can have left it,
+    also after a fault before the trial.
+    """
+    system.steady()
+    system.note_disturbance()
+    system.prepare([FLIP])
+    shop.waiting = ["19.99"]
+    system.drive("web:queue")
+    assert system.state() == {"db": {"a line too many": "19.99"}}
+
+
+def test_an_order_that_waited_for_a_killed_service_is_no_damage(shop, system):
+    """What a test orders during a fault may be billed after the next reset."""
+    system.note_disturbance()
+    shop.waiting = ["19.99"]
+    assert (system.steady(), system.state()) == ([], {"db": {}})
+
+
+@pytest.mark.parametrize(
+    ("answers", "damage"),
+    [([WRONG], [WRONG]), ([LOST], []), ([LOST, WRONG], []), ([LOST, WRONG, WRONG], [WRONG])],
+)
+def test_a_wrong_answer_during_the_recovery_is_damage(shop, system, answers, damage):
+    """A wrong answer after the fault counts for that trial,
+    unless an unfinished run may have caused it.
+    """
+    system.drive("web:queue")
+    shop.answers = [*answers]
+    while system.steady():
+        pass
+    assert [*system.reread()] == damage
+    system.prepare([FLIP])
+    assert [*system.reread()] == []
+
+
+def test_a_wrong_value_that_a_service_writes_to_its_database_has_not_spread(shop):
+    """The outcome is SILENT, although the database did not receive the flipped message itself."""
+    backend = FakeCluster()
+    backend.services, backend.recognise = shop, Mock()
+    backend.s3_endpoints = S3Endpoints()
+
+    def send():
+        backend.proxy.flow()
+        shop.rows.append("99.99" if backend.proxy.book else "19.99")
+        return []
+
+    system = ComposeSystem(backend, send)
+    system.learn()
+    system.prepare, system.felt = (
+        Mock(return_value=[]),
+        Mock(return_value=None),
+    )  # this proxy records no traffic
+    flip = BitFlip("gossip-1:gossip-2", message="state", field="version", bit=62)
+    record = Trial(system, flip, raises=False).play()
+    assert (record.outcome, record.why) == ("SILENT", "db holds a wrong line = 99.99")
+
+
+@pytest.fixture
+def replica(shop):
+    """The system of a node whose traffic overwrites one value, and whose `state` greps for it."""
+    shop.hints = Hints(state={"db": "grep"}, groups={"nodes": ("db",)})
+
+    def grep(service, command):
+        if shop.rows != ["19.99"]:
+            raise EngineError("'grep' failed in db")
+        return "19.99"
+
+    def put():
+        shop.rows = ["19.99"]
+        return []
+
+    shop.shell = grep
+    return ComposeSystem(Mock(services=shop, s3_endpoints=S3Endpoints()), put)
+
+
+def test_the_traffic_does_not_overwrite_what_makes_state_fail(shop, replica):
+    """The node stays silent, so the trial cannot end as harmless."""
+    replica.learn()
+    replica.prepare([FLIP])
+    shop.rows = ["99.99"]
+    next(replica.go_on())
+    replica.steady()
+    assert (shop.rows, replica.state()) == (["99.99"], {"db": None})
+
+
+def test_a_node_whose_state_is_empty_is_refused(shop, replica):
+    """Any flip would seem contained."""
+    shop.shell = lambda service, command: "\n"
+    with pytest.raises(TargetError, match="`state` prints nothing in db"):
+        replica.learn()
