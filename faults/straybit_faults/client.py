@@ -277,6 +277,21 @@ class ProxyServer:
         params = {name: value for name, value in asked.items() if value}
         return self._on_our_clock(self._call("get", "/receipts", _RECEIPTS, fields=params))
 
+    def owner_of(self, proxy: str) -> ProxyServer:
+        """Return the server that has a proxy: this one, unless it stands for several."""
+        return self
+
+    def holds(self) -> list[Receipt]:
+        """Return the receipts of the messages that the toxic `hold` has not released yet.
+
+        If there are none, the server waits a moment for one.
+        """
+        return self._on_our_clock(self._call("get", "/holds", _RECEIPTS))
+
+    def release(self, receipt: Receipt) -> None:
+        """Pass on a held message. Does nothing if it is no longer held."""
+        self._call("delete", f"/holds/{receipt.seq}", None)
+
     def _on_our_clock(self, receipts: list[Receipt]) -> list[Receipt]:
         if not self.clock.offset_s:
             return receipts

@@ -60,7 +60,7 @@ def test_every_fault_is_listed_with_its_attributes():
                 cell.strip(" `") for cell in line.strip("| ").split("|")
             )
             rows[name] = (attributes, incident)
-    assert rows.keys() == TOXICS.keys() - {"noop", "observe"}
+    assert rows.keys() == TOXICS.keys() - {"hold", "noop", "observe"}
     shared = {field.name for field in msgspec.structs.fields(Whole)}
     for name, (attributes, incident) in rows.items():
         own = [

@@ -13,8 +13,9 @@ import itertools
 import logging
 import socket
 import threading
-from collections.abc import Callable, Collection, Iterable
+from collections.abc import AsyncIterator, Callable, Collection, Iterable
 from concurrent.futures import Future
+from contextlib import asynccontextmanager, suppress
 from functools import partial
 from math import inf
 from typing import Any, NamedTuple, TypeVar
@@ -63,6 +64,9 @@ PATIENCE_S = 10.0
 
 STOP_S = 2.0
 """Time limit for stopping the thread; the process exits after that in any case."""
+
+HOLDS_WAIT_S = 0.25
+"""How long GET /holds waits for an event while no message is held."""
 
 PORTION = 512
 """Receipts or events encoded at a time.
@@ -185,6 +189,9 @@ class Api:
             for method in methods.split("|"):
                 app.router.add_route(method, path, partial(self._execute, command))
         app.router.add_route("POST", "/populate", self.populate)
+        app.router.add_route("GET", "/holds", self.holds)
+        release = partial(self._execute, ApiCall(204, Server.release))
+        app.router.add_route("DELETE", "/holds/{receipt}", release)
         answers = (self.version, self.clock, self.metrics, self.receipts, self.traffic, self.events)
         for answer in answers:
             app.router.add_route("GET", f"/{answer.__name__}", answer)
@@ -329,6 +336,16 @@ class Api:
             await asyncio.sleep(0)
         return web.Response(body=b"[" + b",".join(portions) + b"]", content_type="application/json")
 
+    async def holds(self, request: web.Request) -> web.Response:
+        """GET /holds: the receipts of held messages, oldest first. See `HOLDS_WAIT_S`."""
+        async with self._watch_events() as news:
+            holds = await self.call(Server.holds)
+            if not holds:
+                with suppress(TimeoutError):
+                    await asyncio.wait_for(news.wait(), HOLDS_WAIT_S)
+                holds = await self.call(Server.holds)
+        return _json([holds[number].receipt for number in sorted(holds)])
+
     async def traffic(self, request: web.Request) -> web.Response:
         """Return the traffic of the links that have the toxic `observe`, and all receipts.
 
@@ -357,14 +374,7 @@ class Api:
         response = web.StreamResponse(headers={"Content-Type": "application/x-ndjson"})
         self.served[request.protocol] = inf
         await response.prepare(request)
-        news = asyncio.Event()
-
-        def wake(_: Event) -> None:
-            self.loop.call_soon_threadsafe(news.set)
-
-        listeners = self.server.events.listeners
-        try:
-            await self.call(lambda _: listeners.append(wake))
+        async with self._watch_events() as news:
             while True:
                 news.clear()
                 events = (await self.call(lambda server: server.events.since(query.since)))[
@@ -379,9 +389,22 @@ class Api:
                     await news.wait()
                 else:
                     break
+        return response
+
+    @asynccontextmanager
+    async def _watch_events(self) -> AsyncIterator[asyncio.Event]:
+        """Yield a flag that is set whenever an event is logged."""
+        news = asyncio.Event()
+
+        def wake(_: Event) -> None:
+            self.loop.call_soon_threadsafe(news.set)
+
+        listeners = self.server.events.listeners
+        try:
+            await self.call(lambda _: listeners.append(wake))
+            yield news
         finally:
             self.server.loop.submit(lambda: listeners.remove(wake))
-        return response
 
     async def _body(self, request: web.Request, kind: type[T]) -> T:
         try:

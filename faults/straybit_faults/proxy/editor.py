@@ -173,6 +173,7 @@ class Editor:
             edit.steps = [step for step in edit.steps if step not in gone]
             if edit.is_held and edit.copies is None and not edit.needs_whole:
                 self._let_go(edit, "")
+        self._staller.release_unless(self.matchers)
         self.drain()
 
     # -- bytes -------------------------------------------------------------------------------------
@@ -282,12 +283,13 @@ class Editor:
         if stop > self.base:
             self._release(self._take(stop - self.base))
 
-    def stall(self, seconds: float) -> None:
+    def stall(self, seconds: float) -> Staller:
         """Pass on nothing for a while, not even the end of the stream."""
         if self._timer is not None:
             self._timer.cancel()
             self._timer = None
         self._staller.start(seconds)
+        return self._staller
 
     def _end_stall(self) -> None:
         self._came = self.stream.now()
@@ -496,11 +498,10 @@ class Editor:
 
     def _choose_toxics(self, reader: Reader, start: int, message: Message, size: int) -> None:
         """Let the toxics decide about a message that has at least `size` bytes."""
-        toxics = [
-            matcher
-            for matcher, since in self.matchers.items()
-            if since <= start and size >= (matcher.attributes.min_size or 0)
-        ]
+        reader.predecessor.add(message.identity, start)
+        if message.unnamed:
+            self._note_unnamed(reader, message)
+        toxics = self._eligible(reader, start, size)
         if start >= self.base:
             self.examiner.begin(reader, start, message, toxics)
         steps = []
@@ -529,13 +530,30 @@ class Editor:
         else:
             self._stream(edit, reason or "")
 
+    def _eligible(self, reader: Reader, start: int, size: int) -> list[Matcher]:
+        """Return the toxics for which a message has the right place and size."""
+        toxics = []
+        for matcher, since in self.matchers.items():
+            toxic: Content = matcher.attributes
+            if start < since or size < (toxic.min_size or 0):
+                continue
+            if toxic.after is None or reader.predecessor.matches(toxic.after, since=since):
+                toxics.append(matcher)
+        return toxics
+
+    def _note_unnamed(self, reader: Reader, message: Message) -> None:
+        """Record why a message has no identity, if a toxic needs one."""
+        for matcher in self.matchers:
+            toxic: Content = matcher.attributes
+            is_aimed = (toxic.wire, toxic.message) == (reader.wire.name, message.kind)
+            if is_aimed and toxic.needs_identity:
+                self.record.unnamed[reader.wire.name] = message.unnamed
+
     def _decide(self, matcher: Matcher, message: Message) -> Alteration | None:
         toxic: Content = matcher.attributes
         message = message.select(toxic.message, toxic.identity)
         if message.kind != toxic.message or toxic.value_aim is not None:
             return None
-        if message.unnamed and toxic.identity is not None:
-            self.record.unnamed[toxic.wire or ""] = message.unnamed
         decision = matcher.consider(message, self.stream.number - matcher.since)
         if not toxic.wants(matcher.state, decision, self.stream.number):
             return None

@@ -14,8 +14,10 @@ from typing import Protocol
 from straybit_faults.proxy.alteration import Alteration
 from straybit_faults.proxy.reader import ENDLESS, Reader
 from straybit_faults.proxy.recorder import EditorStream, Recorder
+from straybit_faults.proxy.staller import Staller
 from straybit_faults.toxics import Matcher, Next
 from straybit_faults.toxics.error_reply import ErrorReply
+from straybit_faults.toxics.hold import Hold
 from straybit_faults.toxics.interruption import Interruption
 from straybit_faults.toxics.outage import Outage
 from straybit_faults.toxics.stall import Stall
@@ -64,7 +66,7 @@ class InterruptedEditor(Protocol):
     def send(self, data: memoryview) -> None:
         """Pass on other bytes."""
 
-    def stall(self, seconds: float) -> None:
+    def stall(self, seconds: float) -> Staller:
         """Pass on nothing for a while."""
 
     def silence(self) -> None:
@@ -83,6 +85,15 @@ class Mark:
     step: Alteration
     reader: Reader
     reply: bytes = b""
+
+    @property
+    def is_hold(self) -> bool:
+        """Whether the toxic will hold its message."""
+        return isinstance(self.step.toxic, Hold) and not self.step.decision.control
+
+    def rank(self) -> tuple[int, bool]:
+        """Return the key by which marks are sorted: at one offset, a hold comes first."""
+        return self.at, not self.is_hold
 
 
 class Interrupter:
@@ -105,7 +116,9 @@ class Interrupter:
         at = start
         if toxic.acts_after:
             at = ENDLESS if message.open or message.size is None else start + message.size
-        self._add(Mark(at, start, step, reader))
+        mark = Mark(at, start, step, reader)
+        if not (mark.is_hold and any(other.rank() == mark.rank() for other in self.marks)):
+            self._add(mark)
 
     def extend(self, reader: Reader, start: int, part: Part) -> None:
         """Move the marks that wait for the end of an open message, if this part ends it."""
@@ -118,7 +131,7 @@ class Interrupter:
         for mark in self.marks:
             if mark.at == ENDLESS and reader in (None, mark.reader):
                 mark.at = end
-        self.marks.sort(key=lambda mark: mark.at)
+        self.marks.sort(key=Mark.rank)
 
     def cancel(self, reason: str, keep: Collection[Matcher] = ()) -> None:
         """Report the toxics that have not acted as missed, except for those in `keep`."""
@@ -141,6 +154,10 @@ class Interrupter:
             if mark not in self.marks:  # the connection broke during sending
                 return
             self.marks.remove(mark)
+        if isinstance(toxic, Hold) and mark.is_hold:
+            receipt = self._record.interrupted(step, mark.start)
+            editor.stall(toxic.timeout / 1000).allow_release(step.matcher, receipt)
+            return
         if not step.is_over:
             passes = step.decision.control or toxic.acts_after or isinstance(toxic, Stall)
             self._record.interrupted(step, mark.start, dropped=not passes)
@@ -157,7 +174,7 @@ class Interrupter:
             self._editor.connection.start_outage(step.matcher)
 
     def _add(self, mark: Mark) -> None:
-        insort(self.marks, mark, key=lambda mark: mark.at)
+        insort(self.marks, mark, key=Mark.rank)
 
     def _check(self, reader: Reader, message: Message, toxic: Interruption) -> None:
         """Raise ValueError if the toxic cannot act on this message."""

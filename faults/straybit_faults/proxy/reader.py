@@ -6,6 +6,7 @@ from collections.abc import Callable, Iterator
 
 import msgspec
 
+from straybit_faults.proxy.predecessor import Predecessor
 from straybit_faults.wire import Message, Parser, Part, Wire
 from straybit_faults.wires import recognise_wire
 
@@ -56,6 +57,7 @@ class Reader:
         """
         self.counted = 0
         """Number of messages that began while the editor had toxics."""
+        self.predecessor = Predecessor()
         self.parser = parser
         self._pass_over = getattr(parser, "pass_over", None)
         self._skim: Callable[[bytes], bool] | None = getattr(parser, "skim", None)

@@ -69,7 +69,7 @@ class Recorder:
     def explain(self, toxic: Content) -> str | None:
         """Return why `toxic` may not find its message here, if there is a reason."""
         wire = toxic.wire or ""
-        return self.unread.get(wire) or (None if toxic.identity is None else self.unnamed.get(wire))
+        return self.unread.get(wire) or (self.unnamed.get(wire) if toxic.needs_identity else None)
 
     def applied(self, step: Alteration, data: bytes | bytearray | memoryview, start: int) -> None:
         """Write the receipt for a toxic's changes to `data`.
@@ -95,7 +95,7 @@ class Recorder:
 
     def interrupted(
         self, step: Alteration, start: int, *, dropped: bool = False, last: int | None = None
-    ) -> None:
+    ) -> Receipt:
         """Write the receipt for an `Interruption` at the message that begins at offset `start`.
 
         It counts as delivered at once, unless `last` is given:
@@ -110,6 +110,7 @@ class Recorder:
         else:
             self.stream.add(last, receipt)
         self._add(Event(event="applied", receipt=receipt.seq), step.matcher)
+        return receipt
 
     def missed(self, step: Alteration, reason: str) -> None:
         """Report that a toxic could not do what it was asked to."""
@@ -191,7 +192,7 @@ class Recorder:
 def _aim(step: Alteration, receipt: Receipt) -> Aim | None:
     """Return how a flip id names the change, or None if it cannot."""
     toxic, kind, ordinal = step.toxic, receipt.message, receipt.ordinal or 0
-    if toxic.content or toxic.min_size or step.value is not None:
+    if toxic.content or toxic.min_size or toxic.after is not None or step.value is not None:
         return None
     if kind is None:
         mask = step.done[0].mask

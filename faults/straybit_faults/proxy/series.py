@@ -94,7 +94,8 @@ class RowSeries:
                     return None
             elif (toxic.wire, toxic.message) == (wire, row.kind):
                 wants_others = type(toxic).wants is not Content.wants
-                if wants_others or toxic.min_size or row.unnamed or since > self._end:
+                is_selective = toxic.min_size or toxic.after is not None
+                if wants_others or is_selective or row.unnamed or since > self._end:
                     return None
                 if matcher.counts(row, connection - matcher.since):
                     counting.append(matcher)

@@ -30,6 +30,7 @@ from straybit_faults.proxy.shared import Shared
 from straybit_faults.proxy.tcp import TcpProxy
 from straybit_faults.toxics import TOXICS, Armed, Content, Matcher, Toxic
 from straybit_faults.toxics.attributes import read_attributes
+from straybit_faults.toxics.content import HeldMessage
 from straybit_faults.toxics.outage import Outage
 from straybit_faults.wire import Wire
 from straybit_faults.wires import find_wire
@@ -204,6 +205,23 @@ class Server(Shared):
             armed.caller_of = lru_cache(proxy.find_caller)
             _join_group(armed, {proxy, *self.proxies.values()})
         proxy.rearm()
+
+    # -- holds -------------------------------------------------------------------------------------
+
+    def holds(self) -> dict[int, HeldMessage]:
+        """Return the messages that wait for their release, by the number of their receipt."""
+        holds: dict[int, HeldMessage] = {}
+        for proxy in self.proxies.values():
+            for armed in proxy.armed.values():
+                if isinstance(armed, Matcher):
+                    holds |= armed.holds
+        return holds
+
+    def release(self, number: str) -> None:
+        """Pass on the message with this receipt, if it is still held. Raises ApiError."""
+        held = self.holds().get(_read_or_refuse(int, number))
+        if held is not None:
+            held.release()
 
     # -- outages -----------------------------------------------------------------------------------
 

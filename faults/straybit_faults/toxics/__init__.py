@@ -45,6 +45,7 @@ _CLASSES = {
     "drop_header": "DropHeader",
     "duplicate": "Duplicate",
     "error_reply": "ErrorReply",
+    "hold": "Hold",
     "latency": "Latency",
     "limit_data": "LimitData",
     "loss": "Loss",

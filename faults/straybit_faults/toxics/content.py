@@ -21,6 +21,7 @@ import msgspec
 from straybit_faults.aim import check_aim, places_of
 from straybit_faults.draw import Draw, draw
 from straybit_faults.identity import matches
+from straybit_faults.receipt import Receipt
 from straybit_faults.toxics.base import Armed, Toxic
 from straybit_faults.values.places import ValueAim
 from straybit_faults.wire import Direction, Field, Message
@@ -52,6 +53,13 @@ class Decision(msgspec.Struct, frozen=True):
     draws: tuple[Draw, ...] = ()
 
 
+class HeldMessage(msgspec.Struct, frozen=True):
+    """A message that waits until `release` is called."""
+
+    receipt: Receipt
+    release: Callable[[], None]
+
+
 class Content(Toxic, kw_only=True, omit_defaults=True):
     """A toxic's aim.
 
@@ -59,6 +67,8 @@ class Content(Toxic, kw_only=True, omit_defaults=True):
     Toxics of one `group` count their messages together, on whichever proxies they are.
     `process` limits a toxic to the connections that this process group has opened.
     With `min_size`, only messages of at least that many bytes count.
+    With `after`, a message only counts if the last other identity before it,
+    in its direction of its connection, matches that pattern.
     """
 
     connection: Natural | None = None
@@ -82,6 +92,7 @@ class Content(Toxic, kw_only=True, omit_defaults=True):
     group: str | None = None
     process: Natural | None = None
     min_size: Natural | None = None
+    after: str | None = None
 
     def check(self, direction: Direction) -> None:
         """Raise ValueError if the aim is incomplete or no message of the wire can match it."""
@@ -94,6 +105,8 @@ class Content(Toxic, kw_only=True, omit_defaults=True):
             raise ValueError("group and process need a wire and a message")
         if self.message is None and self.min_size is not None:
             raise ValueError("min_size needs a wire and a message")
+        if self.message is None and self.after is not None:
+            raise ValueError("after needs a wire and a message")
         if self.content:
             aim = "find" if self.find else "text"
             forbid(self, aim, "connection", "wire", "identity", "field", "every", "until", "rate")
@@ -134,6 +147,11 @@ class Content(Toxic, kw_only=True, omit_defaults=True):
     def is_about_bytes(self) -> bool:
         """Return whether the toxic is aimed at bytes of the stream, regardless of messages."""
         return self.message is None
+
+    @property
+    def needs_identity(self) -> bool:
+        """Return whether the aim depends on the identities of messages."""
+        return self.identity is not None or self.after is not None
 
     @property
     def aimed(self) -> list[int]:
@@ -212,6 +230,8 @@ class Matcher(Armed[Any]):
     """Number of messages with an entry of each owner, counted if the field is chosen at random."""
     state: dict[str, Any] = field(default_factory=dict, init=False)
     """Data that a toxic acting on whole messages keeps between messages."""
+    holds: dict[int, HeldMessage] = field(default_factory=dict, init=False)
+    """The messages that the toxic `hold` has not released yet, by the number of their receipt."""
     fellows: Sequence[Matcher] = field(default=(), init=False)
     """All toxics of its group, including this one."""
     caller_of: Callable[[int], int | None] = field(

@@ -53,6 +53,10 @@ class ProxyServers(ProxyServer):
         known = {name: value for name, value in attributes.items() if name != "decoded"}
         return super().add_toxic(proxy, kind, known, **options)
 
+    def owner_of(self, proxy: str) -> ProxyServer:
+        """See ProxyServer."""
+        return self._owners.get(proxy, self._servers[0])
+
     def missed(self, toxic: str) -> str:
         """See ProxyServer."""
         return "".join(server.missed(toxic) for server in self._servers)
@@ -86,5 +90,4 @@ class ProxyServers(ProxyServer):
 
     def _call(self, method: Any, path: str, *args: Any, **kwargs: Any) -> Any:  # noqa: ANN401 - see ProxyServer
         link = path.removeprefix("/proxies/").partition("/")[0]
-        server = self._owners.get(link, self._servers[0])
-        return server._call(method, path, *args, **kwargs)
+        return self.owner_of(link)._call(method, path, *args, **kwargs)
