@@ -23,6 +23,7 @@ SHARED_SHARE = 0.6
 
 _DURATIONS = {
     "delay": ("delay",),
+    "hold": ("timeout",),
     "latency": ("latency", "jitter"),
     "outage": ("duration",),
     "reset_peer": ("timeout",),
