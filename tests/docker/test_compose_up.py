@@ -85,7 +85,9 @@ def by_hand(docker_engine, tmp_path_factory):
     Its timeouts are longer, since the machine may be busy.
     """
     folder = tmp_path_factory.mktemp("compose-up")
-    shutil.copy(ROOT / "compose.yaml", folder)
+    (folder / "nodes").mkdir()
+    for name in ("compose.yaml", "nodes/links.yaml"):
+        shutil.copy(ROOT / name, folder / name)
     with project_in(
         folder, PROJECT, STRAYBIT_RULES=msgspec.json.encode(Rules().slowed(4)).decode()
     ) as shell:

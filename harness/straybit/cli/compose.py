@@ -9,7 +9,7 @@ import click
 from straybit.cli._settings import read_size, size_options
 from straybit.disk import replace_file
 from straybit.targets.compose.image import build_context
-from straybit.targets.reference.compose_file import compose_yaml
+from straybit.targets.reference.compose_file import compose_yaml, links_yaml
 from straybit_nodes.topology import Topology
 
 
@@ -27,6 +27,12 @@ from straybit_nodes.topology import Topology
     help="File to write [default: standard output].",
 )
 @click.option(
+    "--links",
+    metavar="FILE",
+    default="",
+    help="Write the long list of links to this file, relative to the compose file's folder.",
+)
+@click.option(
     "--proxy-context",
     is_flag=True,
     help="Write what `docker build -` needs for the proxy's image instead.",
@@ -36,6 +42,7 @@ def command(
     balancers: tuple[int, int],
     gossip_only: int | None,
     out: Path | None,
+    links: str,
     proxy_context: bool,
 ) -> None:
     """Write a compose file for the reference cluster."""
@@ -44,9 +51,15 @@ def command(
             topology = Topology.gossip_only(gossip_only)
         else:
             topology = read_size(servers, balancers)
-        content = build_context() if proxy_context else compose_yaml(topology).encode()
+        if proxy_context:
+            content = build_context()
+        else:
+            content = compose_yaml(topology, links_file=links).encode()
     except ValueError as error:
         raise click.UsageError(str(error)) from None
+    if links and not proxy_context:
+        folder = out.parent if out else Path()
+        replace_file(folder / links, links_yaml(topology).encode())
     if out is None:
         click.echo(content, nl=False)
     else:

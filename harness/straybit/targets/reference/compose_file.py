@@ -12,19 +12,36 @@ from straybit_nodes import contained
 from straybit_nodes.topology import Topology
 
 
-def compose_yaml(topology: Topology = Topology()) -> str:  # noqa: B008 - frozen
-    """Return the text of compose.yaml. Raises ValueError for a topology with too many services."""
+def compose_yaml(
+    topology: Topology = Topology(),  # noqa: B008 - frozen
+    *,
+    links_file: str = "",
+) -> str:
+    """Return the text of compose.yaml. Raises ValueError for a topology with too many services.
+
+    With `links_file`, it includes that file instead of listing the links; see `links_yaml`.
+    """
+    return _render("compose.yaml.j2", topology, links_file=links_file)
+
+
+def links_yaml(topology: Topology) -> str:
+    """Return the text of a compose file that has only Toxiproxy's list of links."""
+    return _render("links.yaml.j2", topology)
+
+
+def _render(template: str, topology: Topology, **variables: str) -> str:
     environment = Environment(
         loader=PackageLoader("straybit.targets.reference", "."),
         undefined=StrictUndefined,
         trim_blocks=True,
         keep_trailing_newline=True,
     )
-    return environment.get_template("compose.yaml.j2").render(
+    return environment.get_template(template).render(
         at=contained,
         layout=contained.Layout(topology, f"${{STRAYBIT_NET:-{contained.NET}}}"),
         topology=msgspec.json.encode(topology).decode(),
         version=version("straybit"),
         RUN=RUN,
         OWNER=OWNER,
+        **variables,
     )

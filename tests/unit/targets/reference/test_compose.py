@@ -4,7 +4,9 @@ import re
 from pathlib import Path
 
 import pytest
+from click.testing import CliRunner
 
+from straybit.cli.compose import command
 from straybit.targets.reference.compose_file import compose_yaml
 from straybit_nodes.contained import Layout
 from straybit_nodes.topology import Topology
@@ -18,9 +20,13 @@ def services(text):
     return SERVICE.findall(text.partition("\nservices:")[2].partition("\nnetworks:")[0])
 
 
-def test_the_file_at_the_top_is_what_the_topology_says():
-    """compose.yaml is `straybit compose`, byte for byte."""
-    assert (ROOT / "compose.yaml").read_text() == compose_yaml()
+def test_the_file_at_the_top_is_what_the_topology_says(tmp_path):
+    """compose.yaml and its links are what `straybit compose` writes, byte for byte."""
+    (tmp_path / "nodes").mkdir()
+    options = [f"--out={tmp_path / 'compose.yaml'}", "--links=nodes/links.yaml"]
+    assert CliRunner().invoke(command, options).exit_code == 0
+    for name in ("compose.yaml", "nodes/links.yaml"):
+        assert (ROOT / name).read_text() == (tmp_path / name).read_text()
 
 
 def test_every_service_has_a_container_of_its_own():
