@@ -1,6 +1,6 @@
 """The model, from a job's container that has the engine's socket but not its loopback.
 
-pytest collects this file only by name; see .ci/containers.
+pytest collects this file only by name; see .ci/run.
 """
 
 import pytest

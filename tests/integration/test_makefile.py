@@ -26,7 +26,7 @@ def make(tmp_path):
     shutil.copy(ROOT / "Makefile", tmp_path)
     for folder in ("harness", "nodes", "faults", ".venv/bin", "tests"):
         (tmp_path / folder).mkdir(parents=True)
-    for folder in ("tests/integration", "tests/clients"):
+    for folder in ("make", "tests/integration", "tests/clients"):
         (tmp_path / folder).symlink_to(ROOT / folder)
     for file in ("pyproject.toml", "constraints.txt", "nodes/requirements.txt", ".venv/.ready"):
         (tmp_path / file).touch()

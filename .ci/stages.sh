@@ -1,0 +1,78 @@
+# Runs the stages of .ci/run. The stage NAME is the function stage_NAME.
+
+list_stages() {
+    sed -n 's/^stage_\(.*\)() {$/\1/p' .ci/run
+}
+
+check_arguments() {
+    local name
+    for name in "$@"; do
+        if [ "$name" = --list ]; then
+            list_stages
+            exit
+        elif ! declare -F "stage_$name" >/dev/null; then
+            printf 'There is no stage "%s". Choose from:\n%s\n' "$name" "$(list_stages)" >&2
+            exit 2
+        fi
+    done
+}
+
+# Run these stages, or everything. Print each result, and fail if any stage failed.
+run_and_report() {
+    work=$(mktemp -d)
+    trap 'rm -r "$work"' EXIT
+    if [ $# -eq 0 ]; then everything; else run "$@"; fi
+    printf '\n== done (%ss)\n' "$SECONDS"
+    cat "$work/results"
+    exit_if_failed
+}
+
+exit_if_failed() {
+    if [ -e "$work/failed" ]; then exit 1; fi
+}
+
+# Run stages one after the other, and record their results.
+# Never call this in a condition, or before || or &&: bash would ignore `set -e` inside the stages.
+run() {
+    local name started status result
+    for name in "$@"; do
+        started=$SECONDS
+        printf '\n== %s (%ss)\n' "$name" "$started"
+        set +e
+        (set -e; "stage_$name")
+        status=$?
+        set -e
+        result=passed
+        if [ "$status" -ne 0 ]; then
+            result=FAILED
+            touch "$work/failed"
+        fi
+        printf '%s  %-14s %5ss\n' "$result" "$name" $((SECONDS - started)) | tee -a "$work/results"
+    done
+}
+
+# Run a stage without which no other can pass.
+require() {
+    run "$1"
+    exit_if_failed
+}
+
+in_background() {
+    run "$@" >"$work/background.log" 2>&1 &
+    background=$!
+}
+
+wait_for_background() {
+    wait "$background" || touch "$work/failed"
+    cat "$work/background.log"
+}
+
+# Run a command with a Docker engine. Engine 20.10 can deadlock when containers leave a network
+# (moby 46661). That says nothing about straybit, so the command is then repeated on a new engine.
+with_engine() {
+    local status=0 deadlocked=75
+    .ci/engine .ci/detect-deadlock "$@" || status=$?
+    [ "$status" -eq "$deadlocked" ] || return "$status"
+    printf '== the Docker engine deadlocked; repeating on a new one: %s\n' "$*"
+    .ci/engine "$@"
+}
