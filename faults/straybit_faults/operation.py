@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Hashable
+from collections.abc import Hashable, Mapping
 from enum import StrEnum
 
 import msgspec
@@ -98,3 +98,13 @@ class TransactionStatus(StrEnum):
     """No transaction is open, so earlier writes can no longer be undone."""
     FAILED = "failed"
     """If the request was a commit, nothing was committed."""
+
+
+class WireEffect(msgspec.Struct, frozen=True):
+    """Something that a server has accepted and that no store shows, such as a mail.
+
+    It counts as a new row of `table`, with the texts in `cells` as its columns.
+    """
+
+    table: str
+    cells: Mapping[str, str]

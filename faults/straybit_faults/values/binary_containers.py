@@ -12,6 +12,8 @@ from straybit_faults.values.scalars import encoding_of
 from straybit_faults.values.text import is_text
 from straybit_faults.wire import Field, FieldClass, Form
 from straybit_faults.wires import bson, protobuf
+from straybit_faults.wires.kafka.cursor import KafkaCursor
+from straybit_faults.wires.kafka.records import read_record
 from straybit_faults.wires.memberlist.contents import find_unpacked_data
 
 MAX_GUESSED_FIELD_NUMBER = 100
@@ -47,6 +49,24 @@ def _bson_members(data: bytes) -> list[Member]:
             name = _INDEX.sub("", field.name)
             members.append(Member(name, field.at, field.length or 0, encoding_of(field), row))
     return members
+
+
+def kafka_members(data: bytes) -> Iterator[Member]:
+    """Yield the keys, values and headers in an unpacked batch of Kafka. Raises LimitError."""
+    start = 0
+    while start < len(data):
+        cursor = KafkaCursor(data, start)
+        try:
+            read_record(cursor, len(data))
+        except ValueError as error:
+            raise LimitError(f"its batch has {error}") from None
+        is_alone = start == 0 and cursor.at == len(data)
+        for field in cursor.fields:
+            if field.cls is FieldClass.PAYLOAD:
+                yield Member(
+                    field.name, field.at, field.length or 0, row=None if is_alone else start
+                )
+        start = cursor.at
 
 
 def memberlist_members(encoding: str, content: bytes) -> list[Member]:

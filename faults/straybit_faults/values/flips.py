@@ -21,8 +21,8 @@ from straybit_faults.wire import Field
 
 SEARCHED_BYTES = 24
 """Of a longer value, only this many bytes in its middle are tried one by one."""
-LZW_COST_FACTOR = 8
-"""LZW is unpacked in Python, so each of its bytes counts this often towards `MAX_TRIED_BYTES`."""
+PYTHON_COST_FACTOR = 8
+"""Each byte that is unpacked in Python counts this often towards `MAX_TRIED_BYTES`."""
 MAX_TRIED_BITS = 8_192
 MAX_TRIED_BYTES = 33_554_432
 """Limits of the search behind layers: the number of bits, and what is unpacked for all of them."""
@@ -260,8 +260,8 @@ class _Unpacker:
             packed = self._buffers[-1][step.at : step.at + step.length]
             self._buffers.append(layers.unpack(step, packed).content)
         self.cost = sum(map(len, self._buffers))
-        if any(step.layer == "lzw" for step in leaf.steps):
-            self.cost *= LZW_COST_FACTOR
+        if any(step.layer in layers.PYTHON_DECODERS for step in leaf.steps):
+            self.cost *= PYTHON_COST_FACTOR
 
     def locate(self, start: int, stop: int) -> tuple[int, int]:
         """Return the part of the message that may hold this part of the innermost content."""

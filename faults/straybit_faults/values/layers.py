@@ -18,10 +18,14 @@ from types import ModuleType
 from typing import NamedTuple
 
 from straybit_faults.values.leaf import MAX_UNPACKED, LayerStep, LimitError
+from straybit_faults.values.lz77 import decompress_lz4, decompress_snappy
 from straybit_faults.values.text import ESCAPES, escaped_offset, unescape
 from straybit_faults.wires import lzw
 
 MASK_SIZE = 4
+
+PYTHON_DECODERS = {"lzw": lzw.decompress, "snappy": decompress_snappy, "lz4": decompress_lz4}
+"""The compressed formats that are unpacked without a library."""
 
 _BASE64 = re.compile(rb"[A-Za-z0-9+/]+={0,2}|[A-Za-z0-9_-]+={0,2}")
 _ALPHANUMERIC = re.compile(rb"[A-Za-z0-9]+={0,2}")
@@ -70,7 +74,7 @@ def locate(step: LayerStep, data: bytes, start: int, stop: int) -> tuple[int, in
 
 def is_compression(layer: str) -> bool:
     """Return whether a layer is a compressed format."""
-    return layer in ("gzip", "zlib", "deflate", "deflate-stream", "br", "zstd", "lzw")
+    return layer in ("gzip", "zlib", "deflate", "deflate-stream", "br", "zstd", *PYTHON_DECODERS)
 
 
 def compression_of(data: bytes) -> str:
@@ -152,9 +156,9 @@ def _deflate_stream(data: bytes, window: bytes) -> Unpacked:
     return Unpacked(_inflate(data + _FLUSH, window)[0])
 
 
-def _lzw(data: bytes, _: bytes) -> Unpacked:
-    content, is_complete = lzw.decompress(data, MAX_UNPACKED + 1)
-    return Unpacked(content, "" if is_complete else "lzw's decoder")
+def _in_python(layer: str, data: bytes, _: bytes) -> Unpacked:
+    content, is_complete = PYTHON_DECODERS[layer](data, MAX_UNPACKED + 1)
+    return Unpacked(content, "" if is_complete else f"{layer}'s decoder")
 
 
 def _optional(module: str, coding: str) -> ModuleType:
@@ -216,5 +220,5 @@ _UNPACKERS: dict[str, Callable[[bytes, bytes], Unpacked]] = {
     "deflate-stream": _deflate_stream,
     "br": _brotli,
     "zstd": _zstd,
-    "lzw": _lzw,
+    **{layer: partial(_in_python, layer) for layer in PYTHON_DECODERS},
 }

@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
+import binascii
 import html
 import json
 import re
 from bisect import bisect_left
 from collections.abc import Callable, Iterator
-from functools import cache, lru_cache
+from functools import cache, lru_cache, partial
 from unicodedata import category
 
 NUMBER = re.compile(r"-?(?:0|[1-9]\d{0,39})(?:[.,]\d{1,40})?(?:[eE][+-]?\d{1,3})?", re.ASCII)
@@ -37,6 +38,8 @@ ESCAPES: dict[str, tuple[re.Pattern[bytes], Callable[[bytes], bytes]]] = {
     "json": (re.compile(_SURROGATE_PAIR + rb'|\\u[0-9a-fA-F]{4}|\\["\\/bfnrt]'), _from_json),
     "percent": (re.compile(rb"%[0-9A-Fa-f]{2}|\+"), _from_percent),
     "xml": (re.compile(rb"&#?\w{1,8};"), _from_xml),
+    "quoted-printable": (re.compile(rb"=[0-9A-F]{2}|=\r?\n|=\Z"), binascii.a2b_qp),
+    "encoded-word": (re.compile(rb"=[0-9A-Fa-f]{2}|_"), partial(binascii.a2b_qp, header=True)),
     "lines": (re.compile(rb"\r?\n"), lambda _: b""),
 }
 """The pattern of each kind of escape, and the function that decodes one."""

@@ -13,6 +13,7 @@ from straybit_faults.about import Value, WholeMessage
 from straybit_faults.values import layers
 from straybit_faults.values.binary_containers import (
     binary_members,
+    kafka_members,
     list_item_of,
     memberlist_members,
     protobuf_members,
@@ -34,6 +35,7 @@ from straybit_faults.values.protocols import about_wire
 from straybit_faults.values.scalars import SCALARS, encoding_of
 from straybit_faults.values.text import ESCAPES, NUMBER, is_text, unescape
 from straybit_faults.values.text_containers import multipart_members, text_members
+from straybit_faults.wires.kafka.records import RECORDS
 from straybit_faults.wires.memberlist.envelope import COMPRESSED_PACKET, COMPRESSED_STREAM
 
 MIN_BASE64 = 8
@@ -223,11 +225,16 @@ class _TreeReader:
             return self._open_memberlist(node, names[0])
         context = node.root.context
         for name in names:
+            if name == RECORDS:
+                # Clients compress a batch only if that pays, so paths must not depend on it.
+                return self._read_members(replace(node, path=""), kafka_members(node.data))
             layer = "zlib" if name == "deflate" and layers.compression_of(node.data) else name
             inner = self._try_unpack(node, layer, context)
             if inner is None:
                 raise LimitError(f"it is not valid {name}")
-            node, context = inner, context[layers.MASK_SIZE :] if name == "mask" else b""
+            node = inner
+            if name == "mask":
+                context = context[layers.MASK_SIZE :]
         return self.read(node, "")
 
     def _open_memberlist(self, node: _Node, encoding: str) -> list[Leaf] | None:
@@ -312,4 +319,5 @@ def _path_of(parent: str, name: str) -> str:
     """Return the path of a member, with `*` for each id, so that it is the same in every run."""
     if not name:
         return parent
-    return f"{parent}/{_GENERATED_KEY.sub('*', name)}"
+    general = _GENERATED_KEY.sub("*", name)
+    return f"{parent}/{general}" if parent else general
