@@ -2,6 +2,7 @@
 
 An identity is a wire's name for a message, such as `SET order:7` or `PUT /bucket/key`.
 In a pattern `*` stands for any text; every other character stands for itself.
+An identity with an action, such as `POST /#SendMessage`, also matches as `POST /`.
 """
 
 from __future__ import annotations
@@ -12,11 +13,21 @@ from urllib.parse import quote, unquote
 
 _FRAGILE = re.compile(r"/(?=/|$)|(?<=/)\.(?=\.?(?:/|$))")
 """Empty segments and dot segments, which programs remove from the path of a URL."""
+_WITH_ACTION = re.compile(r"(POST [^ #]+)#([\w*]+)")
 
 
 def matches(pattern: str, identity: str) -> bool:
     """Return whether `identity` matches `pattern`, in linear time."""
-    return _compile(pattern).fullmatch(identity) is not None
+    fullmatch = _compile(pattern).fullmatch
+    if fullmatch(identity):
+        return True
+    return "#" in identity and fullmatch(split_action(identity)[0]) is not None
+
+
+def split_action(identity: str) -> tuple[str, str]:
+    """Return an identity without its action, as version 0.5 had it, and that action, if any."""
+    parts = _WITH_ACTION.fullmatch(identity)
+    return (parts[1], parts[2]) if parts else (identity, "")
 
 
 @lru_cache(maxsize=1024)

@@ -7,6 +7,7 @@ Fields: `method`, `target`, `version`, `status`, `reason`, `header.NAME` (in low
 the value is trimmed)
 and `body`, which comes in parts if it is chunked.
 Identity: `METHOD target`; a reply has the identity of its request.
+The action of an API of AWS is added as a fragment, as in `POST /#SendMessage`.
 
 The parsers share a queue of requests, because a reply to HEAD has no body (RFC 9112, 6.3).
 A client that sent `Expect: 100-continue` may leave out the body if it gets a final reply first.
@@ -27,7 +28,7 @@ import msgspec
 from straybit_faults.about import ProtocolInfo, Value, WholeMessage, whole
 from straybit_faults.operation import CallPart
 from straybit_faults.wire import Conversation, Direction, Field, FieldClass, Message, Part, Wire
-from straybit_faults.wires import websocket
+from straybit_faults.wires import aws_actions, websocket
 from straybit_faults.wires.bounded import Pending
 from straybit_faults.wires.content_codings import body_encoding, parse_codings
 from straybit_faults.wires.header_names import header_class
@@ -82,6 +83,7 @@ class _Request(msgspec.Struct, eq=False):
 
     method: bytes = b"GET"
     target: bytes = b""
+    action: str = ""
     host: bytes = b""
     is_invited: bool = False
     """Whether the server asked for the body with `100 Continue`."""
@@ -91,7 +93,10 @@ class _Request(msgspec.Struct, eq=False):
     @property
     def identity(self) -> str:
         """`METHOD target`, or nothing for a request that was not seen."""
-        return f"{self.method.decode()} {self.target.decode('latin-1')}" if self.target else ""
+        if not self.target:
+            return ""
+        identity = f"{self.method.decode()} {self.target.decode('latin-1')}"
+        return f"{identity}#{self.action}" if self.action else identity
 
 
 class _Requests(Pending[_Request]):
@@ -129,6 +134,7 @@ class _Parser(ABC):
         self._searched = 0  # number of bytes already searched for the end of the head
         self._in_chunks = False
         self._late = 0  # size of a body that may come later, or never
+        self._is_empty = False  # whether the next message is a queue's reply without a job
 
     @property
     def is_open(self) -> bool:
@@ -156,6 +162,10 @@ class _Parser(ABC):
         The length is None if the body ends with the stream.
         """
 
+    @abstractmethod
+    def preview(self, line: re.Match[bytes], headers: bytes, body: memoryview) -> bool:
+        """Note what the start of a body says about its message; return False if it is too short."""
+
     def _message(self, data: bytes) -> Message | int:
         line = self.line.match(data)
         if line is None and (b"\n" in data or self.begin.match(data) is None):
@@ -170,13 +180,22 @@ class _Parser(ABC):
         headers = _HEADERS.match(data, line.end())
         if headers is None or headers.end() != end.end():
             raise ValueError(f"{data[line.end() : line.end() + 20]!r} where a header should be")
-        kind, identity, length, awaits = self.describe(line, data[line.end() - 1 : end.end()])
+        head = data[line.end() - 1 : end.end()]
+        if not self.preview(line, head, memoryview(data)[end.end() :]):
+            return len(data) + 1
+        kind, identity, length, awaits = self.describe(line, head)
         self._in_chunks = length == _CHUNKED
         self._late = max(0, length or 0) if awaits else 0
         size = None if length is None else end.end() + max(0, length) - self._late
         layout = self._layout(line, data, end.end(), length)
         return Message(
-            kind, size, layout, identity, open=self._in_chunks or self._late > 0, awaits=awaits
+            kind,
+            size,
+            layout,
+            identity,
+            open=self._in_chunks or self._late > 0,
+            awaits=awaits,
+            is_empty=self._is_empty,
         )
 
     def _layout(
@@ -268,6 +287,7 @@ class _Up(_Parser):
         super().__init__(requests)
         self._unsent: _Request | None = None  # the request whose body may never come
         self._skimmer = Skimmer()
+        self._action = ""  # that of the next request
 
     @property
     def unanswered(self) -> int:
@@ -304,6 +324,8 @@ class _Up(_Parser):
         if not (self._expects_head and self._skimmer.is_request(data)):
             return False
         method, target, _ = data.split(b" ", 2)
+        if method == b"POST" and aws_actions.may_have_action(data):
+            return False
         self.requests.add(_Request(method, target))
         return True
 
@@ -317,10 +339,24 @@ class _Up(_Parser):
         """Stop matching replies once the known requests have theirs."""
         self.requests.lost_up = self.requests.lost_up or reason
 
+    def preview(self, line: re.Match[bytes], headers: bytes, body: memoryview) -> bool:
+        self._action = ""
+        if line[1] != b"POST" or not aws_actions.may_have_action(headers):
+            return True
+        self._action = aws_actions.action_in_headers(headers)
+        if self._action or _EXPECTS.search(headers):
+            return True
+        length = max(_body_length(headers) or 0, 0)
+        needed = min(length, aws_actions.MAX_FORM)
+        if len(body) < needed:
+            return False
+        self._action = aws_actions.action_in_form(bytes(body[:needed]))
+        return True
+
     def describe(self, line: re.Match[bytes], headers: bytes) -> tuple[str, str, int | None, bytes]:
         if line[1] == b"CONNECT":
             raise ValueError("a CONNECT, after which bytes are not HTTP")
-        request = _Request(line[1], line[2])
+        request = _Request(line[1], line[2], self._action)
         self.requests.add(request)
         length = _body_length(headers) or 0
         if length == _OTHER_CODING:
@@ -395,6 +431,17 @@ class _Down(_Parser):
     def stop(self, reason: str) -> None:
         """Tell the other side that it can no longer know which uploads are refused."""
         self.requests.lost_down = reason
+
+    def preview(self, line: re.Match[bytes], headers: bytes, body: memoryview) -> bool:
+        self._is_empty = False
+        if not self.requests or self.requests[0].action != aws_actions.RECEIVE or line[2] != b"200":
+            return True
+        length = _body_length(headers)
+        if length == _OTHER_CODING:
+            return True
+        is_empty = aws_actions.lacks_job(bytes(body), length=length, is_chunked=length == _CHUNKED)
+        self._is_empty = bool(is_empty)
+        return is_empty is not None
 
     def describe(self, line: re.Match[bytes], headers: bytes) -> tuple[str, str, int | None, bytes]:
         status = line[2]

@@ -6,6 +6,7 @@ import re
 
 from straybit_faults.about import WholeMessage
 from straybit_faults.operation import OperationKind, WireOperation
+from straybit_faults.wires.aws_actions import action_operation
 
 _BY_METHOD = {  # RFC 9110, section 9.2.1
     **dict.fromkeys(("GET", "HEAD", "OPTIONS", "TRACE"), WireOperation(OperationKind.READ)),
@@ -20,6 +21,8 @@ _GRPC_QUERY = re.compile(r"/[\w.]+/(?:Get|List|Find|Search|Check|Watch)(?![a-z])
 
 def http_operation(message: WholeMessage) -> WireOperation:
     """Return the operation of a request, or of the request behind a reply."""
+    if operation := action_operation(message):
+        return operation
     if message.identity.startswith(_GRPC_HEALTH):
         return WireOperation(OperationKind.READ)
     if _GRPC_QUERY.match(message.identity):

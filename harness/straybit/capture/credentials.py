@@ -7,6 +7,7 @@ it appears, such as in an error message. The messages themselves stay as they ar
 from __future__ import annotations
 
 import re
+from base64 import b64decode
 from collections.abc import Iterator
 from contextlib import suppress
 
@@ -102,6 +103,12 @@ def _login_passwords(wire: str, message: WholeMessage) -> Iterator[bytes]:
             yield response.rpartition(b"\0")[2]  # RFC 4616: authzid NUL authcid NUL passwd
         case "memcached", "login":
             yield message.data.split()[-1]
+        case "kafka", "request" if b"\0" in (login := message.content_of("login")):
+            yield login.rpartition(b"\0")[2]
+        case "smtp", "command" if encoded := message.content_of("login"):
+            yield encoded
+            with suppress(ValueError):
+                yield b64decode(encoded).rpartition(b"\0")[2]
 
 
 def _redis_password(command: WholeMessage) -> list[bytes]:

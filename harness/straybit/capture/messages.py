@@ -29,6 +29,8 @@ from straybit_faults.wires import find_wire, recognise_wire
 
 ROWS_OUT_OF_FOCUS = 32
 """Number of rows that are read of a result in which nothing is flipped."""
+MAX_GREETING_EVENTS = 64
+"""Number of pieces in which a greeting may arrive, and still be recognised."""
 
 
 class CapturedMessage(WholeMessage, frozen=True, kw_only=True, dict=True):
@@ -208,16 +210,36 @@ class _Connection(msgspec.Struct):
     has_ended: bool = False
     turns: int = 0
     streams: dict[Direction, _Stream] = {}
+    greeting: list[TrafficEvent] = []
+    """What the server sent first, while that matches no wire and the client has not spoken."""
 
     def feed(self, event: TrafficEvent, focus: str) -> None:
         if not self.streams:
             self._open_streams(event)
+        elif self.greeting and event.direction is Direction.UP:
+            self._recognise_again(event.data, focus)
+        elif 0 < len(self.greeting) < MAX_GREETING_EVENTS:
+            self.greeting.append(event)
+        else:
+            self.greeting.clear()
         self.streams[event.direction].feed(event, focus)
+
+    def _recognise_again(self, opening: bytes, focus: str) -> None:
+        """Start over if the client's first bytes show the protocol, as they do for the proxy."""
+        greeting, self.greeting = self.greeting, []
+        name = recognise_wire(opening, b"".join(event.data for event in greeting))
+        if name is not None and getattr(find_wire(name), "greeting", b""):
+            self.wire, self.turns, self.streams = name, 0, {}
+            for event in greeting:
+                self.feed(event, focus)
 
     def _open_streams(self, first: TrafficEvent) -> None:
         from_client = first.data if first.direction is Direction.UP else b""
         from_server = first.data if first.direction is Direction.DOWN else b""
-        wire = find_wire(self.wire or recognise_wire(from_client, from_server) or "turns")
+        name = self.wire or recognise_wire(from_client, from_server)
+        if name is None and from_server:
+            self.greeting = [first]
+        wire = find_wire(name or "turns")
         conversation = wire.open()
         parsers = {Direction.UP: conversation.up, Direction.DOWN: conversation.down}
         for direction, parser in parsers.items():

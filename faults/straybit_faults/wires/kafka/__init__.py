@@ -58,8 +58,8 @@ _FIELDS: dict[str, tuple[tuple[str, FieldClass, int | None], ...]] = {
 }
 
 _OPERATIONS = {
-    "Produce": WireOperation(OperationKind.PUBLISH, keeps=True),
-    "Fetch": WireOperation(OperationKind.FETCH, keeps=True),
+    "Produce": WireOperation(OperationKind.PUBLISH),
+    "Fetch": WireOperation(OperationKind.FETCH),
     "OffsetCommit": WireOperation(OperationKind.ACKNOWLEDGE),
     # A transaction spans several connections, so its end cannot be a `COMMIT` of this one.
     "EndTxn": WireOperation(OperationKind.WRITE),

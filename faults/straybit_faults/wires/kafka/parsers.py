@@ -138,16 +138,21 @@ def _open_request(data: bytes) -> tuple[str, bytes, KafkaBody]:
 def _read_body(body: KafkaBody, api: str, layouts: Mapping[str, KafkaLayout], size: int) -> bool:
     """Collect the fields of a message of `size` bytes, and return whether none is missing."""
     start = body.at
+
+    def mark_unread(problem: str) -> None:
+        encoding = f"unread: Kafka's {api} has {problem}"
+        body.fields = [Field("body", start, size - start, encoding=encoding)]
+
+    if api not in API_NAMES.values():
+        mark_unread("an unknown layout")
+        return False
     try:
         if api in layouts:
             layouts[api].read(body)
-        elif api not in API_NAMES.values():
-            raise ValueError("an unknown layout")
     except ValueError as error:
         is_long = isinstance(error, CutOffError) and size > MAX_READ
         if not is_long:
-            reason = f"unread: Kafka's {api} has {error}"
-            body.fields = [Field("body", start, size - start, encoding=reason)]
+            mark_unread(str(error))
         return False
     return True
 

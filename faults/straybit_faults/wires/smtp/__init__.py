@@ -33,7 +33,7 @@ from straybit_faults.wires.smtp.parsers import (
 )
 
 _FIELDS = {
-    "command": (("address", FieldClass.PAYLOAD, None),),
+    "command": (("address", FieldClass.PAYLOAD, None), ("login", FieldClass.PROTOCOL, None)),
     "mail": (("content", FieldClass.PAYLOAD, None),),
     "reply": (("code", FieldClass.TYPE, 24), ("text", FieldClass.PROTOCOL, None)),
 }

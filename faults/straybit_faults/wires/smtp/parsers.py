@@ -24,6 +24,7 @@ _CHUNK = re.compile(rb"BDAT (\d{1,10})( LAST)?\s*\Z", re.IGNORECASE)
 _VERB = re.compile(
     rb"(EHLO|HELO|AUTH|STARTTLS|DATA|RSET|NOOP|QUIT|VRFY|EXPN|HELP)\s", re.IGNORECASE
 )
+_LOGIN = re.compile(rb"(?:AUTH +(\S+) *)?([\w+/=]*)", re.IGNORECASE)
 _REPLY = re.compile(rb"(?:[2-5]\d\d-[^\n]*\n)*([2-5]\d\d)(?: ([^\r\n]*))?\r?\n")
 _REPLY_START = re.compile(rb"(?:[2-5]\d\d-[^\n]*\n)*(?:[2-5]\d{0,2}|[2-5]\d\d[- \r][^\n]*)?")
 
@@ -44,6 +45,7 @@ class SmtpCommands:
         self._session = session
         self._records = tls.WIRE.open().up
         self._is_in_long_mail = False
+        self._expects_user = False
         self._latest = ""
 
     def read(self, data: bytes) -> Message | Part | int:
@@ -76,9 +78,24 @@ class SmtpCommands:
             content = Field("content", size, length)
             return Message("mail", size + length, (content,), MAIL if chunk[2] else CHUNK)
         if verb := _VERB.match(data, 0, size):
-            return Message("command", size, (), verb[1].decode().upper())
-        # This may be a password, so it must not become a name.
-        return Message("command", size, (), "AUTH" if self._latest == "AUTH" else "OTHER")
+            identity = verb[1].decode().upper()
+        else:  # this may be a password, so it must not become a name
+            identity = "AUTH" if self._latest == "AUTH" else "OTHER"
+        fields = self._login(data[:size]) if identity == "AUTH" else ()
+        return Message("command", size, fields, identity)
+
+    def _login(self, line: bytes) -> tuple[Field, ...]:
+        """Return the field with a secret in one step of a login, if it has one."""
+        step = _LOGIN.match(line)
+        assert step is not None  # all its parts are optional
+        if step[1]:
+            self._expects_user = step[1].upper() == b"LOGIN"
+        if not step[2]:
+            return ()
+        if self._expects_user:
+            self._expects_user = False
+            return ()
+        return (Field("login", step.start(2), len(step[2]), FieldClass.PROTOCOL),)
 
     def _mail(self, data: bytes) -> Message | int:
         if data.startswith(_EMPTY_MAIL):
