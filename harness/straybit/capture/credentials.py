@@ -18,7 +18,7 @@ from straybit.quoting import gate
 from straybit.quoting.patterns import is_secret_name
 from straybit_faults.about import WholeMessage, whole
 from straybit_faults.values import LARGEST, values_in
-from straybit_faults.wire import Field
+from straybit_faults.wire import Direction, Field
 
 _HINTS = (
     b"pass",
@@ -96,6 +96,10 @@ def _login_passwords(wire: str, message: WholeMessage) -> Iterator[bytes]:
         case "postgres", "password" if message.data.endswith(b"\0"):
             # The steps of SASL have the same kind, but don't end in a zero byte.
             yield _content(message, message.fields[-1]).rstrip(b"\0")
+        case "mysql", "authentication" if message.direction is Direction.UP:
+            # Inside TLS, a full login has the password in clear text, with a zero byte after it.
+            if message.data.endswith(b"\0"):
+                yield message.data[4:-1]
         case "amqp", "connection" if plain := _AMQP_PLAIN.search(message.data):
             start = plain.end()
             size = int.from_bytes(plain["size"])

@@ -22,7 +22,7 @@ def read(up: bytes, down: bytes = b"") -> list[Message | Part]:
     ("up", "why"),
     [
         (b"\x16\x03\x01\x02\x00", "where a head should be"),
-        (b"EHLO example.com\r\n", "where a head should be"),
+        (b"USER anonymous\r\n", "where a head should be"),
         (b"GET / HTTP/1.1\r\n broken: folded\r\n\r\n", "where a header should be"),
         (b"GET / HTTP/1.1\r\nContent-Length: 3\r\nContent-Length: 4\r\n\r\n", "not one number"),
         (b"GET / HTTP/1.1\r\nContent-Length: -3\r\n\r\n", "not one number"),

@@ -148,15 +148,14 @@ def test_a_protocol_is_recognised_by_what_a_caller_sends_first(name: str, openin
     "opening",
     [
         b"",
-        b"EHLO me\r\n",
+        b"USER me\r\n",
         b"SSH-2.0-OpenSSH\r\n",
-        KAFKA,
         b"\0\0\0\5hello",
         b"*x\r\n",
     ],
 )
 def test_a_protocol_without_a_wire_is_not_recognised(opening: bytes) -> None:
-    """Mail, SSH, Kafka and near misses of known protocols are not recognised."""
+    """FTP, SSH and near misses of known protocols are not recognised."""
     assert recognise_wire(opening) is None
 
 
