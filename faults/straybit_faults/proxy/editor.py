@@ -17,6 +17,8 @@ Without toxics, nothing is held back, and readers only keep track of their posit
 A toxic counts the messages that begin after it was added,
 and changes a message only if none of it has been sent.
 
+The editor itself only reads and passes on. `selection` chooses the toxics for a message,
+`ByteAims` finds the bytes of the others, and `PendingEdits` and `Patcher` make the changes.
 A toxic that interrupts the connection holds no message: see `Interrupter`.
 If a toxic has a `min_size`, all decisions about a message of unknown size wait: see `Sizer`.
 
@@ -25,34 +27,26 @@ Messages that no toxic needs may not reach `_begin`: a parser can skim them, or 
 
 from __future__ import annotations
 
-from bisect import insort
 from collections.abc import Callable, Iterable
 
-from straybit_faults.aim import keep_beginning
-from straybit_faults.draw import draw
-from straybit_faults.proxy.alteration import Alteration
 from straybit_faults.proxy.bulk import KEPT, Bulk
-from straybit_faults.proxy.edit import Edit
+from straybit_faults.proxy.byte_aims import ByteAims
+from straybit_faults.proxy.edits import PendingEdits
 from straybit_faults.proxy.examiner import Examiner
 from straybit_faults.proxy.interrupter import EditedConnection, Interrupter
+from straybit_faults.proxy.patcher import TOO_LATE, Patcher
 from straybit_faults.proxy.reader import ENDLESS, MAX_HELD, MAX_SKIMMED, Reader, UnreadableError
 from straybit_faults.proxy.recorder import Recorder
+from straybit_faults.proxy.selection import decide, eligible_toxics, note_unnamed
 from straybit_faults.proxy.series import RowSeries
 from straybit_faults.proxy.sizer import Sizer
 from straybit_faults.proxy.staller import Staller
-from straybit_faults.toxics import Content, Matcher, Next, Timer, Whole
-from straybit_faults.toxics.content import Change, Decision
-from straybit_faults.toxics.copies import Copy, FieldPiece
+from straybit_faults.toxics import Matcher, Next, Timer
 from straybit_faults.toxics.interruption import Interruption
-from straybit_faults.wire import Field, Message, Parser, Part, Wire
+from straybit_faults.wire import Message, Parser, Part, Wire
 
 PATIENCE_S = 2.0
 """How long to wait for the rest of a message; after that, the bytes are passed on unchanged."""
-
-
-_REQUESTS = ("request", "command")  # the kinds of messages that get exactly one reply
-_TOO_LARGE = f"it cannot be held back: it has more than {MAX_HELD} bytes"
-_TOO_LATE = "it had been sent before enough of its message came to read it"
 
 
 class Editor:
@@ -80,20 +74,21 @@ class Editor:
         """None for datagrams and simulated links."""
         self.matchers: dict[Matcher, int] = {}
         """Toxics in order, each with the stream offset from which it counts messages."""
-        self.searching: dict[Matcher, bytes] = {}
-        """Toxics that search all bytes for their content,
-        each with the last bytes if the content may begin there.
-        """
-        self.patches: list[tuple[int, Change, Alteration]] = []
-        self.open: dict[Reader, Edit] = {}
-        """Edits of messages that are passed on in parts."""
-        self.held: list[Edit] = []
-        """Edits of held messages, in the order of the stream; they do not overlap."""
-        self.examiner = Examiner(record, self._place, self.drain)
+        self._patcher = Patcher(self)
+        self._byte_aims = ByteAims(record, self._patcher)
+        self._edits = PendingEdits(self, self._patcher)
+        self.examiner = Examiner(record, self._patcher.place, self.drain)
         self.interrupter = Interrupter(self)
-        self._marks = self.interrupter.marks
         self._sizer = Sizer(self._choose_toxics, self._continue)
+
+        # Every read checks these collections, so the editor shares them with their owners.
+        self.patches = self._patcher.patches
+        self.searching = self._byte_aims.searching
+        self.open = self._edits.open
+        self.held = self._edits.held
+        self._marks = self.interrupter.marks
         self._unsized = self._sizer.pending
+
         self._staller = Staller(self.stream, self._end_stall)
         self._has_ended = False  # the sender closed its half during a stall
         self.finished = False
@@ -142,9 +137,7 @@ class Editor:
         """Replace the toxics; pending changes of removed ones are dropped."""
         before = self.matchers
         self.matchers = {matcher: before.get(matcher, self.fed) for matcher in matchers}
-        self.searching = {
-            one: self.searching.get(one, b"") for one in self.matchers if one.attributes.content
-        }
+        self._byte_aims.arm(self.matchers)
         if before.keys() - self.matchers.keys():
             self._disarm()
         new = [matcher for matcher in self.matchers if matcher not in before]
@@ -157,7 +150,7 @@ class Editor:
             ):
                 reader.at = self.fed  # for a new toxic, the rest of the stream is one message
         for matcher in new:
-            self._aim_at_offset(matcher)
+            self._byte_aims.aim_at_offset(matcher, self.base)
 
     def _disarm(self) -> None:
         """Drop the pending changes of removed toxics."""
@@ -165,14 +158,7 @@ class Editor:
         self.interrupter.cancel("the toxic was removed first", keep=self.matchers)
         if not self.matchers:
             self._unsized.clear()
-        gone = [step for step in self._steps() if step.matcher not in self.matchers]
-        self._finish(gone, "the toxic was removed first")
-        for edit in dict.fromkeys((*self.open.values(), *self.held)):
-            if edit.copies is not None and edit.steps and edit.steps[0] in gone:
-                edit.cancel()
-            edit.steps = [step for step in edit.steps if step not in gone]
-            if edit.is_held and edit.copies is None and not edit.needs_whole:
-                self._let_go(edit, "")
+        self._edits.keep_only(self.matchers)
         self._staller.release_unless(self.matchers)
         self.drain()
 
@@ -185,7 +171,8 @@ class Editor:
         if self.seek is not None:
             self.seek(data)
         for matcher in self.searching:
-            self._aim_at_content(matcher, bytes(data))
+            if self._byte_aims.search(matcher, bytes(data), self.fed):
+                self._byte_aims.name_found(self._last, self.start)
         if not (self.matchers or self.kept or self._marks):
             self._release(data)
             self._follow_sent(data)
@@ -199,7 +186,7 @@ class Editor:
         self._came = self.stream.now()
         self.drain()
         if len(self.kept) > MAX_HELD and self.held and self._staller.timer is None:
-            self._let_go(self.held[0], f"more than {MAX_HELD} bytes would be held back")
+            self._edits.let_go(self.held[0], f"more than {MAX_HELD} bytes would be held back")
             self.drain()
 
     def skimming_reader(self) -> Reader | None:
@@ -266,7 +253,7 @@ class Editor:
                 edit is None
                 or edit.end is None
                 or edit.end > known
-                or not self._settle(edit, edit.end - edit.start)
+                or not self._edits.settle(edit, edit.end - edit.start)
             ):
                 break
         if (
@@ -281,7 +268,7 @@ class Editor:
     def release_until(self, stop: int) -> None:
         """Pass on the bytes that are held back before the stream offset `stop`."""
         if stop > self.base:
-            self._release(self._take(stop - self.base))
+            self._release(self.take(stop - self.base))
 
     def stall(self, seconds: float) -> Staller:
         """Pass on nothing for a while, not even the end of the stream."""
@@ -313,7 +300,7 @@ class Editor:
         self.examiner.stop()
         for edit in tuple(self.held):
             if edit.end is None or edit.end > self.fed:
-                self._let_go(edit, "the stream ended before its message was complete")
+                self._edits.let_go(edit, "the stream ended before its message was complete")
         self.drain()
 
     def end(self) -> None:
@@ -345,21 +332,7 @@ class Editor:
         self._unsized.clear()
         if self._timer is not None:
             self._timer.cancel()
-        steps = self._steps()
-        for copy in (
-            copy for edit in self.held for copy in edit.copies or ()
-        ):  # changed, but never sent
-            steps += copy.carried
-            for changed in (changed for step in copy.carried for changed in step.done):
-                changed.place = None
-        self.open.clear()
-        self.held.clear()
-        self._finish(dict.fromkeys(steps), reason)
-
-    def _steps(self) -> list[Alteration]:
-        """Return the toxics that have not acted yet."""
-        steps = [step for edit in (*self.open.values(), *self.held) for step in edit.steps]
-        return [*dict.fromkeys((*steps, *(patch[2] for patch in self.patches)))]
+        self._edits.forget(reason)
 
     def _known(self, end: int) -> int:
         """Return the stream offset, at most `end`, up to which every wire has found the messages.
@@ -378,7 +351,8 @@ class Editor:
             known = min(known, self._sizer.barrier)
         return min(known, self.examiner.barrier) if self.examiner.pending else known
 
-    def _take(self, count: int) -> memoryview:
+    def take(self, count: int) -> memoryview:
+        """Remove and return the first bytes that are held back."""
         block = memoryview(self.kept[:count])
         del self.kept[:count]
         return block
@@ -400,7 +374,7 @@ class Editor:
             reader.is_late = True  # it reads on, and later messages can be changed again
             self.record.lost(reader.wire.name, reason)
         elif is_stalled and self.held and self.held[0].copies is None:
-            self._let_go(self.held[0], reason)
+            self._edits.let_go(self.held[0], reason)
         self.drain()
 
     # -- messages ----------------------------------------------------------------------------------
@@ -464,11 +438,7 @@ class Editor:
         self.readers.remove(reader)
         reader.stop(reason)
         self.record.lost(reader.wire.name, reason)
-        edit = self.open.pop(reader, None)
-        if edit is not None and edit.is_held:
-            self._let_go(edit, reason)
-        elif edit is not None:
-            self._finish(edit.steps, reason)
+        self._edits.abandon(reader, reason)
 
     def _report_parts(self) -> None:
         """Report messages that ended before they could be recognised."""
@@ -481,7 +451,7 @@ class Editor:
         self.start, self.last_size, self._last = start, reader.at - start, None
         if self.searching:
             self._last = message
-            self._name_found()
+            self._byte_aims.name_found(message, start)
         if not message.open and reader.at > start + KEPT:
             self._note_bulk(reader, start, reader.at)
         if not self.matchers:
@@ -500,83 +470,27 @@ class Editor:
         """Let the toxics decide about a message that has at least `size` bytes."""
         reader.predecessor.add(message.identity, start)
         if message.unnamed:
-            self._note_unnamed(reader, message)
-        toxics = self._eligible(reader, start, size)
+            note_unnamed(self.matchers, self.record, reader, message)
+        toxics = eligible_toxics(self.matchers, reader, start, size)
         if start >= self.base:
             self.examiner.begin(reader, start, message, toxics)
         steps = []
         for matcher in toxics:
             is_here = matcher.attributes.wire == reader.wire.name
-            step = self._decide(matcher, message) if is_here else None
+            step = decide(matcher, message, self.stream.number) if is_here else None
             if step is None:
                 continue
             if not isinstance(step.toxic, Interruption):
                 steps.append(step)
             elif start < self.base:
-                self.record.missed(step, _TOO_LATE)
+                self.record.missed(step, TOO_LATE)
             else:
                 self.interrupter.begin(reader, start, message, step)
         if not steps:
             return
-        edit = Edit(reader, start, message, steps, self.record)
-        if message.open:
-            self.open[reader] = edit
-        reason = self._obstacle(edit) if edit.needs_whole else None
-        if edit.needs_whole and reason is None:
-            edit.is_held = True
-            insort(self.held, edit, key=lambda one: one.start)
-            if message.awaits and self.back is not None:
-                self.back.answer(message.awaits, reader.wire)
-        else:
-            self._stream(edit, reason or "")
-
-    def _eligible(self, reader: Reader, start: int, size: int) -> list[Matcher]:
-        """Return the toxics for which a message has the right place and size."""
-        toxics = []
-        for matcher, since in self.matchers.items():
-            toxic: Content = matcher.attributes
-            if start < since or size < (toxic.min_size or 0):
-                continue
-            if toxic.after is None or reader.predecessor.matches(toxic.after, since=since):
-                toxics.append(matcher)
-        return toxics
-
-    def _note_unnamed(self, reader: Reader, message: Message) -> None:
-        """Record why a message has no identity, if a toxic needs one."""
-        for matcher in self.matchers:
-            toxic: Content = matcher.attributes
-            is_aimed = (toxic.wire, toxic.message) == (reader.wire.name, message.kind)
-            if is_aimed and toxic.needs_identity:
-                self.record.unnamed[reader.wire.name] = message.unnamed
-
-    def _decide(self, matcher: Matcher, message: Message) -> Alteration | None:
-        toxic: Content = matcher.attributes
-        message = message.select(toxic.message, toxic.identity)
-        if message.kind != toxic.message or toxic.value_aim is not None:
-            return None
-        decision = matcher.consider(message, self.stream.number - matcher.since)
-        if not toxic.wants(matcher.state, decision, self.stream.number):
-            return None
-        seen = decision or Decision(matcher.seen - 1, toxic.control)
-        return Alteration(matcher, seen, message=message, is_taken=decision is not None)
-
-    def _obstacle(self, edit: Edit) -> str | None:
-        """Return the reason why a message cannot be held, or None."""
-        if edit.message.size is None:
-            return "its message only ends when the stream does"
-        if edit.start < self.base:
-            return _TOO_LATE
-        if edit.end is not None and edit.end - edit.start > MAX_HELD:
-            return _TOO_LARGE
-        for other in self.held:
-            if edit.start < (other.end or edit.start + 1) and other.start < (
-                edit.end or other.start + 1
-            ):
-                return (
-                    f"the wire {other.reader.wire.name} already holds back the same bytes for "
-                    "another toxic"
-                )
-        return None
+        is_held = self._edits.begin(reader, start, message, steps)
+        if is_held and message.awaits and self.back is not None:
+            self.back.answer(message.awaits, reader.wire)
 
     def _continue(self, reader: Reader, start: int, part: Part) -> None:
         if reader in self._unsized:
@@ -586,199 +500,18 @@ class Editor:
             self.interrupter.extend(reader, start, part)
         if self.examiner.pending:
             self.examiner.extend(reader, start, part)
-        edit = self.open.get(reader)
-        if edit is None:
-            return
-        if edit.is_held and start + part.size - edit.start > MAX_HELD:
-            self._let_go(edit, _TOO_LARGE)
-        run = edit.extend(start, part)
-        if run is not None and not edit.is_held:
-            for step in edit.steps:
-                if step.field is not None and step.field.name == part.field:
-                    self._place(step, edit.start, run)
-        if part.last:
-            del self.open[reader]
-            if not edit.is_held:
-                reason = (
-                    "its field was shorter"
-                    if part.size
-                    else "the sender left out the rest of the message"
-                )
-                self._finish([step for step in edit.steps if step.waiting != []], reason)
+        if self.open:
+            self._edits.extend(reader, start, part)
 
-    def _let_go(self, edit: Edit, reason: str) -> None:
-        """Stop holding a message; toxics that do not need the complete message still act."""
-        if edit.copies is not None:
-            edit.give_up(reason)
-            return
-        self.held.remove(edit)
-        edit.is_held = False
-        self._stream(edit, reason)
-
-    def _stream(self, edit: Edit, reason: str) -> None:
-        """Add patches for the toxics that only change bytes.
-
-        The other toxics are reported as missed, with `reason`.
-        """
-        self._finish([step for step in edit.steps if step.needs_whole], reason)
-        edit.steps = [step for step in edit.steps if not step.needs_whole]
-        for step in edit.steps:
-            step.span = None if edit.end is None else (edit.start, edit.end)
-            try:
-                field = step.aim(edit.message)
-            except ValueError as error:
-                self.record.missed(step, f"{edit.message.kind} {step.decision.ordinal}: {error}")
-                continue
-            for run in edit.runs.get(field.name, ()):
-                self._place(step, edit.start, run)
-
-    def _place(self, step: Alteration, start: int, run: FieldPiece) -> None:
-        """Add patches for changes to a run of a field's bytes.
-
-        The message begins at stream offset `start`.
-        """
-        try:
-            patches = [(start + at, change, step) for at, change in step.locate(run)]
-        except ValueError as error:
-            self.record.missed(step, str(error))
-            return
-        if any(patch[0] < self.base for patch in patches):
-            self.record.missed(step, _TOO_LATE)
-            return
-        for patch in patches:
-            step.patches += 1
-            insort(self.patches, patch, key=lambda patch: patch[0])
-
-    def _aim_at_offset(self, matcher: Matcher) -> None:
-        toxic: Content = matcher.attributes
-        connection = self.stream.number - matcher.since
-        if (
-            toxic.offset is not None
-            and toxic.offset >= self.base
-            and toxic.connection in (None, connection)
-        ):
-            self._aim_at_bytes(matcher, toxic.offset, 1, f"{connection}/{toxic.offset}")
-
-    def _aim_at_content(self, matcher: Matcher, data: bytes) -> None:
-        """Search the next bytes.
-
-        No byte is held back for that, so a flip may be too late if two reads split it.
-        """
-        toxic: Content = matcher.attributes
-        before = self.searching[matcher]
-        place = matcher.look(before + data, len(before))
-        self.searching[matcher] = keep_beginning(toxic.content, before + data)
-        if place is not None:
-            self._aim_at_bytes(
-                matcher, self.fed - len(before) + place, len(toxic.content), str(matcher.seen)
-            )
-            self._name_found()
-
-    def _aim_at_bytes(self, matcher: Matcher, start: int, length: int, identity: str) -> None:
-        """Treat the bytes from stream offset `start` on as a toxic's field.
-
-        `identity` selects its random numbers.
-        """
-        toxic: Content = matcher.attributes
-        one = draw(toxic.seed, self.stream.direction, f"{self.record.proxy}/{identity}")
-        step = Alteration(
-            matcher, Decision(0, toxic.control, (one,) * toxic.drawn), field=Field("", 0, length)
-        )
-        self._place(step, start, FieldPiece(0, 0, length))
-
-    def _name_found(self) -> None:
-        """Record the message and field of matched content, if it lies in the latest message."""
-        message = self._last
-        for offset, _, step in self.patches:
-            at = offset - self.start
-            if (
-                message
-                and step.toxic.content
-                and 0 <= at < (ENDLESS if message.open else message.size or ENDLESS)
-            ):
-                sizes = {
-                    one: ENDLESS if one.length is None else one.length for one in message.fields
-                }
-                around = (one for one, size in sizes.items() if one.at <= at < one.at + size)
-                step.found_in = message, min(around, key=sizes.__getitem__, default=None)
-
-    # -- changing bytes ----------------------------------------------------------------------------
-
-    def _patch(self, data: memoryview) -> list[Alteration]:
-        """Apply patches to the next bytes; return the toxics that have finished."""
-        done = []
-        while self.patches and self.patches[0][0] < self.base + len(data):
-            offset, change, step = self.patches.pop(0)
-            place = offset - self.base
-            step.patches -= 1
-            step.last = self.out + place
-            step.change(data, place, change, offset=offset)
-            if not (step.done or step.patches or step.waiting):  # none of its bytes has changed
-                self.record.missed(
-                    step, f"the byte at offset {offset} has the value {data[place]} already"
-                )
-            if not step.patches and not step.waiting and step.done:
-                done.append(step)
-        return done
+    # -- passing bytes on --------------------------------------------------------------------------
 
     def _release(self, data: memoryview) -> None:
         """Apply patches, write the receipts, and pass the bytes on."""
         if self.patches:
-            for step in self._patch(data):
+            for step in self._patcher.apply(data):
                 self.record.applied(step, data, self.base)
         self.base += len(data)
         self.send(data)
-
-    def _settle(self, edit: Edit, size: int) -> bool:
-        """Let the toxics act on the next message, which is complete.
-
-        Return False while one of them has to wait.
-        """
-        if edit.copies is None:
-            copy = Copy(edit.message, bytes(self.kept[:size]), edit.runs, start=edit.start)
-            copy.carried += self._patch(
-                memoryview(copy.data)
-            )  # patches by offset, and those of other wires
-            edit.copies = [copy]
-        if not edit.advance(self.drain):
-            return False
-        self._take(size)
-        if len(edit.copies) > 1:
-            self._remove_replies(edit, edit.copies[1:])
-        last = self.out + sum(len(copy.data) for copy in edit.copies) - 1
-        sent: Copy | None = None
-        for copy in edit.copies:
-            for step in copy.carried if copy is not sent else ():
-                places = [changed.place for changed in step.done if changed.place is not None]
-                step.last = self.out + max(places) if places else last
-                step.span = (copy.start, copy.start + len(copy.data))
-                self.record.applied(step, copy.data, copy.start)
-            self.send(memoryview(copy.data))
-            sent = copy
-        self.base += size
-        if edit in self.held:  # false if the connection broke during sending
-            self.held.remove(edit)
-        carried = [
-            step for copy in edit.copies for step in copy.carried if not step.decision.control
-        ]
-        if (
-            any(isinstance(step.toxic, Whole) and step.toxic.ends for step in carried)
-            and not self.finished
-        ):
-            self.interrupter.hang_up()
-        return True
-
-    def _remove_replies(self, edit: Edit, duplicates: list[Copy]) -> None:
-        """Keep the replies to duplicates from the caller, if the wire can tell which they are."""
-        reader = edit.reader
-        unanswered = getattr(reader.parser, "unanswered", None)
-        if self.connection is None or unanswered is None or edit.message.kind not in _REQUESTS:
-            return
-        later = reader.counted - edit.number
-        for copy in duplicates:
-            self.connection.remove_reply(
-                reader.wire, copy.original, after=max(0, unanswered - later)
-            )
 
     def answer(self, data: bytes, wire: Wire) -> None:
         """Send the reply that the sender of a held message waits for, such as `100 Continue`.
@@ -795,17 +528,3 @@ class Editor:
         self.out += len(data)
         if len(data):
             self.next.push(data)
-
-    def _finish(self, steps: Iterable[Alteration], reason: str) -> None:
-        """Write receipts for the changes that toxics made.
-
-        Toxics that changed nothing are reported as missed, with `reason`.
-        """
-        for step in steps:
-            if step.is_over:
-                continue
-            self.patches = [patch for patch in self.patches if patch[2] is not step]
-            if step.done:
-                self.record.applied(step, b"", self.base)
-            elif step.is_taken:
-                self.record.missed(step, reason)
