@@ -7,12 +7,14 @@ so that pages are complete wherever they are read.
 
 import ast
 import re
+import runpy
 from collections.abc import Callable, Iterable
 from pathlib import Path
 
 from straybit import pytest_plugin
 from straybit.check.pytest.options import CHECK_OPTIONS
 from straybit.check.report.legend import RESULT_LEGEND
+from straybit.cli import COMMANDS
 from straybit.outcome import DANGEROUS, TABLE
 
 DOCS = Path(__file__).parent
@@ -48,6 +50,12 @@ def fixtures() -> str:
     return table(("fixture", "meaning"), sorted(rows))
 
 
+def commands() -> str:
+    """The commands, as `straybit --help` describes them."""
+    rows = ((f"`straybit {name}`", text) for name, text in COMMANDS.items())
+    return table(("command", "purpose"), rows)
+
+
 def outcomes() -> str:
     """Every outcome, with the dangerous ones marked."""
     rows = (
@@ -66,6 +74,8 @@ TABLES: dict[str, Callable[[], str]] = {
         [*((name, "", text) for name, text in pytest_plugin.FLAGS), *pytest_plugin.OPTIONS]
     ),
     "check-options": lambda: options(CHECK_OPTIONS),
+    "commands": commands,
+    "api": runpy.run_path(str(DOCS / "api_reference.py"))["reference"],
     "fixtures": fixtures,
     "outcomes": outcomes,
     "flips": flips,

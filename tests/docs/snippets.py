@@ -7,7 +7,7 @@
   Blocks of tests that follow each other share one run of pytest.
   A test of the reference cluster runs in the simulator, where a busy machine does not matter.
 - `toml`: parsed and saved, by the same first line. `json`: parsed.
-- `yaml`: has to be part of a compose file in `examples`, which CI runs.
+- `yaml`: has to be part of a compose file or a recipe in `examples`, which other tests cover.
 - `text`: what the last command printed, line by line; it may print more.
   Any number stands for any other, and `...` for any text.
 - `<!-- not run: REASON -->` before a block leaves it out.
@@ -132,7 +132,7 @@ def _check_data(language: str, code: str) -> None:
     if language == "json":
         json.loads(code)
     elif language == "yaml":
-        examples = (ROOT / "examples").glob("*/compose.yaml")
+        examples = [*ROOT.glob("examples/*/compose.yaml"), *ROOT.glob("examples/*.yml")]
         assert any(code in file.read_text() for file in examples), f"no example has:\n{code}"
     else:
         raise AssertionError(

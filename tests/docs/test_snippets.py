@@ -80,7 +80,7 @@ def sections_of_guides():
     """
     for page in [README, *(page for page in PAGES if page.parent == ROOT / "docs")]:
         files = (
-            [b for b in sections(ROOT / "docs" / "tutorial.md")["Redis"] if b.file]
+            [b for b in sections(ROOT / "docs" / "check-tutorial.md")["Redis"] if b.file]
             if page == README
             else []
         )

@@ -45,8 +45,9 @@ COMMANDS = {
 `straybit --help` reads this table and imports none of them.
 """
 SECTIONS = {
-    "Test your own system": ("check", "follow", "disrupt", "links", "campaign"),
-    "Explore the model of S3": ("demo", "run", "init", "cluster", "restore", "agree", "compose"),
+    "Start here": ("demo", "init"),
+    "Find bugs without writing tests": ("disrupt", "follow", "check", "campaign"),
+    "Explore the reference cluster": ("run", "cluster", "restore", "agree", "compose"),
 }
 """The sections of `straybit --help`. All other commands are listed under "Tools"."""
 _NO_ARGUMENTS = getattr(click.exceptions, "NoArgsIsHelpError", ())
@@ -92,7 +93,10 @@ class _LazyGroup(click.Group):
 )
 @click.version_option(package_name="straybit")
 def cli() -> None:
-    """Flip one bit of one message, and report who noticed and how far the damage spread.
+    """A fault-injection chaos harness for pytest.
+
+    Damage the messages between your services, and assert that checksums detect it and that
+    recovery stays within budget. `straybit init --file compose.yaml` writes such tests.
 
     Exit codes: 0 if every expectation was met, 1 if one was not, 2 if there is no verdict
     (an invalid trial, wrong usage, or something missing on this machine), 130 after Ctrl-C.

@@ -79,7 +79,12 @@ def stepped_options(command: Callable[..., None]) -> Callable[..., None]:
 lanes_option = option(
     "--lanes", type=click.IntRange(1, MAX_LANES), default=1, help="Number of processes."
 )
-backend_option = option("--backend", type=click.Choice(list(BACKENDS)), default="sim")
+backend_option = option(
+    "--backend",
+    type=click.Choice(list(BACKENDS)),
+    default="sim",
+    help="Where the reference cluster runs.",
+)
 
 
 def open_executor(lanes: int, scheduler: str | None = None) -> Lanes:

@@ -47,7 +47,12 @@ defences_option = option(
     help="Which defences of the reference cluster are on.",
 )
 run_options = together(
-    option("--backend", type=click.Choice(list(BACKENDS)), default="process"),
+    option(
+        "--backend",
+        type=click.Choice(list(BACKENDS)),
+        default="process",
+        help="Where the reference cluster runs.",
+    ),
     seed_option,
     option(
         "--budget",

@@ -55,7 +55,12 @@ def read_backends(text: str) -> tuple[str, ...]:
 
 
 @click.command("agree")
-@option("--backends", default="sim,process", callback=convert(read_backends))
+@option(
+    "--backends",
+    default="sim,process",
+    callback=convert(read_backends),
+    help="Backends to compare, separated by commas.",
+)
 @option("--sample", "size", type=click.IntRange(1), default=200, help="Number of flips.")
 @option(
     "--times",

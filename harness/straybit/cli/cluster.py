@@ -71,7 +71,12 @@ def command() -> None:
 @cluster_option
 @defences_option
 @size_options
-@option("--backend", type=click.Choice(STANDING_BACKENDS), default="process")
+@option(
+    "--backend",
+    type=click.Choice(STANDING_BACKENDS),
+    default="process",
+    help="Where the reference cluster runs.",
+)
 @seed_option
 @json_option
 @as_settings

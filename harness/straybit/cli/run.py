@@ -27,7 +27,13 @@ from straybit_nodes.topology import Topology
 @click.command("run")
 @click.argument("scenario", callback=convert(load_scenario), metavar="SCENARIO|FILE.py")
 @defences_option
-@option("--recovery", type=click.Choice(["none", "rolling", "staged"]), default="staged")
+@option(
+    "--recovery",
+    type=click.Choice(["none", "rolling", "staged"]),
+    default="staged",
+    help="How to repair a broken cluster: not at all, by restarting one server at a time, "
+    "or with a staged restore.",
+)
 @size_options
 @option("--dry-run", is_flag=True, help="Print the faults that would be injected, and exit.")
 @run_options

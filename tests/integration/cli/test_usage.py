@@ -29,16 +29,21 @@ def test_help_names_every_command_and_the_exit_codes(straybit):
 
 
 def test_help_groups_the_commands(straybit):
-    """Commands for one's own system come first, then the model of S3, then tools."""
+    """The commands are grouped in the order of the README."""
     sections = {}
-    for paragraph in straybit("--help").stdout.split("\n\n")[-3:]:
+    for paragraph in straybit("--help").stdout.split("\n\n")[-4:]:
         title, *rows = paragraph.splitlines()
         sections[title] = re.findall(r"^  (\w+)", "\n".join(rows), re.MULTILINE)
-    own, model, tools = sections.values()
-    assert [*sections] == ["Test your own system:", "Explore the model of S3:", "Tools:"]
-    assert (own[0], model[0]) == ("check", "demo")
+    start, own, model, tools = sections.values()
+    assert [*sections] == [
+        "Start here:",
+        "Find bugs without writing tests:",
+        "Explore the reference cluster:",
+        "Tools:",
+    ]
+    assert (start[0], own[0]) == ("demo", "disrupt")
     assert "replay" in tools
-    assert sorted(own + model + tools) == sorted(COMMANDS)
+    assert sorted(start + own + model + tools) == sorted(COMMANDS)
 
 
 @pytest.mark.parametrize(

@@ -1,0 +1,29 @@
+# Runs a chaos suite on the services of your compose file. Copy this file to .github/workflows/chaos.yml.
+# It expects the suite in chaos-tests/, where `straybit init --file compose.yaml` writes it.
+name: Chaos
+
+on: [push]
+
+permissions:
+  contents: read
+
+jobs:
+  chaos:
+    runs-on: ubuntu-latest
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v4
+      - uses: actions/setup-python@v5
+        with:
+          python-version: "3.13"
+      - run: pip install straybit
+      - run: docker compose up --wait
+      # pytest is stopped before the job's time limit, so that it can write its report.
+      - run: timeout 20m pytest chaos-tests --straybit-forbid-skip --straybit-report="$PWD/straybit-out/chaos"
+      - run: cat straybit-out/chaos/summary.md >> "$GITHUB_STEP_SUMMARY"
+        if: always() && hashFiles('straybit-out/chaos/summary.md') != ''
+      - uses: actions/upload-artifact@v4
+        if: always()
+        with:
+          name: chaos
+          path: straybit-out
