@@ -154,6 +154,8 @@ class ProtocolInfo(msgspec.Struct, frozen=True, kw_only=True):
     `has_tables` means that resources are tables or collections, rather than keys.
     `member_names` lists the values that only name the next one, as in a hash of Redis.
     `reset_command` is a shell command that removes the data of the resource `{}`.
+    `row_reader` is `package.module:callable`, which takes a `StoreAccess`,
+    and returns a `RowReader` for the server's data; see `straybit.state.stores`.
     `state_command` is `package.module:function`, which takes the captured requests to a server,
     and returns a shell command that prints what they wrote.
     """
@@ -179,6 +181,7 @@ class ProtocolInfo(msgspec.Struct, frozen=True, kw_only=True):
     member_names: frozenset[str] = frozenset()
     reset_command: str = ""
     state_command: str = ""
+    row_reader: str = ""
 
     def remedy_for(self, kind: str) -> str:
         """Return what would notice damage in a message of this kind."""

@@ -210,6 +210,7 @@ WIRE = Framed(
         operation=_operation,
         part=_part,
         has_tables=True,
+        row_reader="straybit.state.stores.mongodb:MongodbReader",
         state_command="straybit.targets.compose.state_commands:for_mongodb",
     ),
 )

@@ -170,6 +170,7 @@ WIRE = Framed(
         transaction=_transaction,
         has_tables=True,
         reset_command="mysql -e 'delete from {}'",
+        row_reader="straybit.state.stores.mysql:MysqlReader",
         state_command="straybit.targets.compose.state_commands:for_mysql",
     ),
 )

@@ -301,6 +301,7 @@ WIRE = PostgresWire(
         transaction=_transaction,
         has_tables=True,
         reset_command="psql -U postgres -c 'delete from {}'",
+        row_reader="straybit.state.stores.postgres:PostgresReader",
         state_command="straybit.targets.compose.state_commands:for_postgres",
     ),
 )

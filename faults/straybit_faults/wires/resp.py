@@ -460,6 +460,7 @@ _ABOUT = ProtocolInfo(
     transaction=resp_transaction,
     member_names=frozenset({"name"}),
     reset_command="redis-cli flushdb",
+    row_reader="straybit.state.stores.redis:RedisReader",
     state_command="straybit.targets.compose.state_commands:for_redis",
 )
 

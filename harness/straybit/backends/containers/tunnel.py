@@ -39,14 +39,20 @@ MAX_CONNECTIONS = 1000
 T = TypeVar("T")
 
 
-def open_tunnel(image: str) -> PortTunnel:
-    """Start a tunnel in any image that has Python 3.11 or newer. Raises EngineError."""
+def open_tunnel(image: str, *, container: str = "") -> PortTunnel:
+    """Start a tunnel in any image that has Python 3.11 or newer. Raises EngineError.
+
+    With `container`, it leads to that container's loopback instead of the engine's.
+    """
+    # An engine that remaps users allows its own network only with --userns.
+    network = ["--network=host", "--userns=host"]
+    if container:
+        network = [f"--network=container:{container}"]
     name = f"straybit-tunnel-{secrets.token_hex(4)}"
     python = [
         *("docker", "run", "--rm", "--interactive", f"--name={name}"),
         *(f"--label={RUN}={name}", f"--label={OWNER}={this_owner()}"),
-        "--network=host",
-        "--userns=host",  # an engine that remaps users allows its own network only with this
+        *network,
         "--log-driver=none",  # its output has the application's traffic
         *("--user=65534", "--read-only", "--cap-drop=ALL", "--security-opt=no-new-privileges"),
         *("--workdir=/", "--entrypoint=python3", image),

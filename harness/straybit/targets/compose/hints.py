@@ -23,12 +23,23 @@ T = TypeVar("T")
 
 
 class S3Hint(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """A service that speaks S3. `port` is inside its container, and must be published."""
+    """A service that speaks S3. `port` is inside its container, and must be published.
+
+    With `https`, straybit's client uses TLS, and verifies no certificate.
+    """
 
     access_key: str = ""
     secret_key: str = ""
     port: int | None = None
     region: str = "us-east-1"
+    https: bool = False
+
+
+class TlsHint(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+    """The paths of a server's PEM files in its container. Without them, a throwaway is used."""
+
+    certificate: str = ""
+    key: str = ""
 
 
 class Hints(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
@@ -44,6 +55,9 @@ class Hints(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     `checks` has, by the name of each check, the pattern of the line that it logs when it fails.
     `healthy` has commands that succeed while their node works.
     `groups` has the services of each group. In a file, a group can stand for its services.
+    `tls` names the services whose TLS the proxies end.
+    `sqlite` has the path of each service's SQLite database.
+    `exclude` has the tables that are not compared, with the wildcards of a shell.
     """
 
     reset: dict[str, str] = {}
@@ -56,6 +70,9 @@ class Hints(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     checks: dict[str, str] = {}
     healthy: dict[str, str] = {}
     groups: dict[str, tuple[str, ...]] = {}
+    tls: dict[str, TlsHint] = {}
+    sqlite: dict[str, str] = {}
+    exclude: dict[str, tuple[str, ...]] = {}
 
     @property
     def describes_cluster(self) -> bool:
@@ -74,6 +91,9 @@ _EXAMPLES = {
     "checks": "{gossip-crc: PATTERN}",
     "healthy": "{node-1: COMMAND}",
     "groups": "{eu: [node-1, node-2]}",
+    "tls": "{db: {certificate: PATH, key: PATH}}",
+    "sqlite": "{web: PATH}",
+    "exclude": "{db: [TABLE]}",
 }
 """The form of each key's value, for error messages."""
 
@@ -85,6 +105,9 @@ def hints_in(model: Model, overrides: Hints) -> Hints:
     _validate_groups(groups, model)
     traffic = overrides.traffic or in_file.traffic
     may_restart = dict.fromkeys(in_file.may_restart + overrides.may_restart)
+    exclude = _by_service(in_file.exclude, groups)
+    for service, tables in _by_service(overrides.exclude, groups).items():
+        exclude[service] = exclude.get(service, ()) + tables
     hints = Hints(
         reset=_by_service(in_file.reset, groups) | _by_service(overrides.reset, groups),
         state=_by_service(in_file.state, groups) | _by_service(overrides.state, groups),
@@ -96,6 +119,9 @@ def hints_in(model: Model, overrides: Hints) -> Hints:
         checks=in_file.checks,
         healthy=_by_service(in_file.healthy, groups),
         groups=groups,
+        tls=_by_service(in_file.tls, groups) | _by_service(overrides.tls, groups),
+        sqlite=_by_service(in_file.sqlite, groups) | _by_service(overrides.sqlite, groups),
+        exclude=exclude,
     )
     _validate(hints, model)
     return hints
@@ -176,7 +202,7 @@ def _validate(hints: Hints, model: Model) -> None:
             raise TargetError(f"checks: the pattern of {check}, {pattern!r}, matches any line.")
 
     names = [*hints.reset, *hints.state, *hints.notices, *hints.may_restart]
-    names += [*hints.s3, *hints.healthy]
+    names += [*hints.s3, *hints.healthy, *hints.tls, *hints.sqlite, *hints.exclude]
     if not isinstance(hints.traffic, str):
         names += hints.traffic
     _require_known(names, [*model["services"], *hints.groups])

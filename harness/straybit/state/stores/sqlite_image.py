@@ -1,0 +1,62 @@
+"""The content of an SQLite database, from copies of its files.
+
+Opening the file itself would take locks, which can make the application's writes fail,
+and a container need not have a program for it. See https://www.sqlite.org/fileformat.html.
+"""
+
+from __future__ import annotations
+
+import struct
+from collections.abc import Callable
+
+ReadFile = Callable[[str], bytearray]
+"""Returns the content of a file; nothing if it is missing. Raises OSError."""
+
+_MAGIC = b"SQLite format 3\0"
+_JOURNAL_MAGIC = bytes.fromhex("d9d505f920a163d7")
+_FORMATS = slice(18, 20)
+_WITH_JOURNAL = b"\1\1"
+_LOG_HEADER = struct.Struct(">8xI4x8s8x")  # page size, salt
+_FRAME_HEADER = struct.Struct(">II8s8x")  # page, pages after a commit, salt
+
+
+class UnsettledError(OSError):
+    """The files were copied in the middle of a write."""
+
+
+def read_image(path: str, read_file: ReadFile) -> bytearray:
+    """Return a database with all committed transactions. Raises OSError.
+
+    It can be trusted only if the next call returns the same.
+    """
+    image = read_file(path)
+    if not image:
+        return image
+    if not image.startswith(_MAGIC):
+        raise OSError("it is not an SQLite database, or it is encrypted")
+    if image[_FORMATS] != _WITH_JOURNAL:
+        _apply_log(image, read_file(f"{path}-wal"))
+        image[_FORMATS] = _WITH_JOURNAL  # a database in memory cannot have a log
+    elif read_file(f"{path}-journal").startswith(_JOURNAL_MAGIC):
+        raise UnsettledError("a transaction is half written")
+    return image
+
+
+def _apply_log(image: bytearray, log: bytearray) -> None:
+    """Copy the pages of committed transactions from the write-ahead log."""
+    if len(log) < _LOG_HEADER.size:
+        return
+    page_bytes, salt = _LOG_HEADER.unpack_from(log)
+    frame_bytes = _FRAME_HEADER.size + page_bytes
+    pages = {}
+    for start in range(_LOG_HEADER.size, len(log) - frame_bytes + 1, frame_bytes):
+        page, page_count, frame_salt = _FRAME_HEADER.unpack_from(log, start)
+        if frame_salt != salt:
+            return  # left over from before the last checkpoint
+        pages[page] = log[start + _FRAME_HEADER.size : start + frame_bytes]
+        if page_count:
+            image.extend(bytes(max(0, page_count * page_bytes - len(image))))
+            for number, content in pages.items():
+                image[(number - 1) * page_bytes : number * page_bytes] = content
+            del image[page_count * page_bytes :]
+            pages.clear()
