@@ -32,6 +32,7 @@ from collections.abc import Callable, Iterable
 from straybit_faults.proxy.bulk import KEPT, Bulk
 from straybit_faults.proxy.byte_aims import ByteAims
 from straybit_faults.proxy.edits import PendingEdits
+from straybit_faults.proxy.error_inserter import ErrorInserter
 from straybit_faults.proxy.examiner import Examiner
 from straybit_faults.proxy.interrupter import EditedConnection, Interrupter
 from straybit_faults.proxy.patcher import TOO_LATE, Patcher
@@ -67,9 +68,12 @@ class Editor:
         self._series: RowSeries | None = None  # the latest
         self.out = self.stream.accepted  # number of bytes passed on, as the receiver counts them
         self.kept = bytearray()  # bytes that were received, but not passed on yet
+        self.discarded_until = 0  # bytes before this stream offset are not passed on
         self.readers: list[Reader] = []
         self.back: Editor | None = None
         """The editor of the other direction."""
+        self.inserter: ErrorInserter | None = None
+        """Changes replies before the editor gets them, while requests may be made to fail."""
         self.connection: EditedConnection | None = None
         """None for datagrams and simulated links."""
         self.matchers: dict[Matcher, int] = {}
@@ -112,9 +116,9 @@ class Editor:
     @property
     def only_reads(self) -> bool:
         """Return whether a copy of the bytes is enough, as none will be changed or held back."""
-        return not (
-            self.matchers or self.patches or self.kept or self.seek or self.finished or self._marks
-        )
+        if self.matchers or self.patches or self.kept or self.inserter:
+            return False
+        return not (self.seek or self.finished or self._marks or self.base < self.discarded_until)
 
     def reader_of(self, wire: Wire) -> Reader | None:
         """Return the reader of `wire`, or None if that wire does not read this direction."""
@@ -138,6 +142,7 @@ class Editor:
         before = self.matchers
         self.matchers = {matcher: before.get(matcher, self.fed) for matcher in matchers}
         self._byte_aims.arm(self.matchers)
+        self.interrupter.arm(self.matchers)
         if before.keys() - self.matchers.keys():
             self._disarm()
         new = [matcher for matcher in self.matchers if matcher not in before]
@@ -210,6 +215,8 @@ class Editor:
     def count_bypassable(self) -> int:
         """Return how many of the next bytes may bypass the editor."""
         if self.kept or self.finished or self.searching or self.examiner.pending or self._marks:
+            return 0
+        if self.base < self.discarded_until:
             return 0
         ahead = [reader.at for reader in self.readers] + [patch[0] for patch in self.patches[:1]]
         return max(0, min(ahead, default=ENDLESS) - self.base)
@@ -510,8 +517,9 @@ class Editor:
         if self.patches:
             for step in self._patcher.apply(data):
                 self.record.applied(step, data, self.base)
+        start = self.base
         self.base += len(data)
-        self.send(data)
+        self.send(data if start >= self.discarded_until else data[self.discarded_until - start :])
 
     def answer(self, data: bytes, wire: Wire) -> None:
         """Send the reply that the sender of a held message waits for, such as `100 Continue`.

@@ -141,7 +141,7 @@ class Recorder:
         self, step: Alteration, data: bytes | bytearray | memoryview, start: int
     ) -> Receipt:
         message, field, span = step.message, step.field, step.span
-        receipt = _new_receipt(step.matcher, self._book, self.stream.number)
+        receipt = new_receipt(step.matcher, self._book, self.stream.number)
         receipt.control = step.decision.control
         receipt.process = step.matcher.caller_of(self.stream.number)
         receipt.offset, place = start, 0
@@ -213,7 +213,7 @@ def _aim(step: Alteration, receipt: Receipt) -> Aim | None:
     )
 
 
-def _new_receipt(armed: Armed[Any], book: Log[Receipt], number: int) -> Receipt:
+def new_receipt(armed: Armed[Any], book: Log[Receipt], number: int) -> Receipt:
     """Return a receipt about connection `number`; it has a link if the proxy is named after one."""
     try:
         link = str(Link.parse(armed.proxy))
@@ -235,7 +235,7 @@ def await_data(armed: Armed[Any], book: Log[Receipt]) -> None:
 
     def write(at: float) -> None:
         armed.on_data = None
-        receipt = _new_receipt(armed, book, armed.since)
+        receipt = new_receipt(armed, book, armed.since)
         receipt.sent = receipt.delivered = at
         book.add(receipt)
 

@@ -27,11 +27,13 @@ from straybit_faults.proxy.loop import Loop
 from straybit_faults.proxy.proxy import Proxy
 from straybit_faults.proxy.recorder import await_data
 from straybit_faults.proxy.shared import Shared
+from straybit_faults.proxy.sweeper import sweep
 from straybit_faults.proxy.tcp import TcpProxy
 from straybit_faults.toxics import TOXICS, Armed, Content, Matcher, Toxic
 from straybit_faults.toxics.attributes import read_attributes
 from straybit_faults.toxics.content import HeldMessage
 from straybit_faults.toxics.outage import Outage
+from straybit_faults.toxics.sweep import Sweep
 from straybit_faults.wire import Wire
 from straybit_faults.wires import find_wire
 
@@ -199,7 +201,9 @@ class Server(Shared):
         """
         proxy.check(armed.kind, armed.attributes)
         proxy.armed[armed.name] = armed
-        if not isinstance(armed, Matcher):
+        if isinstance(armed.attributes, Sweep) and isinstance(proxy, TcpProxy):
+            sweep(proxy, armed)
+        elif not isinstance(armed, Matcher):
             await_data(armed, self.book)
         elif armed.attributes.group is not None or armed.attributes.process is not None:
             armed.caller_of = lru_cache(proxy.find_caller)

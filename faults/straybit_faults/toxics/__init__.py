@@ -7,6 +7,7 @@ Choose the base class by what the toxic acts on:
   `Toxic`, whose `stage` is a `Stage` that sees bytes as they pass (`limit_data.py`).
   If it passes them on later, use a `HoldingStage`,
   which keeps the queue and the timer (`bandwidth.py`).
+- Once, on all open connections: `Sweep`, which the proxy's `sweeper` carries out.
 - On bytes of a field, without changing the length: `Content`. Implement `changes` (`setbyte.py`),
   and `aimed` if the place is not random,
   so that one outside the field is refused when the toxic is added.
@@ -40,6 +41,7 @@ __all__ = [
 _CLASSES = {
     "bandwidth": "Bandwidth",
     "bitflip": "BitFlip",
+    "close_idle": "CloseIdle",
     "delay": "Delay",
     "disconnect": "Disconnect",
     "drop_header": "DropHeader",
@@ -54,7 +56,9 @@ _CLASSES = {
     "outage": "Outage",
     "reorder": "Reorder",
     "reset_peer": "ResetPeer",
+    "server_error": "ServerError",
     "setbyte": "SetByte",
+    "silence": "Silence",
     "slicer": "Slicer",
     "slow_close": "SlowClose",
     "stale": "Stale",

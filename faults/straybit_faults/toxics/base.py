@@ -59,6 +59,10 @@ class ToxicLine(LineClock, Protocol):
     that this direction has ended.
     """
 
+    @property
+    def number(self) -> int:
+        """Return the connection's number within its proxy, from 0."""
+
     def random(self) -> float:
         """Return a random number in [0, 1) from the server's generator."""
 
@@ -198,7 +202,7 @@ def renew_chain(
 
     Return them, and the first part of the chain.
     A stage whose toxic was removed releases its data.
-    Bytes pass observers, then the editor, then all other stages.
+    Bytes pass the editor's `inserter` if it has one, observers, the editor, and all other stages.
     """
     armed = {one.name: one for one in toxics}
     there = {stage.armed.name: stage for stage in stages}
@@ -212,6 +216,8 @@ def renew_chain(
     observers = [stage for stage in renewed if stage.observes]
     others = [stage for stage in renewed if not stage.observes]
     chain: list[Any] = [*observers, *([editor] if editor is not None else ()), *others, line]
+    if inserter := getattr(editor, "inserter", None):
+        chain.insert(0, inserter)
     for part, following in pairwise(chain):
         part.next = following
     return renewed, chain[0]

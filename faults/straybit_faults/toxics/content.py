@@ -162,6 +162,10 @@ class Content(Toxic, kw_only=True, omit_defaults=True):
         """Return whether a message does not count, although it has the right kind."""
         return False
 
+    def spares_connection(self, number: int) -> bool:
+        """Return whether no message of a connection counts; older ones have negative numbers."""
+        return False
+
     def wants(self, state: dict[str, Any], decision: Decision | None, connection: int) -> bool:
         """Return whether the toxic needs a message.
 
@@ -277,6 +281,8 @@ class Matcher(Armed[Any]):
         """
         toxic: Content = self.attributes
         if message.kind != toxic.message or toxic.skips(message):
+            return False
+        if toxic.spares_connection(connection):
             return False
         if message.sender is not None and not _carries(toxic, message):
             return False

@@ -3,7 +3,13 @@
 from __future__ import annotations
 
 from straybit_faults.toxics.interruption import Interruption
+from straybit_faults.toxics.whole import Natural
 
 
 class Disconnect(Interruption, kw_only=True, omit_defaults=True):
-    """Has no attributes of its own. Upstream it loses a request, downstream a reply."""
+    """Upstream it loses a request, downstream a reply.
+
+    The first `bytes` bytes of the message pass, so it can cut a transfer of any size.
+    """
+
+    bytes: Natural = 0

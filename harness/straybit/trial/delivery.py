@@ -117,7 +117,7 @@ class Delivery:
                 continue
             if answer.at >= (receipt.sent or 0.0):
                 return answer.at
-        is_delay = self._toxics[receipt.toxic].kind == "stall"
+        is_delay = self._toxics[receipt.toxic].kind in ("stall", "hold")
         if receipt.is_about_content and not receipt.dropped and not is_delay:
             return self._system.felt(receipt)
         # A delay or a dropped message leaves nothing to read, and takes effect at once.

@@ -16,6 +16,7 @@ from straybit_faults.proxy.recorder import Recorder, await_data
 from straybit_faults.receipt import Receipt
 from straybit_faults.toxics import TOXICS, Armed, Content, Matcher
 from straybit_faults.toxics.attributes import read_attributes
+from straybit_faults.toxics.sweep import Sweep
 from straybit_faults.wire import Conversation, Direction, Wire
 
 T = TypeVar("T")
@@ -85,6 +86,8 @@ class VirtualProxies(ProxyServer):
             )
         if kind not in TOXICS:
             raise ProxyError(f"there is no toxic {kind!r}; choose from {', '.join(TOXICS)}")
+        if issubclass(TOXICS[kind], Sweep):
+            raise ProxyError(f"sim has no toxic {kind}; use {backend_option('process')}")
         info = ToxicInfo(name or f"{kind}_{stream}", kind, stream, toxicity, dict(attributes))
         try:
             checked = read_attributes(kind, info.attributes, DIRECTIONS[stream])

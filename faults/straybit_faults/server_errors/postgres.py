@@ -1,0 +1,38 @@
+"""The errors of PostgreSQL.
+
+Any error aborts the transaction, and makes the server skip requests up to the next `sync`.
+There is no `read_only`: a primary restarts to become a standby, which closes its connections.
+"""
+
+from __future__ import annotations
+
+import re
+
+from straybit_faults.server_errors.model import MARKER, ErrorRecipe, StandIn, changes_rows
+from straybit_faults.wire import Parser
+
+_COMPLAINT = re.compile(
+    rb"E\0\0..S(?:[^\0]+\0){2,3}M[^\0]*%s[^\0]*\0(?:[^\0]+\0)*\0" % MARKER, re.DOTALL
+)
+
+
+def _message(type_: bytes, content: bytes) -> bytes:
+    return type_ + (4 + len(content)).to_bytes(4) + content
+
+
+def _failing_request(kind: str, _: Parser) -> StandIn:
+    """Return a query with a syntax error, or the execution of a portal that does not exist."""
+    if kind == "query":
+        return StandIn(_message(b"Q", MARKER + b"\0"), _COMPLAINT)
+    return StandIn(_message(b"E", MARKER + b"\0" + bytes(4)), _COMPLAINT)
+
+
+ERRORS = (
+    ErrorRecipe(
+        name="deadlock",
+        kinds=("query", "execute"),
+        applies=changes_rows,
+        reply=_message(b"E", b"SERROR\0VERROR\0C40P01\0Mdeadlock detected\0\0"),
+        stand_in=_failing_request,
+    ),
+)
