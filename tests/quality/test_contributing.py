@@ -14,6 +14,9 @@ import pytest
 
 ROOT = Path(__file__).parents[2]
 FOLDERS = ("faults", "nodes", "harness")
+ARCHITECTURE = (ROOT / "docs" / "contributing" / "tour.md").read_text()
+EXAMPLES = dict(re.findall(r"```python\n# (\S+)\n(.*?)```", ARCHITECTURE, re.DOTALL))
+"""The files that the page on the architecture shows, by their paths."""
 
 
 class Row(NamedTuple):
@@ -32,16 +35,7 @@ class Row(NamedTuple):
 ROWS = {
     "a toxic": Row(
         "faults/straybit_faults/toxics/fill.py",
-        """
-from straybit_faults.toxics.content import Change, Content
-
-class Fill(Content, kw_only=True):
-    "Set all bytes of a field to one value."
-    value: int = 0
-
-    def changes(self, field, draws):
-        return [Change(at, value=self.value) for at in range(field.length)]
-""",
+        EXAMPLES["faults/straybit_faults/toxics/fill.py"],
         "faults/straybit_faults/toxics/__init__.py",
         "_CLASSES = {",
         '    "fill": "Fill",',
@@ -60,16 +54,11 @@ print("works")
 """,
     ),
     "a wire": Row(
-        "faults/notes.py",
-        """
-from straybit_faults.wires.framed import Framed, Frames, Kind, Kinds, Part, number
-
-KINDS = Kinds(4, {b"N": Kind("note")})
-WIRE = Framed("notes", Frames(length_at=0, length_adds=0, kinds=KINDS, parts=(number("size", 4),)))
-""",
+        "faults/straybit_faults/wires/notes.py",
+        EXAMPLES["faults/straybit_faults/wires/notes.py"],
         "faults/notes-1.dist-info/entry_points.txt",
         "[straybit.wires]",
-        "notes = notes:WIRE",
+        "notes = straybit_faults.wires.notes:WIRE",
         """
 from click.testing import CliRunner
 from straybit.cli.list import command
@@ -206,18 +195,30 @@ def test_every_row_of_the_table_is_done_here():
     assert re.findall(r"^\| (an? [^|]+) \|", text, re.M) == [*ROWS]
 
 
-@pytest.mark.parametrize("row", ROWS)
-def test_one_file_and_one_line_are_enough(row, code, tmp_path):
-    """What a row adds can be used."""
-    environment = os.environ | {
-        "PYTHONPATH": os.pathsep.join(str(code / folder) for folder in FOLDERS)
-    }
-    done = subprocess.run(
-        [sys.executable, "-c", ROWS[row].use],
-        cwd=tmp_path,
-        env=environment,
+def run_python(code, folder, *arguments):
+    """Run Python in `folder`, with the copy of the code."""
+    path = os.pathsep.join(str(code / package) for package in FOLDERS)
+    return subprocess.run(
+        [sys.executable, *arguments],
+        cwd=folder,
+        env=os.environ | {"PYTHONPATH": path},
         capture_output=True,
         text=True,
         check=False,
     )
+
+
+@pytest.mark.parametrize("row", ROWS)
+def test_one_file_and_one_line_are_enough(row, code, tmp_path):
+    """What a row adds can be used."""
+    done = run_python(code, tmp_path, "-c", ROWS[row].use)
     assert done.stdout.splitlines()[-1:] == ["works"], done.stdout + done.stderr
+
+
+def test_the_examples_of_the_architecture_pass(code, tmp_path):
+    """The tests that the page shows for its fault and its wire pass."""
+    for path, text in EXAMPLES.items():
+        if path.startswith("tests/"):
+            (tmp_path / Path(path).name).write_text(text)
+    done = run_python(code, tmp_path, "-m", "pytest", "--straybit-backend=sim")
+    assert " 2 passed" in done.stdout, done.stdout + done.stderr
