@@ -26,14 +26,15 @@ from straybit.experiment.baseline_file import (
     record_result_is_baseline,
 )
 from straybit.experiment.progress import RunProgress
-from straybit.follow.baseline import LATE_S
 from straybit.follow.errors import TraceError
 from straybit.follow.files import ALL_FILES, ROUTE_FILE, load_route, read_route, rewrite
+from straybit.follow.history.file import HISTORY_FILE, HistoryWriter
 from straybit.follow.hops import Route
 from straybit.follow.options import FollowOptions
 from straybit.follow.recorder import BaselineRecorder
+from straybit.follow.recording import LATE_S
+from straybit.follow.report.text import format_route
 from straybit.follow.subjects import open_tracer
-from straybit.follow.text import format_route
 from straybit.follow.tracer import ValueTracer
 from straybit.journal.file import JOURNAL, Journal
 from straybit.journal.records import Verdict
@@ -151,7 +152,7 @@ def _recording(
 ) -> Iterator[BaselineRecorder]:
     """Yield a recorder for the run's journal. Record any error that the block raises."""
     with Journal(folder / JOURNAL) as journal:
-        recorder = BaselineRecorder(journal, options)
+        recorder = BaselineRecorder(journal, options, HistoryWriter(folder / HISTORY_FILE))
         if is_same_file(folder / ROUTE_FILE, baseline_file):
             record_result_is_baseline(journal, may_update=True)
         try:

@@ -14,8 +14,8 @@ from straybit.experiment.model import Probe
 from straybit.experiment.rerun import RerunDriver
 from straybit.experiment.runner import OutOfTimeError, Runner
 from straybit.follow.model import Action, RunObservation, Step
-from straybit.follow.places import Place
-from straybit.follow.route import Kind, kind_of
+from straybit.follow.route.kinds import MessageKind, kind_of
+from straybit.follow.route.places import Place
 from straybit.targets.compose.services import ComposeServices
 from straybit.targets.compose.traffic import TEST, ComposeTraffic, ends_of
 from straybit_faults.receipt import Receipt
@@ -30,7 +30,9 @@ class FollowNetwork:
     def __init__(self, traffic: ComposeTraffic, *, control: bool = False) -> None:
         self._traffic = traffic
         self._control = control
-        self._latest: dict[Kind, tuple[CapturedMessage, ...]] = {}
+        self.asset_links: set[str] = set()
+        """The links on which scripts, style sheets or fonts were left out."""
+        self._latest: dict[MessageKind, tuple[CapturedMessage, ...]] = {}
         """For each kind of message, the messages of the latest run that had it."""
 
     def arm(self, step: Step) -> None:
@@ -44,6 +46,7 @@ class FollowNetwork:
         capture = self._traffic.exchange()
         # A browser loads megabytes of these in each run, and they have every word and number.
         messages = tuple(message for message in capture.messages if not is_page_asset(message))
+        self.asset_links.update(message.link for message in filter(is_page_asset, capture.messages))
         capture = msgspec.structs.replace(capture, messages=messages)
         self._latest |= dict.fromkeys(map(kind_of, capture.messages), capture.messages)
         return capture
@@ -77,7 +80,7 @@ class FollowDriver:
         """Carry out one step. Raises OutOfTimeError."""
         step = probe.fault
         match step.action:
-            case Action.FLIP:
+            case Action.FLIP | Action.WITNESS:
                 if time.monotonic() >= self.deadline:
                     raise OutOfTimeError
                 return self.observe(step)

@@ -12,9 +12,10 @@ from straybit.disk import replace_files
 from straybit.experiment.baseline_file import (
     may_write_result,
 )
+from straybit.follow.history.file import HISTORY_FILE
 from straybit.follow.hops import HopVerdict, Route
-from straybit.follow.page import route_html, route_markdown, route_svg
-from straybit.follow.text import describe_hop
+from straybit.follow.report.page import route_html, route_markdown, route_svg
+from straybit.follow.report.text import describe_hop
 from straybit.journal.records import Verdict
 from straybit.journal.result import RunResult
 from straybit.quoting import gate
@@ -26,7 +27,7 @@ DETAIL_OF = "follow"
 """Marks the `Detail` records of this command. The last one with a `route` is the current one."""
 
 ROUTE_FILE = "way.json"
-ALL_FILES = (*COMMON_FILES, ROUTE_FILE, "way.svg")
+ALL_FILES = (*COMMON_FILES, ROUTE_FILE, "way.svg", HISTORY_FILE)
 
 _DECODER = msgspec.json.Decoder(Route)
 

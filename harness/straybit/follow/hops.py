@@ -12,10 +12,8 @@ from enum import StrEnum
 import msgspec
 
 from straybit.capture.unread import Unread
-from straybit.follow.route import Kind
+from straybit.follow.route.kinds import MessageKind
 from straybit.targets.compose.traffic import link_ends
-from straybit_faults.receipt import Receipt
-from straybit_faults.wire import Direction
 
 
 class HopVerdict(StrEnum):
@@ -46,7 +44,7 @@ class FlipVerdict(msgspec.Struct, frozen=True, kw_only=True):
 
     `now` is the corrupted value. `by` is the service that reacted, and `words` is its complaint.
     `is_refused` means that it stopped the wrong value, for whatever reason.
-    For `stored_in`, see `Hop`.
+    For `stored_in` and `rule`, see `Hop`.
     """
 
     now: str
@@ -57,7 +55,7 @@ class FlipVerdict(msgspec.Struct, frozen=True, kw_only=True):
     words: str = ""
     is_refused: bool = False
     stored_in: tuple[str, ...] = ()
-    receipt: Receipt | None = None
+    rule: str = ""
 
 
 class MarkedText(msgspec.Struct, frozen=True):
@@ -81,6 +79,8 @@ class Hop(msgspec.Struct, frozen=True, kw_only=True):
     `stored_in` names the services that kept the wrong value, where a later check comes too late.
     `excerpt` shows the value in its message.
     `repeat` is the command that repeats the hop, by passing its `id` to `--repeat`.
+    `rule` names the rule that decided. It is empty if no flip was delivered.
+    `inside_tls` means that the flips were made between the two ends of a TLS connection.
     """
 
     caller: str
@@ -104,6 +104,8 @@ class Hop(msgspec.Struct, frozen=True, kw_only=True):
     excerpt: MarkedText | None = None
     repeat: str = ""
     stored_in: tuple[str, ...] = ()
+    rule: str = ""
+    inside_tls: bool = False
 
     @property
     def ends(self) -> tuple[str, str]:
@@ -140,7 +142,7 @@ class Route(msgspec.Struct, frozen=True):
 
 
 def hop_of(
-    kind: Kind,
+    kind: MessageKind,
     value: str,
     spelling: str = "",
     *,
@@ -151,15 +153,13 @@ def hop_of(
 
     If `hits` is empty, `unseen` gives the reason.
     """
-    link, direction, _, message = kind
-    caller, callee = link_ends(link)
-    sender, receiver = (caller, callee) if direction == Direction.UP else (callee, caller)
+    caller, callee = link_ends(kind.link)
     hop = Hop(
         caller=caller,
         callee=callee,
-        sender=sender,
-        receiver=receiver,
-        message=message,
+        sender=kind.sender,
+        receiver=kind.receiver,
+        message=kind.identity,
         value=str(value),  # the name of an upload is a subclass of str
         verdict=HopVerdict.UNSEEN,
         flips=len(hits),
@@ -168,7 +168,7 @@ def hop_of(
     verdict = weigh_flips(Counter(hit.verdict for hit in hits))
     examples = [hit for hit in hits if hit.verdict is verdict]
     if not examples:
-        return hop.without_verdict("only one flip was delivered" if hits else unseen)
+        return hop.without_verdict(unseen)
     example = examples[0]
     noticed_by = f"{example.by}: {example.words}" if example.by else ""
     return msgspec.structs.replace(
@@ -180,6 +180,7 @@ def hop_of(
         reason=example.reason,
         evidence=example.evidence[:MAX_EVIDENCE_LINES],
         stored_in=example.stored_in,
+        rule=example.rule,
     )
 
 

@@ -4,25 +4,27 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field
-from enum import Enum, auto
+from enum import StrEnum, auto
 
 from straybit.capture.messages import Capture, CapturedMessage
 from straybit.experiment.runner import Failure
 from straybit.follow.hops import Hop
-from straybit.follow.places import HopKey, Place
-from straybit.follow.route import Kind
+from straybit.follow.route.kinds import MessageKind
+from straybit.follow.route.places import HopKey, Place
 from straybit.quoting.complaints import Complaint
 from straybit_faults.receipt import Receipt
 
-Changes = Mapping[Kind, tuple[bytes, bytes]]
+Changes = Mapping[MessageKind, tuple[bytes, bytes]]
 """Kinds of messages that changed after a flip elsewhere, with their new and baseline bytes."""
 
 
-class Action(Enum):
+class Action(StrEnum):
     """An action that the judge requests from the driver."""
 
     FLIP = auto()
     """Run the test with a flip."""
+    WITNESS = auto()
+    """The same, but the place is that of a checksum beside the value."""
     RUN = auto()
     """Run the test once without a flip."""
     RESTORE = auto()
@@ -72,7 +74,7 @@ class RunObservation:
 class HopResult:
     """The verdict on one hop, and the receipts of the flips that support it.
 
-    `changes` has the changes that the flips so far have caused in other messages.
+    `changes` has the changes that its flips have caused in other messages.
     `behind_check` has the requests with an amount that were not sent after a flip was refused.
     `breakdown` says why the run cannot go on after this hop, if it cannot.
     """
@@ -82,4 +84,4 @@ class HopResult:
     receipts: tuple[Receipt, ...]
     changes: Changes
     breakdown: str = ""
-    behind_check: tuple[Kind, ...] = ()
+    behind_check: tuple[MessageKind, ...] = ()

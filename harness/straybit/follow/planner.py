@@ -11,12 +11,14 @@ from zlib import crc32
 import msgspec
 
 from straybit.experiment.model import Probe
-from straybit.follow.baseline import Baseline
 from straybit.follow.errors import TraceError
-from straybit.follow.excerpt import mark_value
-from straybit.follow.hops import Hop, hop_of
+from straybit.follow.evidence.baseline import Baseline
+from straybit.follow.hops import Hop, Route, hop_of
 from straybit.follow.model import HopResult, Step
-from straybit.follow.places import (
+from straybit.follow.report.advice import advise
+from straybit.follow.report.excerpt import mark_value
+from straybit.follow.route.kinds import MessageKind, kind_of
+from straybit.follow.route.places import (
     HopKey,
     Place,
     find_encrypted,
@@ -25,7 +27,6 @@ from straybit.follow.places import (
     find_places,
     place_of_change,
 )
-from straybit.follow.route import kind_of
 from straybit.quoting import gate
 from straybit.targets.compose.links import ComposeLink
 from straybit.targets.compose.traffic import TEST, link_name
@@ -44,7 +45,7 @@ class HopPlanner:
     """Yields a probe for each path in each kind of message that carries a value.
 
     `only` is the id of the single hop to try, if any.
-    For `by_path`, see `find_places`. Raises TraceError if no message has the value.
+    Raises TraceError if no message has the value.
     """
 
     def __init__(
@@ -53,7 +54,6 @@ class HopPlanner:
         baseline: Baseline,
         *,
         only: str | None = None,
-        by_path: bool = True,
     ) -> None:
         self._value = value
         self._baseline = baseline
@@ -61,7 +61,9 @@ class HopPlanner:
         self._places: list[Place] = []
         self._first_places: dict[HopKey, Place] = {}
         self._ids: dict[HopKey, str] = {}
-        for place in find_places(value, baseline.runs, baseline.idle, by_path=by_path):
+        for place in find_places(
+            value, baseline.runs, baseline.idle, by_path=baseline.aims_at_paths
+        ):
             self._add(place)
         self._suspects = {
             **dict.fromkeys(find_lookalikes(value, baseline.runs), LOOKS_ALIKE),
@@ -88,8 +90,12 @@ class HopPlanner:
             yield self._probe(key)
 
         known_kinds = {kind for kind, _, _ in readable}
-        changes = list(so_far[-1].changes.items())
-        for kind, (now, was) in changes[: max(0, MAX_HOPS - len(readable))]:
+        changes: dict[MessageKind, tuple[bytes, bytes]] = {}
+        for result in so_far:
+            for kind, change in result.changes.items():
+                changes.setdefault(kind, change)
+        room = max(0, MAX_HOPS - len(readable))
+        for kind, (now, was) in list(changes.items())[:room]:
             if kind in known_kinds:
                 continue
             place = place_of_change(self._value, kind, now, was, self._baseline.messages)
@@ -113,6 +119,19 @@ class HopPlanner:
         ids = [hop.id for hop in self.hops(results, "")]
         return ids.index(self._ids[key]) + 1, len(ids)
 
+    def route(self, results: Sequence[HopResult], why_untried: str, *, is_final: bool) -> Route:
+        """Return the route with these results. See `hops`."""
+        hops = self.hops(results, why_untried)
+        reached = {service for hop in hops for service in hop.ends}
+        return Route(
+            value=str(self._value),
+            hops=tuple(hops),
+            finished=is_final and all(hop.finished for hop in hops),
+            unread=self._baseline.unread,
+            unreached=tuple(sorted(set(self._baseline.services) - reached)),
+            advice=tuple(advise(hops)),
+        )
+
     def hops(self, results: Sequence[HopResult], why_untried: str) -> list[Hop]:
         """Return all known hops in chronological order.
 
@@ -131,6 +150,7 @@ class HopPlanner:
                 field=gate.quote(place.path),
                 during=gate.quote(place.during),
                 excerpt=mark_value(place),
+                inside_tls=place.sent.link in self._baseline.links_inside_tls,
             )
             timed.append((place.sent.at, hop))
         for message in find_encrypted(self._baseline.messages, self._places):
@@ -171,7 +191,8 @@ class HopPlanner:
 
     def _bypass(self, link: ComposeLink) -> Hop:
         """Return a hop without a verdict for a link that has no proxy."""
-        kind = (link_name(link.caller, link.callee), Direction.UP, "", f"port {link.port}")
+        name = link_name(link.caller, link.callee)
+        kind = MessageKind(name, Direction.UP, "", f"port {link.port}")
         return hop_of(kind, self._value, unseen="no proxy is on this link")
 
 

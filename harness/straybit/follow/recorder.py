@@ -11,12 +11,15 @@ from collections.abc import Callable
 import msgspec
 
 from straybit.application.folder import begin_journal
-from straybit.follow.comparison import HopProtection, compare_routes, new_holes
+from straybit.follow.evidence.baseline import Baseline
+from straybit.follow.evidence.place import PlaceEvidence
 from straybit.follow.files import DETAIL_OF
+from straybit.follow.history.file import HISTORY_FILE, HistoryWriter
 from straybit.follow.hops import OPEN, Hop, HopVerdict, Route
 from straybit.follow.model import HopResult
 from straybit.follow.options import FollowOptions
-from straybit.follow.text import describe_hop, describe_verdict, headline
+from straybit.follow.report.comparison import HopProtection, compare_routes, new_holes
+from straybit.follow.report.text import describe_hop, describe_verdict, headline
 from straybit.follow.tracer import HopListener
 from straybit.journal.file import Journal
 from straybit.journal.records import Detail, Detection, Error, Expectation, RunEnded, Trial
@@ -24,12 +27,13 @@ from straybit.outcome import Evidence, judge
 
 
 class BaselineRecorder(HopListener):
-    """A listener that writes to the journal, and passes the progress on to `on_progress`.
+    """A listener that writes to the journal and the history, and passes progress to `on_progress`.
 
     After `end`, `warnings` has what a user should know about the comparison with a baseline.
     """
 
-    def __init__(self, journal: Journal, options: FollowOptions) -> None:
+    def __init__(self, journal: Journal, options: FollowOptions, history: HistoryWriter) -> None:
+        self._history = history
         self._journal = journal
         self._options = options
         self._route: Route | None = None
@@ -42,6 +46,14 @@ class BaselineRecorder(HopListener):
             command_line=options.command_line(),
             defended="the application's own checks",
         )
+
+    def began(self, value: str, baseline: Baseline) -> None:
+        """See Listener."""
+        self._history.begin(value, baseline)
+
+    def observed(self, evidence: PlaceEvidence) -> None:
+        """See Listener."""
+        self._history.add(evidence)
 
     def progressed(self, line: str) -> None:
         """See Listener."""
@@ -91,6 +103,8 @@ class BaselineRecorder(HopListener):
                 self._record_protection(hop, protection)
             for hop in new_holes(baseline, self._route) if baseline and compared else ():
                 self.warnings.append(f"There is a new open hop {describe_hop(hop)}.")
+        if self._history.is_full:
+            self.warnings.append(f"There was too much traffic to store it all in {HISTORY_FILE}.")
         self._journal.write(RunEnded())
 
     def _conclude(self, route: Route, *, is_compared: bool) -> None:

@@ -6,8 +6,9 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 
 from straybit.application.session import open_session
-from straybit.follow.baseline import LATE_S, Baseline
+from straybit.follow.evidence.baseline import Baseline
 from straybit.follow.options import FollowOptions
+from straybit.follow.recording import LATE_S
 from straybit.follow.tracer import ValueTracer
 from straybit.targets.compose.links import UNKNOWN_PORT
 from straybit.targets.compose.services import ComposeServices

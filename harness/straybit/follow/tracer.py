@@ -1,6 +1,6 @@
 """Follow a value: repeat a test with one flipped bit each time, hop by hop, and see who notices.
 
-`baseline.py` records the test. The experiment loop then connects `planner.py`, which chooses the
+`recording.py` runs the test. The experiment loop then connects `planner.py`, which chooses the
 hops, `judge.py`, which asks for flips and weighs them, and `driver.py`, which runs the test.
 `recorder.py` writes the results to the journal, from which `files.py` makes the reports.
 """
@@ -15,22 +15,22 @@ from contextlib import suppress
 from dataclasses import replace
 
 from straybit.application.state import Stores
-from straybit.backends.containers.containers import service_of
 from straybit.experiment.loop import ExperimentLimits, run_experiment
 from straybit.experiment.model import Probe
 from straybit.experiment.runner import OutOfTimeError, Runner
-from straybit.follow.advice import advise
-from straybit.follow.baseline import IDLE_S, LATE_S, Baseline, record_baseline
-from straybit.follow.choice import value_called, value_like, values_of
 from straybit.follow.driver import FollowDriver, FollowNetwork
 from straybit.follow.errors import TraceError
+from straybit.follow.evidence.baseline import Baseline
+from straybit.follow.evidence.late_work import time_to_wait
+from straybit.follow.evidence.place import PlaceEvidence
 from straybit.follow.hops import Hop, Route
-from straybit.follow.judge import MAX_UNPROTECTED_FLIPS, HopJudge
-from straybit.follow.late_work import time_to_wait
+from straybit.follow.judge import HopJudge
 from straybit.follow.model import HopResult, Step
-from straybit.follow.places import HopKey, Place
 from straybit.follow.planner import HopPlanner
-from straybit.follow.value import VaryingValue
+from straybit.follow.recording import IDLE_S, LATE_S, record_baseline
+from straybit.follow.route.choice import value_called, value_like, values_of
+from straybit.follow.route.places import HopKey, Place
+from straybit.follow.route.value import VaryingValue
 from straybit.targets.compose.links import ComposeLink
 from straybit.targets.compose.services import ComposeServices
 from straybit.targets.compose.traffic import ComposeTraffic
@@ -42,6 +42,12 @@ NOT_REPEATED = "only one hop was repeated"
 
 class HopListener:
     """Callbacks for the progress of `ValueTracer.follow`. By default, they do nothing."""
+
+    def began(self, value: str, baseline: Baseline) -> None:
+        """Handle the runs without a flip."""
+
+    def observed(self, evidence: PlaceEvidence) -> None:
+        """Handle the runs for one place of the value."""
 
     def progressed(self, line: str) -> None:
         """Handle a line that says which flip is next."""
@@ -59,7 +65,7 @@ class ValueTracer:
     `services` are the application's containers, if it has any.
     `stores` resets and prints its data. By default, `services` does.
     If `control` is true, all steps run as usual, but no bit is changed.
-    For `idle_s`, `late_s` and `max_unprotected`, see the constants that are their defaults.
+    For `idle_s` and `late_s`, see the constants that are their defaults.
     """
 
     baseline: Baseline
@@ -74,14 +80,11 @@ class ValueTracer:
         control: bool = False,
         idle_s: float = IDLE_S,
         late_s: float = LATE_S,
-        max_unprotected: int = MAX_UNPROTECTED_FLIPS,
     ) -> None:
         network = FollowNetwork(traffic, control=control)
         self._driver = FollowDriver(runner, network, services, stores or services)
-        self._by_path = services is None or services.proxies.aims_at_paths
         self._idle_s = idle_s
         self._late_s = late_s
-        self._max_unprotected = max_unprotected
         self.bypasses: Sequence[ComposeLink] = ()
         """Links without a proxy."""
 
@@ -96,7 +99,7 @@ class ValueTracer:
         """
         runs = self.baseline.runs
         values = [value_called(chosen, runs)] if chosen else values_of(runs)
-        if self._by_path or chosen:
+        if self.baseline.aims_at_paths or chosen:
             return values
         return [value for value in values if not isinstance(value, VaryingValue)]
 
@@ -119,7 +122,8 @@ class ValueTracer:
         """
         listener = listener or HopListener()
         self.baseline = replace(self.baseline, unproxied=tuple(self.bypasses))
-        planner = HopPlanner(value, self.baseline, only=only, by_path=self._by_path)
+        planner = HopPlanner(value, self.baseline, only=only)
+        listener.began(value, self.baseline)
         if not self.baseline.hosts_application:
             wait_s = time_to_wait(value, self.baseline.runs, self.baseline.idle)
             self._driver.rerun.linger_s = max(wait_s, self.baseline.state_delay_s)
@@ -137,15 +141,14 @@ class ValueTracer:
             self.baseline,
             value,
             seed=seed,
-            max_unprotected=self._max_unprotected,
+            on_place=listener.observed,
             on_flip=show_progress,
         )
 
         def publish(why_untried: str = ENDED_EARLY, *, is_final: bool = False) -> list[Hop]:
-            hops = planner.hops(results, why_untried)
-            is_finished = is_final and all(hop.finished for hop in hops)
-            listener.route_changed(self._route(value, hops, is_finished=is_finished))
-            return hops
+            route = planner.route(results, why_untried, is_final=is_final)
+            listener.route_changed(route)
+            return list(route.hops)
 
         def plan(so_far: Sequence[HopResult]) -> Iterator[Probe[Step]]:
             for probe in planner(so_far):
@@ -167,16 +170,3 @@ class ValueTracer:
         with suppress(OutOfTimeError):
             run_experiment(self._driver, plan, judge, limits=limits, on_result=accept)
         return publish(NOT_REPEATED if only and results else OUT_OF_TIME, is_final=True)
-
-    def _route(self, value: str, hops: Sequence[Hop], *, is_finished: bool) -> Route:
-        services = self._driver.services
-        running = () if services is None else map(service_of, services.names)
-        reached = {name for hop in hops for name in hop.ends}
-        return Route(
-            value=str(value),
-            hops=tuple(hops),
-            finished=is_finished,
-            unread=self.baseline.unread,
-            unreached=tuple(sorted(set(running) - reached)),
-            advice=tuple(advise(hops)),
-        )

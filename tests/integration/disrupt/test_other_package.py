@@ -93,8 +93,8 @@ def test_no_feature_names_a_wire():
     """What `check`, `follow` and `disrupt` know about a protocol comes from its wire."""
     top = Path(straybit.__file__).parent
     paths = [top / "capture/calls.py", top / "capture/replies.py"]
-    paths += [top / "targets/compose/session.py", top / "targets/compose/subject.py"]
-    for folder in ("check", "follow", "disrupt", "experiment"):
+    paths += [top / "targets/compose/session.py"]
+    for folder in ("application", "check", "follow", "disrupt", "experiment"):
         paths += (top / folder).rglob("*.py")
     names = set(wire_names())
 

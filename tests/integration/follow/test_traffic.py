@@ -6,7 +6,7 @@ from contextlib import closing
 import pytest
 
 from straybit.capture.proxy_links import ProxyProcess
-from straybit.follow.requests import is_acknowledgement
+from straybit.follow.route.requests import is_acknowledgement
 from straybit.targets.compose import traffic as module
 from straybit_faults.client import ProxyServer
 from straybit_faults.wire import Direction

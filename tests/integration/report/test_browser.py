@@ -20,7 +20,7 @@ from straybit.check.report.files import write_files
 from straybit.check.result import CheckResult, Skipped
 from straybit.experiment.runner import Failure
 from straybit.follow.hops import Hop, HopVerdict, MarkedText, Route
-from straybit.follow.page import route_html
+from straybit.follow.report.page import route_html
 from straybit.journal.records import (
     Alarm,
     Detection,

@@ -16,7 +16,7 @@ from straybit.disrupt.planner import plan_faults
 from straybit.disrupt.recorder import DisruptRecorder
 from straybit.disrupt.results import OrderVerdict
 from straybit.disrupt.steps import BackgroundTraffic, CallKey, steps_in
-from straybit.follow.choice import values_of
+from straybit.follow.route.choice import values_of
 from straybit_faults.traffic import TrafficEvent
 from straybit_faults.wire import Direction
 

@@ -8,8 +8,8 @@ import random
 import pytest
 
 from straybit.experiment.runner import Failure
-from straybit.follow.comparison import HopProtection, compare_routes
 from straybit.follow.hops import Route
+from straybit.follow.report.comparison import HopProtection, compare_routes
 from straybit_faults.wire import Direction
 
 from .fakes import Network, Services, recorded, verdicts

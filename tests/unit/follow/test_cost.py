@@ -5,7 +5,7 @@ import pstats
 
 import pytest
 
-from straybit.follow.late_work import messages_with
+from straybit.follow.evidence.late_work import messages_with
 
 from .fakes import Network, recorded
 

@@ -8,17 +8,17 @@ import msgspec
 import pytest
 
 from straybit.capture.message_names import general_name
-from straybit.follow.advice import advise
-from straybit.follow.bits import choose_flips, order_flips
-from straybit.follow.comparison import HopProtection, compare_routes, new_holes
 from straybit.follow.hops import (
     Hop,
     HopVerdict,
     Route,
     weigh_flips,
 )
-from straybit.follow.page import route_html, route_svg
-from straybit.follow.text import format_route, headline
+from straybit.follow.report.advice import advise
+from straybit.follow.report.comparison import HopProtection, compare_routes, new_holes
+from straybit.follow.report.page import route_html, route_svg
+from straybit.follow.report.text import format_route, headline
+from straybit.follow.route.bits import choose_flips, order_flips
 from straybit.journal.result import RunResult
 
 DOCS = Path(__file__).parents[3] / "docs"

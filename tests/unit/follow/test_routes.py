@@ -6,8 +6,8 @@ import uuid
 import pytest
 
 from straybit.follow.hops import HopVerdict
-from straybit.follow.places import find_lookalikes
 from straybit.follow.planner import IRREGULAR, LOOKS_ALIKE
+from straybit.follow.route.places import find_lookalikes
 from straybit.follow.tracer import HopListener
 from straybit_faults.wire import Direction
 

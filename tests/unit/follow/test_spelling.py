@@ -10,7 +10,7 @@ from alphabet import UNICODE
 from hypothesis import given
 from hypothesis import strategies as st
 
-from straybit.follow.spelling import Excerpt, find_value, is_like, plausible_flips
+from straybit.follow.route.spelling import Excerpt, find_value, is_like, plausible_flips
 
 
 @pytest.mark.parametrize(

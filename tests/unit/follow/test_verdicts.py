@@ -135,7 +135,7 @@ def test_a_silent_drop_has_no_verdict():
         if is_intact:
             store(network, price)
 
-    assert answers(queue_hops(handle)) == {("unseen", "worker dropped it without a word")}
+    assert answers(queue_hops(handle)) == {("unseen", "worker dropped it and logged no error")}
 
 
 def test_an_exit_counts_as_a_refusal():

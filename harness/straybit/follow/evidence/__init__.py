@@ -1,0 +1,1 @@
+"""What a run with a flip shows, compared with the runs without one. No I/O."""
