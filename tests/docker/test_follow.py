@@ -10,6 +10,7 @@ import sys
 from pathlib import Path
 
 import pytest
+from run_files import text_in
 
 from straybit.follow.hops import HopVerdict
 from straybit.follow.options import FollowOptions
@@ -126,7 +127,7 @@ def test_each_hop_gets_the_verdict_that_its_checksums_deserve(application, tmp_p
         (*ends, "noticed" if number in noticed else "unnoticed") for number, ends in enumerate(WAY)
     ]
     assert compose("logs", "migrate", env=env).count("migrated") == 1
-    assert not any("hunter2" in path.read_text() for path in tmp_path.iterdir())
+    assert not any("hunter2" in text_in(path) for path in tmp_path.iterdir())
     assert containers(env) == before
 
 

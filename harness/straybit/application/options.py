@@ -37,6 +37,8 @@ class SubjectOptions:
 
     def subject_words(self) -> Iterator[str]:
         """Yield these options as words of a command line."""
+        exclude = self.hints.exclude
+        excluded = [f"{service}={table}" for service in exclude for table in exclude[service]]
         repeatable = {
             "--file": self.application.files,
             "--container": self.application.containers,
@@ -44,6 +46,8 @@ class SubjectOptions:
             "--through": self.through,
             "--reset": _pairs(self.hints.reset),
             "--state": _pairs(self.hints.state),
+            "--sqlite": _pairs(self.hints.sqlite),
+            "--exclude": excluded,
             "--notices": _pairs(self.hints.notices),
             "--may-damage": self.hints.may_damage,
             "--may-restart": self.hints.may_restart,

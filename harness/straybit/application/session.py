@@ -8,9 +8,9 @@ from contextlib import AbstractContextManager, closing, contextmanager
 from dataclasses import dataclass, field
 from typing import TypeVar
 
+from straybit.application.commands import LocalStores, Stores
 from straybit.application.options import SubjectOptions
 from straybit.application.servers import ThroughServer, servers_behind_proxy
-from straybit.application.state import LocalStores, Stores
 from straybit.backends.containers.engine import find_engine
 from straybit.capture.allowlist import HostAllowlist
 from straybit.experiment.command import CommandRunner

@@ -59,13 +59,28 @@ def subject_options(command: F) -> F:
     return options(command)
 
 
+def store_options(command: F) -> F:
+    """Add the options of a command that reads stores itself. They go to `subject_fields`, too."""
+    options: Callable[[F], F] = together(
+        option_by_service("--sqlite", "PATH", "SQLite database of a service, to be read."),
+        option_by_service("--exclude", "TABLE", "Table that is not compared; may have wildcards."),
+    )
+    return options(command)
+
+
 def subject_fields(subject: Mapping[str, Any]) -> dict[str, Any]:
     """Convert the values of `subject_options` to keyword arguments for `SubjectOptions`."""
     application = ApplicationChoice(subject["files"], subject["containers"], subject["labels"])
+    exclude: dict[str, tuple[str, ...]] = {}
+    for service, table in subject.get("exclude", ()):
+        exclude[service] = (*exclude.get(service, ()), table)
+
     hints = Hints(
         reset=dict(subject["reset"]),
         state=dict(subject["state"]),
         notices=dict(subject.get("notices", ())),
+        sqlite=dict(subject.get("sqlite", ())),
+        exclude=exclude,
         may_damage=subject["may_damage"],
         may_restart=subject["may_restart"],
     )

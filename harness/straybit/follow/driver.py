@@ -7,7 +7,7 @@ import time
 
 import msgspec
 
-from straybit.application.state import Stores
+from straybit.application.commands import Stores
 from straybit.capture.message_names import is_page_asset
 from straybit.capture.messages import Capture, CapturedMessage
 from straybit.experiment.model import Probe

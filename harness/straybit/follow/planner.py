@@ -45,6 +45,7 @@ class HopPlanner:
     """Yields a probe for each path in each kind of message that carries a value.
 
     `only` is the id of the single hop to try, if any.
+    `lookalikes` adds to what `find_lookalikes` finds.
     Raises TraceError if no message has the value.
     """
 
@@ -54,6 +55,7 @@ class HopPlanner:
         baseline: Baseline,
         *,
         only: str | None = None,
+        lookalikes: Sequence[MessageKind] = (),
     ) -> None:
         self._value = value
         self._baseline = baseline
@@ -66,6 +68,7 @@ class HopPlanner:
         ):
             self._add(place)
         self._suspects = {
+            **dict.fromkeys(lookalikes, LOOKS_ALIKE),
             **dict.fromkeys(find_lookalikes(value, baseline.runs), LOOKS_ALIKE),
             **dict.fromkeys(find_irregular(value, baseline.runs), IRREGULAR),
         }

@@ -14,7 +14,7 @@ from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from dataclasses import replace
 
-from straybit.application.state import Stores
+from straybit.application.commands import Stores
 from straybit.experiment.loop import ExperimentLimits, run_experiment
 from straybit.experiment.model import Probe
 from straybit.experiment.runner import OutOfTimeError, Runner

@@ -15,6 +15,7 @@ from unittest.mock import Mock, patch
 
 import pytest
 from click.testing import CliRunner
+from run_files import text_in
 
 from straybit.application.session import open_session
 from straybit.cli.follow import command as follow_command
@@ -277,7 +278,7 @@ def test_a_check_of_the_range_protects_nothing_and_secrets_stay_out(shop, tmp_pa
     with shop(do_POST=post) as run:
         done = run("--json", script=test, EXACT="yes", API_TOKEN="opensesame")
     assert verdicts(done) == [("catalogue", "test", "test"), ("test", "ledger", "unnoticed")]
-    assert not any("opensesame" in path.read_text() for path in (tmp_path / "out").iterdir())
+    assert not any("opensesame" in text_in(path) for path in (tmp_path / "out").iterdir())
 
 
 @pytest.mark.parametrize(
@@ -332,12 +333,12 @@ def test_all_files_are_made_from_the_journal_and_a_hop_is_repeated_on_other_port
     (tmp_path / "order.py").write_text(TEST)
     with shop() as run:
         done = run("--json", script=f"exec(open('{tmp_path}/order.py').read())")
-    written = {path.name: path.read_text() for path in out.iterdir()}
+    written = {path.name: text_in(path) for path in out.iterdir()}
     assert (set(written), written["way.json"]) == (set(ALL_FILES), done.stdout)
-    for name in set(ALL_FILES) - {"journal.ndjson"}:
+    for name in set(ALL_FILES) - {"journal.ndjson", "history.ndjson.gz"}:
         (out / name).unlink()
     result = rewrite(out)
-    assert {path.name: path.read_text() for path in out.iterdir()} == written
+    assert {path.name: text_in(path) for path in out.iterdir()} == written
     assert (result.verdict, result.outcomes["SILENT"]) == ("met", 2)
 
     trial = result.trials[1]

@@ -6,6 +6,7 @@ from unittest.mock import Mock
 import pytest
 
 from straybit.follow.files import rewrite
+from straybit.follow.history.file import HISTORY_FILE, HistoryWriter
 from straybit.follow.hops import Route
 from straybit.follow.options import FollowOptions
 from straybit.follow.recorder import BaselineRecorder
@@ -22,7 +23,9 @@ BASELINE = Route("19.99", (hop(NOTICED), hop(NOTICED, "queue", "worker")))
 def record(folder, route, baseline=None, *, ends=True):
     """Write the journal of a run that found this route, and return the result."""
     with Journal(folder / JOURNAL) as journal:
-        recorder = BaselineRecorder(journal, FollowOptions(test=["true"]))
+        recorder = BaselineRecorder(
+            journal, FollowOptions(test=["true"]), HistoryWriter(folder / HISTORY_FILE)
+        )
         recorder.route_changed(route)
         if ends:
             recorder.end(baseline)

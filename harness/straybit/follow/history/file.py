@@ -17,7 +17,7 @@ from straybit.capture.logins import Conversations
 from straybit.capture.messages import Capture, CapturedMessage, is_setup
 from straybit.follow.evidence.baseline import Baseline
 from straybit.follow.evidence.place import PlaceEvidence
-from straybit.follow.history.masking import MessageMasker, mask_text
+from straybit.follow.history.masking import MessageMasker, mask_kind, mask_text
 from straybit.follow.history.messages import StoredMessage
 from straybit.follow.history.records import (
     PlaceAddress,
@@ -28,6 +28,7 @@ from straybit.follow.history.records import (
     StoredValue,
 )
 from straybit.follow.model import RunObservation
+from straybit.follow.route.places import find_lookalikes
 from straybit.follow.route.value import carries, value_in_run
 from straybit.quoting import gate
 from straybit_faults.wire import Direction
@@ -70,6 +71,7 @@ class HistoryWriter:
             services=baseline.services,
             links_inside_tls=baseline.links_inside_tls,
             aims_at_paths=baseline.aims_at_paths,
+            lookalikes=tuple(map(mask_kind, find_lookalikes(value, baseline.runs))),
         )
         append_record(self._path, record)
 

@@ -18,6 +18,7 @@ import msgspec
 
 from straybit.capture.messages import CapturedMessage, is_setup
 from straybit.follow.history.messages import StoredMessage
+from straybit.follow.route.kinds import MessageKind
 from straybit.follow.words import CREDENTIAL_NAME, PASSWORD_NAME
 from straybit.quoting import gate
 from straybit.quoting.patterns import is_secret_name
@@ -33,6 +34,11 @@ _PRINTABLE = re.compile(rb"[ -~]*")
 def mask_text(text: str) -> str:
     """Return a text without secrets, and without lone surrogates, which JSON cannot hold."""
     return gate.mask(text.encode(errors="replace").decode())
+
+
+def mask_kind(kind: MessageKind) -> MessageKind:
+    """Return the kind that such messages have in a history."""
+    return kind._replace(identity=mask_text(kind.identity))
 
 
 class MessageMasker:

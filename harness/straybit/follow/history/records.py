@@ -13,7 +13,7 @@ from straybit.capture.messages import Capture, CapturedMessage
 from straybit.capture.unread import Unread
 from straybit.experiment.runner import Failure
 from straybit.follow.evidence.baseline import Baseline
-from straybit.follow.history.masking import mask_text
+from straybit.follow.history.masking import mask_kind, mask_text
 from straybit.follow.history.messages import StoredMessage
 from straybit.follow.model import Action, RunObservation
 from straybit.follow.route.kinds import MessageKind
@@ -96,7 +96,7 @@ class StoredValue(msgspec.Struct, frozen=True, omit_defaults=True):
         if isinstance(value, Excerpt):
             return cls(name, excerpt=gate.mask_bytes(value.data))
         if isinstance(value, VaryingValue):
-            kind = value.kind._replace(identity=mask_text(value.kind.identity))
+            kind = mask_kind(value.kind)
             return cls(name, kind=kind, path=mask_text(value.path), index=value.index_at_path)
         return cls(name)
 
@@ -110,7 +110,7 @@ class StoredValue(msgspec.Struct, frozen=True, omit_defaults=True):
 
 
 class StoredBaseline(msgspec.Struct, frozen=True, kw_only=True):
-    """See `Baseline`."""
+    """See `Baseline`. `lookalikes` is stored because masking hides a value in a cookie."""
 
     version: Literal[1] = 1
     value: StoredValue
@@ -123,6 +123,7 @@ class StoredBaseline(msgspec.Struct, frozen=True, kw_only=True):
     services: tuple[str, ...]
     links_inside_tls: frozenset[str]
     aims_at_paths: bool
+    lookalikes: tuple[MessageKind, ...]
 
     def restore(self) -> Baseline:
         """Return the baseline as a judge reads it."""

@@ -34,7 +34,7 @@ def judge_history(path: Path | str) -> Route:
     for stored in stored_places:
         unjudged[stored.address].append(stored)
 
-    planner = HopPlanner(value, baseline)
+    planner = HopPlanner(value, baseline, lookalikes=head.lookalikes)
     memory = RunMemory(baseline, value)
     results: list[HopResult] = []
     for probe in planner(results):
