@@ -18,7 +18,6 @@ def packet(type_: bytes, body: bytes) -> bytes:
     return type_ + (4 + len(body)).to_bytes(4, "big") + body
 
 
-KAFKA = b"\0\0\0\x16\0\3\0\x0c\0\0\0\1\0\7client1"
 """A request for metadata, which looks like PostgreSQL at first."""
 
 SAMPLES = {
