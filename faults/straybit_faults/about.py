@@ -15,6 +15,7 @@ from straybit_faults.operation import (
     OperationKind,
     ServerRole,
     TransactionStatus,
+    WireEffect,
     WireOperation,
 )
 from straybit_faults.wire import Direction, Field, FieldClass
@@ -50,6 +51,10 @@ class WholeMessage(msgspec.Struct, frozen=True, kw_only=True):
         return b""
 
 
+EffectReader = Callable[[WholeMessage], WireEffect | None]
+"""Takes each message of one connection in turn, and returns the effect that it completes."""
+
+
 class Value(msgspec.Struct, frozen=True):
     """Application data: `length` bytes at offset `at` of a message, within the field `field`.
 
@@ -61,6 +66,8 @@ class Value(msgspec.Struct, frozen=True):
     - `int-be`, `float-be`, `pg-numeric`, `pg-timestamp`, `pg-date`, `uuid` or `decimal128`;
     - `br` or `deflate`, as in HTTP's Content-Encoding; `protobuf`;
     - `memberlist-packet` or `memberlist-stream`, for such messages in LZW;
+    - a compression followed by `kafka-records`, for a batch of Kafka;
+    - `quoted-printable`, `encoded-word` or `lines base64`, as in mail;
     - `mask`, `deflate-stream` or `mask deflate-stream`, as in WebSocket.
       `context` then has the 4 bytes of the mask, if any, followed by the compressor's window;
     - `unread: REASON`, for data that cannot be decoded.
@@ -158,6 +165,10 @@ class ProtocolInfo(msgspec.Struct, frozen=True, kw_only=True):
     and returns a `RowReader` for the server's data; see `straybit.state.stores`.
     `state_command` is `package.module:function`, which takes the captured requests to a server,
     and returns a shell command that prints what they wrote.
+    `redelivery_s` returns the time after which a broker delivers an unfinished job again,
+    if a message tells. That may be any message, also one of the set-up.
+    `effects` returns a reader for a new connection, if only the traffic shows what a server did.
+    `advertised` yields the hosts and ports to which a reply sends its client.
     """
 
     values: Callable[[WholeMessage], Iterable[Value]] = payload
@@ -182,6 +193,9 @@ class ProtocolInfo(msgspec.Struct, frozen=True, kw_only=True):
     reset_command: str = ""
     state_command: str = ""
     row_reader: str = ""
+    redelivery_s: Callable[[WholeMessage], float | None] = lambda _: None
+    effects: Callable[[], EffectReader] | None = None
+    advertised: Callable[[WholeMessage], Iterable[tuple[str, int]]] = lambda _: ()
 
     def remedy_for(self, kind: str) -> str:
         """Return what would notice damage in a message of this kind."""

@@ -573,6 +573,7 @@ class Http1Wire(Wire):
         },
         operation=http_operation,
         part=_part,
+        redelivery_s=aws_actions.visibility_timeout_s,
         http_status=_status,
         has_errors_in_body=True,
     )

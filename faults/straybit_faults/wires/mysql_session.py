@@ -81,7 +81,7 @@ class MysqlSession:
         if self.direction is Direction.UP:
             return (
                 "login"
-                if first == 1 and not self.waiting
+                if first in (1, 2) and not self.waiting  # 2 inside TLS
                 else "authentication"
                 if is_login
                 else "data"

@@ -5,12 +5,14 @@ This module does no I/O.
 
 from __future__ import annotations
 
+from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 
 import msgspec
 
 from straybit.capture.messages import CapturedMessage
 from straybit_faults.flip import FieldAim, Flip, Link, ToxicAim
+from straybit_faults.identity import split_action
 from straybit_faults.values import Leaf, about_wire, leaf_at, plausible_bits, values_in
 from straybit_faults.wire import Direction, Field
 
@@ -169,6 +171,26 @@ class Candidate(msgspec.Struct, frozen=True, kw_only=True):
 
 def planned_flips_of(flip: Flip, targets: Sequence[Candidate]) -> Iterator[PlannedFlip]:
     """Yield `flip` once for every test that sends the message at which it is aimed."""
+    planned = list(_planned_in(flip, targets))
+    yield from planned or _planned_in(flip, list(_without_actions(targets)))
+
+
+def _without_actions(targets: Sequence[Candidate]) -> Iterator[Candidate]:
+    """Yield the calls that have an action, named and counted as in flip ids of version 0.5."""
+    groups: dict[tuple[str, ...], list[Candidate]] = defaultdict(list)
+    for target in targets:
+        kind, action = split_action(target.kind)
+        if action:
+            groups[kind, target.test, target.sent.link, target.sent.kind].append(target)
+    for (kind, *_), group in groups.items():
+        counts = Counter[str]()
+        for ordinal, target in enumerate(sorted(group, key=lambda target: target.sent.at)):
+            earlier = {path: counts[path] for path in target.earlier}
+            yield msgspec.structs.replace(target, kind=kind, ordinal=ordinal, earlier=earlier)
+            counts.update(leaf.path for leaf in data_in(target.sent))
+
+
+def _planned_in(flip: Flip, targets: Sequence[Candidate]) -> Iterator[PlannedFlip]:
     if isinstance(flip.aim, ToxicAim):
         yield from _planned_by_path(flip, dict(flip.aim.attributes), targets)
     if not isinstance(flip.aim, FieldAim):

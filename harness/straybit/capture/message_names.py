@@ -10,8 +10,13 @@ from functools import lru_cache
 
 from straybit.capture.messages import CapturedMessage
 from straybit.capture.recording import generalise
+from straybit_faults.identity import split_action
 
 MAX_REMEMBERED_NAMES = 16_384
+
+UNKNOWN_NAME = "data"
+"""The kind and the name of every message in an unknown protocol."""
+_FORMERLY_UNKNOWN_WIRES = ("kafka", "smtp")
 
 _PAGE_ASSET = re.compile(r"GET [^?]*\.(?:m?js|css|woff2?|ttf|otf|eot|(?:js|css)\.map)(?:\?|$)")
 _TOKEN = re.compile(r"(?<![\w-])(?=[\w-]*[A-Z]{2})(?=[\w-]*[a-z])(?:(?<==)[\w-]{16,}|[\w-]{32,})")
@@ -22,6 +27,13 @@ _TOKEN = re.compile(r"(?<![\w-])(?=[\w-]*[A-Z]{2})(?=[\w-]*[a-z])(?:(?<==)[\w-]{
 def general_name(identity: str) -> str:
     """Return an identity with `*` for its ids and tokens."""
     return generalise(_TOKEN.sub("0", identity))
+
+
+def former_name(message: CapturedMessage) -> str:
+    """Return the general name that a message had in version 0.5."""
+    if message.wire in _FORMERLY_UNKNOWN_WIRES:
+        return UNKNOWN_NAME
+    return general_name(split_action(message.identity)[0])
 
 
 def is_page_asset(message: CapturedMessage) -> bool:

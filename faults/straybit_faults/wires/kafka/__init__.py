@@ -136,6 +136,8 @@ class KafkaWire(Wire):
         role=ServerRole.BROKER,
         operation=lambda message: _OPERATIONS.get(_api_of(message), WireOperation()),
         part=_part,
+        redelivery_s=_redelivery_s,
+        advertised=_advertised,
     )
 
     def open(self) -> Conversation:

@@ -21,6 +21,7 @@ from straybit_faults.operation import (
 from straybit_faults.values.leaf import LARGEST
 from straybit_faults.wire import Conversation, Direction, FieldClass, Wire
 from straybit_faults.wires import tls
+from straybit_faults.wires.smtp.effects import AcceptedMails
 from straybit_faults.wires.smtp.mime import mail_values
 from straybit_faults.wires.smtp.parsers import (
     CHUNK,
@@ -97,6 +98,7 @@ class SmtpWire(Wire):
         role=ServerRole.BROKER,
         operation=lambda message: _OPERATIONS.get(message.identity, WireOperation()),
         part=_part,
+        effects=AcceptedMails,
         transaction=lambda reply: TransactionStatus.IDLE if reply.identity == MAIL else None,
     )
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import msgspec
 
 from straybit.backends.signals import TimeLimit
+from straybit.capture.advertised import refuse_detours
 from straybit.capture.proxy_links import ProxyLinks
 from straybit.check.command.proof import shows_flip
 from straybit.check.driver import NOT_RUN, CheckDriver
@@ -42,6 +43,12 @@ class CommandDriver(CheckDriver):
         """See CheckDriver."""
         super().restore(subject)
         self._is_restore_due = False
+
+    def _run_baselines(self, subject: str, times: int) -> list[SubjectRun]:
+        runs = super()._run_baselines(subject, times)
+        for run in runs:
+            refuse_detours(run.exchange.messages)
+        return runs
 
     def _restore_after(self, subject: str, run: SubjectRun) -> SubjectRun:
         if shows_flip(run, [*self._command.wrong_output, *run.wrong_facts]):
