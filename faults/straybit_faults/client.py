@@ -21,6 +21,7 @@ import urllib3
 from straybit_faults.clock import ClockReading, RemoteClock
 from straybit_faults.proxy.address import format_address
 from straybit_faults.proxy.events import Event
+from straybit_faults.proxy.tls.status import TlsStatus
 from straybit_faults.receipt import Receipt
 from straybit_faults.traffic import ObservedTraffic
 from straybit_faults.wire import Direction
@@ -116,6 +117,7 @@ _TOXIC = msgspec.json.Decoder(ToxicInfo).decode
 _RECEIPTS = msgspec.json.Decoder(list[Receipt]).decode
 _TRAFFIC = msgspec.json.Decoder(ObservedTraffic).decode
 _EVENTS = msgspec.json.Decoder(Event).decode_lines
+_TLS = msgspec.json.Decoder(dict[str, TlsStatus]).decode
 _JSON = msgspec.json.Decoder().decode
 
 
@@ -124,9 +126,11 @@ class ProxyServer:
 
     Every method raises ProxyError if the server refuses or does not answer.
     Times are those of the server's machine, or of this one after `follow_clock`.
+    `token` is for a proxy that ends TLS, and therefore only answers its owner.
     """
 
-    def __init__(self, host: str = "127.0.0.1", port: int = 8474) -> None:
+    def __init__(self, host: str = "127.0.0.1", port: int = 8474, *, token: str = "") -> None:
+        self._token = token
         self.host = host
         self.port = port
         self.clock = RemoteClock()
@@ -153,6 +157,15 @@ class ProxyServer:
     def proxies(self) -> dict[str, ProxyInfo]:
         """Return every proxy by name."""
         return self._call("get", "/proxies", _PROXIES)
+
+    def tls_statuses(self) -> dict[str, TlsStatus]:
+        """Return what has become of TLS on each link; nothing if the server cannot end TLS."""
+        try:
+            return self._call("get", "/tls", _TLS)
+        except ProxySilentError:
+            raise
+        except ProxyError:
+            return {}
 
     def doubts(self) -> tuple[str, ...]:
         """Return one line for each toxic and for each disabled proxy. Raises ProxyError."""
@@ -342,6 +355,8 @@ class ProxyServer:
         if (document := rest.pop("json", None)) is not None:  # urllib3 1.26 has no such argument
             rest["body"] = dumps(document).encode()
             rest["headers"] = {"Content-Type": "application/json"}
+        if self._token:
+            rest.setdefault("headers", {})["Authorization"] = f"Bearer {self._token}"
         where = f"{self._describe()}: {method.upper()} {path}"
         status, data = self._request(method.upper(), path, where, **rest)
         if status >= 400:

@@ -41,6 +41,7 @@ from straybit_faults.proxy.loop import Loop
 from straybit_faults.proxy.serve import prepare_process
 from straybit_faults.proxy.server import AUTO, Server
 from straybit_faults.proxy.tcp import TcpProxy
+from straybit_faults.proxy.tls.certificates import ProxyCertificate
 
 STOP_S = 2.0
 """How long sidecars may take to stop redirecting."""
@@ -231,6 +232,25 @@ class Hub:
                 self._server.proxies[name].set_upstream(upstream)
             else:
                 self._server.create(ProxyBody(name=name, upstream=upstream, wire=AUTO))
+
+    def _do_end_tls(self, links: list[str], services: list[str], pem: bytes) -> str:
+        """End TLS on these links, and on all links to these services; see `ProxyCertificate`.
+
+        Return why that is impossible, or an empty string.
+        """
+        try:
+            certificate = ProxyCertificate(pem)
+        except ValueError as error:
+            return str(error)
+        self._server.tls.by_link.update(dict.fromkeys(links, certificate))
+        self._server.tls.by_host.update(dict.fromkeys(services, certificate))
+        return ""
+
+    def _do_pass_tls(self, link: str, reason: str) -> None:
+        """Stop ending TLS on a link."""
+        proxy = self._server.proxy(link)
+        assert isinstance(proxy, TcpProxy)
+        proxy.pass_tls(reason)
 
     def _do_name_senders(self, owners: dict[str, str], others: str) -> None:
         """Set the service of each address, and the name for all other senders of datagrams."""

@@ -45,8 +45,12 @@ def main() -> int:
     parser.add_argument(
         "--verbose", action="store_true", help="print each connection and each flip"
     )
+    # For `ProxyProcess`, which writes the secrets to standard input.
+    parser.add_argument("--end-tls", action="store_true", help=argparse.SUPPRESS)
+    options = vars(parser.parse_args())
+    tls_secrets = sys.stdin.buffer if options.pop("end_tls") else None
     try:
-        run_proxy(**vars(parser.parse_args()), console=sys.stdout)
+        run_proxy(**options, console=sys.stdout, tls_secrets=tls_secrets)
     except ProxyStartError as error:
         print(error, file=sys.stderr)  # noqa: T201 - the only output of a failed start
         return 2

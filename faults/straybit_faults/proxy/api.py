@@ -11,6 +11,7 @@ from __future__ import annotations
 import asyncio
 import itertools
 import logging
+import secrets
 import socket
 import threading
 from collections.abc import AsyncIterator, Callable, Collection, Iterable
@@ -49,6 +50,7 @@ from straybit_faults.proxy.errors import ApiError
 from straybit_faults.proxy.events import Event
 from straybit_faults.proxy.proxy import Proxy
 from straybit_faults.proxy.server import Server
+from straybit_faults.proxy.tcp import TcpProxy
 from straybit_faults.traffic import ObservedTraffic
 
 VERSION = "2.12.0"
@@ -130,7 +132,10 @@ COMMANDS = {
 
 
 class Api:
-    """Serves the API on a bound socket until `stop` is called."""
+    """Serves the API on a bound socket until `stop` is called.
+
+    With a `token`, it only answers calls that have the header `Authorization: Bearer TOKEN`.
+    """
 
     def __init__(
         self,
@@ -139,7 +144,9 @@ class Api:
         *,
         names: Collection[str] = (),
         patience_s: float = PATIENCE_S,
+        token: str = "",
     ) -> None:
+        self._token = token
         self.server = server
         self.names = {"localhost", *(name.lower() for name in names)}
         """Host names that clients may use to reach the server,
@@ -192,7 +199,15 @@ class Api:
         app.router.add_route("GET", "/holds", self.holds)
         release = partial(self._execute, ApiCall(204, Server.release))
         app.router.add_route("DELETE", "/holds/{receipt}", release)
-        answers = (self.version, self.clock, self.metrics, self.receipts, self.traffic, self.events)
+        answers = (
+            self.version,
+            self.clock,
+            self.metrics,
+            self.receipts,
+            self.traffic,
+            self.events,
+            self.tls,
+        )
         for answer in answers:
             app.router.add_route("GET", f"/{answer.__name__}", answer)
         return app
@@ -232,6 +247,8 @@ class Api:
         """Reject browsers, add a request id, and return errors in Toxiproxy's format."""
         if request.headers.get("User-Agent", "").startswith("Mozilla/"):
             return web.Response(status=403, text="User agent not allowed\n")
+        if self._token and not _has_token(request, self._token):
+            return web.Response(status=403, text="this proxy only answers its owner\n")
         host = _host(request)
         if host not in self.names and not is_numeric(host) and not is_safe_name(host, self.address):
             why = (
@@ -318,6 +335,15 @@ class Api:
         """GET /metrics."""
         counters = await self.call(lambda server: Counters(server.proxies.values()))
         return web.Response(body=generate_latest(counters), headers={"Content-Type": METRICS_TYPE})
+
+    async def tls(self, request: web.Request) -> web.Response:
+        """GET /tls: the `TlsStatus` of each TCP proxy."""
+
+        def read(server: Server) -> object:
+            links = (proxy for proxy in server.proxies.values() if isinstance(proxy, TcpProxy))
+            return {link.name: link.tls_status() for link in links}
+
+        return _json(await self.call(read))
 
     async def receipts(self, request: web.Request) -> web.Response:
         """Return the receipts, oldest first.
@@ -452,6 +478,11 @@ class Counters(Collector):
     def collect(self) -> Iterable[CounterMetricFamily]:
         """Return the counters."""
         return self._families
+
+
+def _has_token(request: web.Request, token: str) -> bool:
+    given = request.headers.get("Authorization", "")
+    return given.isascii() and secrets.compare_digest(given, f"Bearer {token}")
 
 
 def _host(request: web.Request) -> str:

@@ -17,7 +17,8 @@ from straybit_faults.proxy.proxy import Proxy
 from straybit_faults.proxy.reader import Reader, UnreadableError
 from straybit_faults.proxy.receipts import LAST_POLL_S
 from straybit_faults.proxy.recorder import Recorder
-from straybit_faults.proxy.stream import BUFFER, TcpStream
+from straybit_faults.proxy.stream import BUFFER, ByteSource, TcpStream
+from straybit_faults.proxy.tls.sockets import TlsSocket
 from straybit_faults.toxics import Matcher
 from straybit_faults.wire import Direction, Wire
 from straybit_faults.wires import find_wire, recognise_wire
@@ -102,6 +103,8 @@ class TcpConnection:
 
         If both directions have ended, close the whole connection.
         """
+        if stream.is_inside_tls and not self.has_hung_up:
+            _pass_close_notify(stream)
         self.finished_streams += 1
         if self.finished_streams == 2:
             self.close()
@@ -317,7 +320,7 @@ class TcpConnection:
                     sock.shutdown(socket.SHUT_RDWR)
         self._linger(time.monotonic() + LINGER_S)
 
-    def reset(self, broken: socket.SocketType | None = None) -> None:
+    def reset(self, broken: ByteSource | None = None) -> None:
         """Close both ends with RST, except the one that is `broken` already."""
         if not self._leave():
             return
@@ -372,6 +375,13 @@ def reset_on_close(sock: socket.SocketType) -> None:
     """Make `close` send RST."""
     with suppress(OSError):  # the peer had already reset the connection
         sock.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, _RESET)
+
+
+def _pass_close_notify(stream: TcpStream) -> None:
+    """End the receiver's TLS session properly, unless the sender has cut off its own."""
+    is_cut_off = isinstance(stream.source, TlsSocket) and not stream.source.has_close_notify
+    if isinstance(stream.sink, TlsSocket) and not is_cut_off:
+        stream.sink.send_close_notify()
 
 
 def _discard_input(sock: socket.SocketType) -> bool:

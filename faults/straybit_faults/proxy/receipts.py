@@ -11,6 +11,7 @@ from collections import deque
 from collections.abc import Callable
 from typing import Protocol
 
+from straybit_faults.proxy.tls.sockets import TlsSocket
 from straybit_faults.receipt import Receipt
 from straybit_faults.toxics import Timer
 
@@ -30,7 +31,7 @@ _SO_NWRITE = 0x1024  # macOS: bytes not yet sent or acknowledged
 class Sender(Protocol):
     """One direction of one connection, seen as a sender."""
 
-    sink: socket.SocketType
+    sink: socket.SocketType | TlsSocket
     sent: int
     """Number of bytes that the kernel has accepted so far."""
 
@@ -53,6 +54,11 @@ class DeliveryWatch:
         if it resets the connection, it acknowledges nothing.
         """
 
+    @property
+    def _socket(self) -> socket.SocketType:
+        sink = self.sender.sink
+        return sink.raw if isinstance(sink, TlsSocket) else sink
+
     def add(self, offset: int, receipt: Receipt) -> None:
         """Track the receipt of the byte at `offset` in the stream that the receiver gets."""
         self.unsent.append((offset, receipt))
@@ -62,7 +68,7 @@ class DeliveryWatch:
 
         The time is taken first because the receiver may act before the send call returns.
         """
-        self.is_there = bool(self.unsent) and is_there(self.sender.sink)
+        self.is_there = bool(self.unsent) and is_there(self._socket)
         return time.monotonic()
 
     def mark_sent(self, began: float) -> None:
@@ -75,7 +81,7 @@ class DeliveryWatch:
             offset, receipt = self.unsent.popleft()
             receipt.sent = began
             self.flying.append((offset, receipt))
-            if self.is_there and not _read_queue_size(self.sender.sink, _SIOCOUTQNSD):
+            if self.is_there and not _read_queue_size(self._socket, _SIOCOUTQNSD):
                 self.arrived = self.sender.sent
         if self.flying and self.timer is None:
             self.wait = FIRST_POLL_S
@@ -89,7 +95,10 @@ class DeliveryWatch:
         if self.timer is not None:
             self.timer.cancel()
             self.timer = None
-        acknowledged = self.sender.sent - count_unacknowledged(self.sender.sink)
+        missing = count_unacknowledged(self._socket)
+        if isinstance(self.sender.sink, TlsSocket):
+            missing = self.sender.sink.count_undelivered(missing)
+        acknowledged = self.sender.sent - missing
         now = time.monotonic()
         while self.flying and self.flying[0][0] < acknowledged:
             self.flying.popleft()[1].delivered = now

@@ -15,11 +15,11 @@ import time
 from collections.abc import Collection, Iterable, Sequence
 from contextlib import ExitStack, suppress
 from pathlib import Path
-from typing import TextIO
+from typing import BinaryIO, TextIO
 
 from straybit_faults.descriptors import raise_descriptor_limit
 from straybit_faults.json_files import to_utf8
-from straybit_faults.proxy.address import format_address
+from straybit_faults.proxy.address import LOCALHOST, format_address
 from straybit_faults.proxy.api import Api
 from straybit_faults.proxy.bodies import ProxyBody, look_up_hosts, read_body
 from straybit_faults.proxy.errors import ApiError
@@ -27,6 +27,7 @@ from straybit_faults.proxy.events import Event
 from straybit_faults.proxy.loop import Loop
 from straybit_faults.proxy.server import Server
 from straybit_faults.proxy.tcp import listen
+from straybit_faults.proxy.tls.certificates import ProxyCertificate
 from straybit_faults.receipt import Receipt
 from straybit_faults.text import printable
 from straybit_faults.wires import UnknownWireError, add_wire
@@ -61,6 +62,7 @@ def run_proxy(
     names: Collection[str] = (),
     console: TextIO | None = None,
     verbose: bool = False,
+    tls_secrets: BinaryIO | None = None,
 ) -> None:
     """Serve the API on `host`:`port` and run proxies until SIGTERM or SIGINT.
 
@@ -74,6 +76,8 @@ def run_proxy(
     which are created before the first call.
     `wires` are loaded from MODULE:ATTR;
     `names` are host names that clients may use to reach the API.
+    With `tls_secrets`, TLS to upstreams on loopback is ended. Their first line is the token that
+    the API then demands, since its traffic has passwords. For the rest, see `ProxyCertificate`.
     Raises ProxyStartError.
     """
     try:
@@ -90,6 +94,7 @@ def run_proxy(
         stack.callback(loop.close)
         server = Server(loop, seed=seed)
         stack.callback(server.close)
+        token = "" if tls_secrets is None else _end_tls(server, tls_secrets)
         if config is not None:
             _populate(server, config)
         stack.enter_context(loop.woken_by_signals())
@@ -98,7 +103,7 @@ def run_proxy(
         if owner_fd is not None:
             loop.add(owner_fd, lambda _: _drain(server))
         gc.freeze()  # imported objects are never freed, so garbage collection can skip them
-        api = Api(server, listener, names=names)
+        api = Api(server, listener, names=names, token=token)
         api.start()
         if console is not None:
             printer = Console(console.fileno())
@@ -137,6 +142,19 @@ def _bind(host: str, port: int) -> socket.socket:
             reason = os.strerror(error.errno).lower()
         where = f"{host}:{port}: {reason}; choose another with --port"
         raise ProxyStartError(f"the proxy's API cannot listen on {where}") from error
+
+
+def _end_tls(server: Server, secrets: BinaryIO) -> str:
+    """End TLS to upstreams on loopback, and return the token of the API."""
+    token = secrets.readline().decode().strip()
+    if not token:
+        raise ProxyStartError("TLS cannot be ended without a token for the API")
+    try:
+        certificate = ProxyCertificate(secrets.read())
+    except ValueError as error:
+        raise ProxyStartError(f"TLS cannot be ended: {error}") from error
+    server.tls.by_host.update(dict.fromkeys(LOCALHOST, certificate))
+    return token
 
 
 def _populate(server: Server, config: Path) -> None:

@@ -11,6 +11,7 @@ from straybit_faults.proxy.address import resolve
 from straybit_faults.proxy.events import EventLog, Log, TrafficLog
 from straybit_faults.proxy.loop import Loop
 from straybit_faults.proxy.pipes import PipePool
+from straybit_faults.proxy.tls.policy import TlsPolicy
 from straybit_faults.receipt import Receipt
 from straybit_faults.toxics import Matcher
 
@@ -30,6 +31,7 @@ class Shared(ABC):
         self.events = EventLog()
         self.book: Log[Receipt] = Log()
         self.traffic = TrafficLog()
+        self.tls = TlsPolicy()
         self._resolvers = ThreadPoolExecutor(_RESOLVERS, thread_name_prefix="resolver")
 
     def resolve(self, host: str, found: Callable[[Future[tuple[str, ...]]], None]) -> None:

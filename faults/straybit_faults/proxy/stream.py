@@ -39,6 +39,7 @@ from straybit_faults.proxy.receipts import DeliveryWatch
 from straybit_faults.proxy.recorder import Recorder
 from straybit_faults.proxy.relay import RelayReader
 from straybit_faults.proxy.reply_filter import ReplyFilter
+from straybit_faults.proxy.tls.sockets import TlsSocket
 from straybit_faults.receipt import Receipt
 from straybit_faults.toxics import Armed, Stage
 from straybit_faults.toxics.base import renew_chain
@@ -86,6 +87,16 @@ def _buffer_for(editor: Editor) -> memoryview:
     return _head if editor.last_size >= _LARGE else _largest
 
 
+class ByteSource(Protocol):
+    """A non-blocking socket to read from, or what stands for one while the proxy ends TLS."""
+
+    def fileno(self) -> int:
+        """Return its descriptor."""
+
+    def recv_into(self, buffer: memoryview, size: int = 0, flags: int = 0, /) -> int:
+        """Read into `buffer`, and return the number of bytes. Raises OSError."""
+
+
 class Ends(Protocol):
     """The connection that a stream belongs to."""
 
@@ -118,8 +129,8 @@ class TcpStream:
 
     connection: Ends
     direction: Direction
-    source: socket.SocketType
-    sink: socket.SocketType
+    source: ByteSource
+    sink: socket.SocketType | TlsSocket
     first: Any = field(init=False)  # first stage of the chain
     buffer: memoryview = _shared
     editor: Editor | None = None
@@ -131,6 +142,7 @@ class TcpStream:
     """The other direction."""
     left: bytearray | None = None
     pipe: Pipe | None = None
+    is_inside_tls: bool = False  # then the sockets have other bytes, which cannot be spliced
     is_relaying: bool = False
     relay: RelayReader | None = (
         None  # shared by both directions while relaying, if they have editors
@@ -353,6 +365,8 @@ class TcpStream:
 
     def _enter_splice(self) -> bool:
         """Splice the next bytes if that is possible and worth it; otherwise return False."""
+        if self.is_inside_tls:
+            return False
         is_worth = self._watcher() is not None or self._count_bypassable() >= _LARGE - _HEAD
         if not (CAN_SPLICE and self.left is None and is_worth):
             return False

@@ -18,12 +18,17 @@ from collections.abc import Callable
 from concurrent.futures import Future
 from typing import Any
 
+import msgspec
+
 from straybit_faults.proxy.address import family_of
 from straybit_faults.proxy.callers import find_caller
 from straybit_faults.proxy.connection import TcpConnection, reset_on_close
 from straybit_faults.proxy.errors import ApiError
 from straybit_faults.proxy.proxy import Proxy
 from straybit_faults.proxy.shared import Shared
+from straybit_faults.proxy.tls.negotiation import TlsNegotiation
+from straybit_faults.proxy.tls.openings import has_begun_tls
+from straybit_faults.proxy.tls.status import TlsStatus
 from straybit_faults.toxics import Armed, Content, Toxic
 from straybit_faults.toxics.delay import Delay
 from straybit_faults.toxics.reorder import Reorder
@@ -55,6 +60,7 @@ class TcpProxy(Proxy):
         super().__init__(server, name, listen, upstream)
         self.connections: dict[int, TcpConnection] = {}
         self.is_paused = False
+        self._tls = TlsStatus()
         self._outages: list[Callable[[], bool]] = []
         """For each outage, a function that returns whether it still lasts."""
         self._family = socket.AF_INET
@@ -213,6 +219,9 @@ class TcpProxy(Proxy):
         )
         if not connection.closed:
             self.connections[number] = connection
+            certificate = self.server.tls.certificate_for(self.name, self.target[0])
+            if certificate is not None and not self._tls.refusal:
+                TlsNegotiation(connection, certificate, self._tls)
         if self.server.verbose:
             self.event("connected", connection=number, reason=f"from {source}")
 
@@ -238,6 +247,8 @@ class TcpProxy(Proxy):
     def gone(self, connection: TcpConnection) -> None:
         """Add the byte counts of a closed connection to the proxy's totals."""
         self.connections.pop(connection.number, None)
+        if self.recognises and _passes_tls(connection):
+            self._tls.passed += 1
         for stream in (connection.up, connection.down):
             past = self.past[stream.direction]
             past[0] += stream.received
@@ -258,6 +269,16 @@ class TcpProxy(Proxy):
         reasons = (_reason(connection, armed) for connection in self.connections.values())
         return armed.unread + Counter(filter(None, reasons))
 
+    def tls_status(self) -> TlsStatus:
+        """Return what has become of TLS. Closed connections count only with the wire `auto`."""
+        passing = sum(map(_passes_tls, self.connections.values()))
+        passed = self._tls.passed + passing
+        return msgspec.structs.replace(self._tls, passed=passed, passing=passing)
+
+    def pass_tls(self, reason: str) -> None:
+        """Let the TLS of new connections pass unread."""
+        self._tls.refusal = self._tls.refusal or reason
+
     def find_caller(self, number: int) -> int | None:
         """See Proxy."""
         return find_caller(self.connections[number].client) if number in self.connections else None
@@ -266,6 +287,10 @@ class TcpProxy(Proxy):
         """Apply the current toxics to live connections."""
         for connection in tuple(self.connections.values()):
             connection.arm()
+
+
+def _passes_tls(connection: TcpConnection) -> bool:
+    return has_begun_tls(connection.up.opening, connection.down.opening)
 
 
 def _reason(connection: TcpConnection, armed: Armed[Any]) -> str | None:

@@ -59,7 +59,10 @@ class LocalProxy(ProxyServer):
     It can stand in for a `ProxyProcess`.
     """
 
-    def __init__(self, *, seed: int = 0, **options: float) -> None:
+    token = ""
+
+    def __init__(self, *, seed: int = 0, tls_pem: None = None, **options: float) -> None:
+        assert tls_pem is None, "only a real process ends TLS"
         listener = socket.create_server(("127.0.0.1", 0), backlog=128)
         self.address = listener.getsockname()
         super().__init__(*self.address)
