@@ -349,6 +349,14 @@ def test_no_baseline_is_written_if_no_value_is_protected(check, pytester):
     assert not (pytester.path / "baseline.json").exists()
 
 
+def test_a_check_reads_inside_tls_when_asked(check, server, tls):
+    """The same suite then has values, and the report says where they are open."""
+    suite = SHOP.replace('["REDIS_URL"]', '["TLS_URL"]')
+    result = check(suite, "--straybit-seed=2", "--straybit-tls=throwaway", flips=6)
+    result.stdout.fnmatch_lines(["*open where TLS ends*", "*GET *"])
+    result.stdout.no_fnmatch_line("*encrypted*")
+
+
 def test_with_tls_every_flip_is_noticed(check, server, tls):
     """TLS notices every flip, although the driver reconnects silently and the test passes."""
     result = check(SHOP.replace('["REDIS_URL"]', '["TLS_URL"]'), "--straybit-seed=2", flips=30)

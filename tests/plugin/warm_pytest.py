@@ -11,6 +11,7 @@ imports, on the seed of `hash`, on other plugins, or on what happens when the in
 """
 
 import gc
+import io
 import json
 import os
 import signal
@@ -124,9 +125,11 @@ class ForkedProxy:
     It takes the place of `ProxyProcess`, which starts an interpreter.
     """
 
-    def __init__(self):
+    def __init__(self, *, tls_pem=None):
         from straybit_faults.proxy.serve import run_proxy
 
+        self.token = "" if tls_pem is None else "token"
+        secrets = None if tls_pem is None else io.BytesIO(b"token\n" + tls_pem)
         owner, self._owned = os.pipe()
         reading, console = os.pipe()
         self._pid = os.fork()
@@ -134,7 +137,9 @@ class ForkedProxy:
             try:
                 os.setsid()
                 os.close(self._owned)
-                run_proxy(port=0, owner_fd=owner, console=os.fdopen(console, "w"))
+                run_proxy(
+                    port=0, owner_fd=owner, console=os.fdopen(console, "w"), tls_secrets=secrets
+                )
             finally:
                 os._exit(0)
         os.close(owner)

@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 import os
+import secrets
 import subprocess
 import sys
 import time
 from collections.abc import Iterable, Mapping
+from contextlib import suppress
 from threading import RLock
 from typing import Any
 
@@ -62,13 +64,18 @@ class ProxyProcess:
     """A proxy on loopback that stops when this object is closed, or when this process dies.
 
     The proxy supports the wires that were registered before it started.
+    With `tls_pem`, it ends TLS to servers on loopback; see `ProxyCertificate`.
+    Its API then needs `token`.
     """
 
-    def __init__(self) -> None:
+    def __init__(self, *, tls_pem: bytes | None = None) -> None:
+        self.token = "" if tls_pem is None else secrets.token_hex()
         # The proxy exits when the write end of this pipe is closed.
         read_end, self._owner_fd = os.pipe()
         command = [sys.executable, "-P", "-m", "straybit_faults.proxy"]
         command += ["--port", "0", "--owner-fd", str(read_end)]
+        if tls_pem is not None:
+            command.append("--end-tls")
         # Without SSL_CERT_FILE, aiohttp would load every certificate.
         environment = {**os.environ, "SSL_CERT_FILE": os.devnull}
         if wires := added_wires():
@@ -78,13 +85,21 @@ class ProxyProcess:
             command,
             pass_fds=[read_end],
             env=environment,
-            stdin=subprocess.DEVNULL,
+            stdin=subprocess.DEVNULL if tls_pem is None else subprocess.PIPE,
             stdout=subprocess.PIPE,
             stderr=subprocess.PIPE,
             start_new_session=True,  # so that Ctrl-C only reaches the tests
         )
         os.close(read_end)
+        if tls_pem is not None:
+            self._send_secrets(tls_pem)
         self.address = self._read_address()
+
+    def _send_secrets(self, pem: bytes) -> None:
+        pipe, self._process.stdin = self._process.stdin, None  # `communicate` would flush it
+        assert pipe is not None
+        with suppress(BrokenPipeError), pipe:  # `_read_address` reports an early exit
+            pipe.write(f"{self.token}\n".encode() + pem)
 
     def _read_address(self) -> Address:
         """Wait for the proxy's first line, which ends in http://HOST:PORT."""
@@ -109,14 +124,16 @@ class ProxyProcess:
 class ProxyLinks:
     """The links through one proxy server; each is named after the server behind it, see `names`.
 
-    For `brief` and `sample`, see `TrafficReader`.
+    For `brief` and `sample`, see `TrafficReader`. For `token`, see `ProxyProcess`.
     Raises UnknownWireError if an installed wire cannot be loaded.
     """
 
-    def __init__(self, api: Address, *, brief: bool = False, sample: bool = False) -> None:
+    def __init__(
+        self, api: Address, *, brief: bool = False, sample: bool = False, token: str = ""
+    ) -> None:
         require_wires()
         self.api = api
-        self.server = ProxyServer(*api)
+        self.server = ProxyServer(*api, token=token)
         self.wires: dict[str, str] = {}
         """The protocols of links, where they are not recognised by their first bytes."""
         self._reader = TrafficReader(self.wires, brief=brief, sample=sample)

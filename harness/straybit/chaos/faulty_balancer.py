@@ -26,6 +26,7 @@ class FaultyBalancer(msgspec.Struct, frozen=True):
     """A load balancer, such as `lb-2`, that changes one random byte in the body of every upload.
 
     In a trial, it expands to one toxic on each link from the balancer to a server behind it.
+    On a link whose TLS the proxy ends, the byte changes inside TLS, as in a balancer that ends it.
     """
 
     name: str
@@ -37,7 +38,10 @@ class FaultyBalancer(msgspec.Struct, frozen=True):
         """
         balancers = topology.balancer_links()
         if self.name not in balancers:
-            hint = "no service was seen to forward plain HTTP/1 requests"
+            hint = (
+                "no service was seen to forward plain HTTP/1 requests. "
+                "For HTTPS, name the server behind the balancer: `tls: {SERVICE: {}}` in x-straybit"
+            )
             if balancers:
                 hint = suggest_alternatives(self.name, balancers, "there are")
             raise FlipIdError(f"there is no load balancer {self.name!r}; {hint}")

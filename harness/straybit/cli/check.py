@@ -14,6 +14,7 @@ import click
 
 from straybit.capture.allowlist import HostAllowlist
 from straybit.capture.proxy_links import ProxyLinks, ProxyProcess
+from straybit.capture.tls_option import ENDING_TLS, read_tls_option
 from straybit.check.baseline import read_baseline
 from straybit.check.command.run import CommandCheck
 from straybit.check.command.settings import CommandSettings, find_servers
@@ -115,6 +116,11 @@ def _parse_pattern(text: str) -> re.Pattern[str]:
     help="Allow flips to a server on this other host; can be repeated.",
 )
 @click.option(
+    "--tls",
+    metavar="throwaway|CERTIFICATE,KEY",
+    help="End TLS to servers on this machine with this certificate, and flip bits inside it.",
+)
+@click.option(
     "--out",
     type=click.Path(path_type=Path, file_okay=False),
     default=Path("straybit-out/check"),
@@ -138,6 +144,7 @@ def command(
     fail_under: float | None,
     baseline_file: Path | None,
     may_damage: tuple[str, ...],
+    tls: str | None,
     out: Path,
     as_json: bool,
     words: tuple[str, ...],
@@ -163,6 +170,7 @@ def command(
     straybit check s3 http://127.0.0.1:9000
     """  # noqa: D301 - click looks for the character \b, after which it wraps no lines
     with one_line():
+        tls_pem = None if tls is None else read_tls_option(tls)
         settings = CommandSettings(
             words=words,
             arguments=_arguments(),
@@ -185,12 +193,14 @@ def command(
             result, fail_under=fail_under, baseline=settings.baseline, baseline_file=baseline_file
         )
 
+    if tls_pem is not None:
+        _say(ENDING_TLS)
     folder = out if repeat is None else out / "repeat"
     with one_line(ProxyError, StateError):
         remove_files(folder, baseline_file)
         journal = _open_journal(folder, settings)
         try:
-            _run(settings, journal, judge)
+            _run(settings, journal, judge, tls_pem)
         finally:
             recorded = write_reports(folder)
             _print_result(recorded, folder, as_json=as_json)
@@ -223,7 +233,10 @@ def _open_journal(folder: Path, settings: CommandSettings) -> CheckJournal:
 
 
 def _run(
-    settings: CommandSettings, journal: CheckJournal, judge: Callable[[CheckResult], Gates]
+    settings: CommandSettings,
+    journal: CheckJournal,
+    judge: Callable[[CheckResult], Gates],
+    tls_pem: bytes | None,
 ) -> None:
     """Check the command, and close the journal however the check ends."""
     began = time.monotonic()
@@ -236,9 +249,9 @@ def _run(
         return check.result()
 
     def open_check(cleanup: ExitStack, *, sample: bool) -> CommandCheck:
-        proxy = cleanup.enter_context(closing(ProxyProcess()))
+        proxy = cleanup.enter_context(closing(ProxyProcess(tls_pem=tls_pem)))
         scratch = cleanup.enter_context(TemporaryDirectory(prefix="straybit-"))
-        links = ProxyLinks(proxy.address, brief=True, sample=sample)
+        links = ProxyLinks(proxy.address, brief=True, sample=sample, token=proxy.token)
         return CommandCheck(settings, links, Path(scratch), progress, began=began)
 
     try:

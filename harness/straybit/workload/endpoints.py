@@ -46,6 +46,7 @@ class S3Endpoint(msgspec.Struct, frozen=True, kw_only=True):
     """A service that speaks S3 at `url`, which leads through the proxy of `link`.
 
     If `uploads` is false, straybit only uses it when a test asks for that.
+    For `verifies`, see `S3`.
     """
 
     service: str
@@ -54,6 +55,7 @@ class S3Endpoint(msgspec.Struct, frozen=True, kw_only=True):
     keys: tuple[str, str]
     region: str
     uploads: bool = True
+    verifies: bool = True
 
 
 class _ReportingS3(S3):
@@ -63,7 +65,12 @@ class _ReportingS3(S3):
         self, endpoint: S3Endpoint, mode: Mode, timeout_s: float, report: Callable[[Notice], None]
     ) -> None:
         super().__init__(
-            endpoint.url, mode, deadline_s=timeout_s, keys=endpoint.keys, region=endpoint.region
+            endpoint.url,
+            mode,
+            deadline_s=timeout_s,
+            keys=endpoint.keys,
+            region=endpoint.region,
+            verifies=endpoint.verifies,
         )
         self._service = endpoint.service
         self._report = report

@@ -15,6 +15,7 @@ import base64
 import functools
 import hashlib
 import threading
+import warnings
 from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING, Any
 
@@ -166,6 +167,7 @@ class S3:
     Server and network errors are returned as a `Reply`, not raised.
     If `answer` is given, it handles each request instead of the network;
     its exceptions count as network errors.
+    Without `verifies`, any certificate is accepted. That is for a test server in a container.
     """
 
     def __init__(
@@ -177,12 +179,15 @@ class S3:
         keys: tuple[str, str] = ("", ""),
         region: str | None = None,
         answer: Callable[[AWSPreparedRequest], AWSResponse] | None = None,
+        verifies: bool = True,
     ) -> None:
         self.mode = mode
         self.on_reply: Callable[[Reply], None] = lambda _: None
         if not all(keys):
             keys = PLACEHOLDER_KEYS
-        self._client = _boto3_client(endpoint, mode, deadline_s, keys, region)
+        self._client = _boto3_client(endpoint, mode, deadline_s, keys, region, verifies=verifies)
+        if not verifies:
+            self._client.meta.events.register("before-send.s3", _ignore_unverified_warning)
         if answer is not None:
             stand_in: Callable[..., Any] = lambda request, **_: answer(request)  # noqa: E731 - typed as the stubs want it
             self._client.meta.events.register("before-send.s3", stand_in)
@@ -264,8 +269,19 @@ class S3:
         return Reply(ok=True, status=200, etag=etag, body=response.get("read", b""))
 
 
+def _ignore_unverified_warning(**_: object) -> None:
+    """Silence urllib3 before each request, because pytest resets the filters for each test."""
+    warnings.filterwarnings("ignore", "Unverified HTTPS request is being made to host")
+
+
 def _boto3_client(
-    endpoint: str, mode: Mode, deadline_s: float, keys: tuple[str, str], region: str | None
+    endpoint: str,
+    mode: Mode,
+    deadline_s: float,
+    keys: tuple[str, str],
+    region: str | None,
+    *,
+    verifies: bool,
 ) -> S3Client:
     from botocore.config import Config  # noqa: PLC0415 - with boto3
 
@@ -283,7 +299,11 @@ def _boto3_client(
         settings["response_checksum_validation"] = mode.calculate
     with _SESSION_LOCK:
         client: S3Client = _session(keys).client(
-            "s3", region, endpoint_url=endpoint, config=Config(**settings)
+            "s3",
+            region,
+            endpoint_url=endpoint,
+            verify=None if verifies else False,
+            config=Config(**settings),
         )
     if not has_checksum_settings():
         emulate_checksum_settings(client, mode.calculate)

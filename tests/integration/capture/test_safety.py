@@ -58,13 +58,13 @@ def refusing():
 def proxy():
     """One proxy process for all tests, which they cannot stop."""
     with closing(ProxyProcess()) as process:
-        yield SimpleNamespace(address=process.address, close=lambda: None)
+        yield SimpleNamespace(address=process.address, token="", close=lambda: None)
 
 
 @pytest.fixture
 def network(proxy, monkeypatch):
     """All connections of this process lead through it. It has no links at first."""
-    monkeypatch.setattr("straybit.check.pytest.network.ProxyProcess", lambda: proxy)
+    monkeypatch.setattr("straybit.check.pytest.network.ProxyProcess", lambda **_: proxy)
     with closing(RedirectedNetwork(HostAllowlist())) as network:
         yield network
     for link in network.links.server.proxies():

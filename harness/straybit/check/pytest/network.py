@@ -27,11 +27,14 @@ class RedirectedNetwork:
 
     `through` names environment variables that contain a server's address, which is replaced by the
     address of a link. This is for clients that are not written in Python, and for other processes.
+    For `tls_pem`, see `ProxyProcess`.
 
     Raises ValueError if a variable contains no address, and ProxyError if the proxy does not start.
     """
 
-    def __init__(self, allowlist: HostAllowlist, through: Iterable[str] = ()) -> None:
+    def __init__(
+        self, allowlist: HostAllowlist, through: Iterable[str] = (), *, tls_pem: bytes | None = None
+    ) -> None:
         self.allowlist = allowlist
         self.forbidden: dict[str, Address] = {}
         """Servers on which tests may not be repeated, and the addresses of their links."""
@@ -40,8 +43,8 @@ class RedirectedNetwork:
         self._sealed = RawValue(c_bool, False)  # shared with children
         self._in_child = False
         self._original_environment: dict[str, str] = {}
-        self._proxy = ProxyProcess()
-        self.links = ProxyLinks(self._proxy.address)
+        self._proxy = ProxyProcess(tls_pem=tls_pem)
+        self.links = ProxyLinks(self._proxy.address, token=self._proxy.token)
         self.redirect = Redirect(self.route)
         try:
             for variable, (host, port) in addresses_of(through, os.environ).items():
@@ -115,7 +118,7 @@ class RedirectedNetwork:
     def enter_child(self) -> None:
         """In a forked child, reconnect to the proxy, which remains owned by the parent."""
         self._in_child = True
-        self.links = ProxyLinks(self.links.api)
+        self.links = ProxyLinks(self.links.api, token=self._proxy.token)
         self._proxy.disown()
 
     def close(self) -> None:

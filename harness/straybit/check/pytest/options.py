@@ -34,6 +34,12 @@ CHECK_OPTIONS = (
         "or a command. {worker} is replaced by the name of the pytest-xdist worker.",
     ),
     ("may-damage", "", "Other hosts whose data may be damaged, separated by commas."),
+    (
+        "tls",
+        "",
+        "End TLS to servers on this machine, and flip bits inside it: "
+        "`throwaway`, or the server's files as CERTIFICATE,KEY.",
+    ),
     ("baseline", "", "File of protected values; fail if one is no longer protected."),
     (
         "fail-under",

@@ -10,6 +10,7 @@ import pytest
 
 from straybit.capture.addresses import parse_server_address
 from straybit.capture.redirect import canonical_host
+from straybit.capture.tls_option import ENDING_TLS
 from straybit.check.baseline import read_baseline
 from straybit.check.pytest.options import (
     SEED,
@@ -26,7 +27,7 @@ from straybit_faults.flip import Flip, FlipIdError
 
 MAX_FLIPS_OPTION = 10_000_000
 
-_NEEDED_TO_REPEAT = ("through", "state", "may-damage")
+_NEEDED_TO_REPEAT = ("through", "state", "may-damage", "tls")
 """Options that are needed to reproduce the result of a flip."""
 
 _YES_OR_NO = {"yes": True, "true": True, "no": False, "false": False, "": False}
@@ -44,6 +45,8 @@ class CheckSettings:
 
     def __init__(self, config: pytest.Config) -> None:
         self.warnings: list[str] = []
+        if setting(config, "tls"):
+            self.warnings.append(ENDING_TLS)
         self.seed = config.stash[SEED]
         self.flips = _flips_for_this_process(config, _parse_flips(setting(config, "flips")))
         with _prefix_errors_with_option("time"):

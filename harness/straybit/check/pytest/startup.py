@@ -9,10 +9,11 @@ from contextlib import contextmanager
 import pytest
 
 from straybit.capture.allowlist import HostAllowlist
+from straybit.capture.tls_option import read_tls_option
 from straybit.check.pytest import forkserver
 from straybit.check.pytest.child import ChildPlugin
 from straybit.check.pytest.network import NETWORK, RedirectedNetwork
-from straybit.check.pytest.options import list_setting
+from straybit.check.pytest.options import list_setting, setting
 from straybit.check.pytest.plugin import CheckPlugin
 from straybit.check.pytest.worker import FORK_SERVER
 from straybit.inputs.advice import for_pytest
@@ -33,7 +34,9 @@ def start_check(config: pytest.Config) -> None:
         return  # xdist's controller runs no tests
     with _as_usage_error(), for_pytest():
         allowlist = HostAllowlist(list_setting(config, "may-damage"))
-        network = RedirectedNetwork(allowlist, list_setting(config, "through"))
+        tls = setting(config, "tls")
+        tls_pem = read_tls_option(tls) if tls else None
+        network = RedirectedNetwork(allowlist, list_setting(config, "through"), tls_pem=tls_pem)
     config.stash[NETWORK] = network
     config.pluginmanager.register(network, "straybit-network")
     server_or_connection = forkserver.start(network.enter_child)

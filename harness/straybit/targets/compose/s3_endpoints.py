@@ -25,12 +25,14 @@ def find_endpoints(services: ComposeServices) -> Iterator[S3Endpoint]:
         ports = published_ports(services.application.model["services"][service])
         port = _choose_port(service, hint, list(dict.fromkeys(ports)))
         is_main_port = not ports or port == ports[0]
+        scheme = "https" if hint.https else "http"
         yield S3Endpoint(
             service=service,
             link=link_name(TEST, service, None if is_main_port else port),
-            url=f"http://{format_address(*services.published(service, port))}",
+            url=f"{scheme}://{format_address(*services.published(service, port))}",
             keys=(hint.access_key, hint.secret_key),
             region=hint.region,
+            verifies=not hint.https,
         )
 
 

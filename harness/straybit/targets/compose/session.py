@@ -18,6 +18,7 @@ from straybit.targets.compose import ownership
 from straybit.targets.compose.application import Application
 from straybit.targets.compose.attach.attachment import Attachment
 from straybit.targets.compose.attach.reconnection import SERVICES_UNDO, Reconnection, RunTest
+from straybit.targets.compose.attach.tls import TlsEnding, TlsMode
 from straybit.targets.compose.errors import CannotAttachError, FailingTestError
 from straybit.targets.compose.fallback.proxying import recreate_behind_proxies
 from straybit.targets.compose.group import STARTED, ContainerGroup
@@ -37,20 +38,32 @@ class ProxiedApplication:
 
     `excuses_failure` returns whether a failed baseline run should be repeated,
     because a connection that straybit has closed may be the cause.
+    `tls` is None if the proxies are not attached.
     """
 
     services: ComposeServices
     proxies: ApplicationProxies
     excuses_failure: Callable[[], bool] = lambda: False
+    tls: TlsEnding | None = None
 
     def repeat_if_excused(self, record_baseline: Callable[[], T]) -> T:
-        """Return the result of `record_baseline`. Repeat it after an excused failure."""
+        """Return the result of `record_baseline`.
+
+        Repeat it after an excused failure, and if it has shown that a link's TLS needs a change.
+        """
         while True:
             try:
-                return record_baseline()
+                baseline = record_baseline()
             except FailingTestError:
-                if not self.excuses_failure():
+                if not (self.excuses_failure() or (self.tls and self.tls.excuses_failure())):
                     raise
+            else:
+                if self.tls is None or not self.tls.adjust():
+                    return baseline
+
+    def links_inside_tls(self) -> frozenset[str]:
+        """Return the links whose TLS the proxies end."""
+        return frozenset() if self.tls is None else self.tls.links()
 
 
 def read_hints(application: ContainerGroup, overrides: Hints, say: Say) -> Hints:
@@ -79,7 +92,13 @@ def command_as_test(
 
 @contextmanager
 def behind_proxies(
-    application: ContainerGroup, hints: Hints, run_test: RunTest, *, say: Say, show_progress: Say
+    application: ContainerGroup,
+    hints: Hints,
+    run_test: RunTest,
+    *,
+    say: Say,
+    show_progress: Say,
+    tls: TlsMode = TlsMode.NAMED,
 ) -> Iterator[ProxiedApplication]:
     """Route all links through proxies; restore everything afterwards.
 
@@ -101,7 +120,7 @@ def behind_proxies(
 
         show_progress("Attaching proxies to the running containers.")
         with _route_to(application, image, say) as route:
-            setup = _Setup(application, hints, image, guardian, route, was_running, say)
+            setup = _Setup(application, hints, image, guardian, route, was_running, say, tls)
             with setup.attach_or_fall_back(run_test) as session:
                 yield session
     guardian.close()
@@ -151,6 +170,7 @@ class _Setup:
     route: PortRoute
     was_running: bool
     say: Say
+    tls: TlsMode
 
     def attach_or_fall_back(self, run_test: RunTest) -> AbstractContextManager[ProxiedApplication]:
         # Undone from last to first. A proxy that was being created may appear after a removal.
@@ -185,9 +205,10 @@ class _Setup:
             reconnection = Reconnection(
                 services, attachment, self.guardian, run_test, was_running=self.was_running
             )
-            reconnection.begin()
+            tls = TlsEnding(services, attachment, reconnection, mode=self.tls, say=self.say)
+            tls.begin()
             attachment.add_guessed_links()
-            yield ProxiedApplication(services, attachment, reconnection.excuses_failure)
+            yield ProxiedApplication(services, attachment, reconnection.excuses_failure, tls)
             if self.route.failure:
                 return  # the test cannot run; the guardian restores the services without it
             try:
@@ -201,6 +222,8 @@ class _Setup:
             f"Cannot attach: {reason}. Falling back to creating the services again, "
             "with proxies only on the links that the compose file shows."
         )
+        if self.hints.tls and self.tls.ends_tls:
+            self.say("These proxies cannot end TLS, so `tls` has no effect.")
         proxies = recreate_behind_proxies(
             application,
             self.hints,

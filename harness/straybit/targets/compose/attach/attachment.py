@@ -173,12 +173,17 @@ class Attachment:
         self._bypassed |= counts.keys()
         return counts
 
-    def close_proxied(self) -> Counter[ComposeLink]:
-        """Close the connections that pass the proxy, as detaching will, and count them."""
-        counts = self.proxied()
-        for link in counts:
-            self.server.cut(self._names[link])
-        return counts
+    def close_proxied(self, only: Collection[str] | None = None) -> Counter[ComposeLink]:
+        """Close the connections that pass the proxy, as detaching will, and count them.
+
+        `only` has names of links.
+        """
+        closed: Counter[ComposeLink] = Counter()
+        for link, count in self.proxied().items():
+            if only is None or self._names[link] in only:
+                self.server.cut(self._names[link])
+                closed[link] = count
+        return closed
 
     def close_gaps(self) -> set[str]:
         """See ApplicationProxies. A container's own firewall may keep them open."""

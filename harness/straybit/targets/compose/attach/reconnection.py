@@ -110,6 +110,20 @@ class Reconnection:
         self._services.forget_past()
         return True
 
+    def reconnect(
+        self, links: Collection[str], *, remove_cause: Callable[[], bool] = lambda: False
+    ) -> None:
+        """Close the connections of links whose proxies have changed, and get the test to pass.
+
+        `remove_cause` is called after each failure. If it returns True, that one does not count.
+        Raises FailingTestError.
+        """
+        self._arrange_revival(self._fragile | _callers(self._attachment.proxied()))
+        self._closed |= self._attachment.close_proxied(links)
+        self._recover(self._count_unreplaced, remove_cause)
+        self._arrange_revival(self._fragile)
+        self._services.forget_past()
+
     def end(self) -> None:
         """Detach, and make sure that the application works as before."""
         closing = self._attachment.proxied()
@@ -152,13 +166,15 @@ class Reconnection:
 
     # -- afterwards --------------------------------------------------------------------------------
 
-    def _recover(self, count_doubtful: Callable[[], int]) -> None:
+    def _recover(
+        self, count_doubtful: Callable[[], int], remove_cause: Callable[[], bool] = lambda: False
+    ) -> None:
         """Repeat the test until it passes steadily, and restart callers if it does not.
 
         `count_doubtful` returns how many dead connections may still be in pools.
         """
         restarted: set[str] = set()
-        while failure := self._repeat_test(count_doubtful):
+        while failure := self._repeat_test(count_doubtful, remove_cause):
             suspects = self._suspects(restarted)
             if not suspects:
                 raise self._error_for(failure)
@@ -168,7 +184,9 @@ class Reconnection:
                 suspects, "it has not recovered from a closed connection"
             )
 
-    def _repeat_test(self, count_doubtful: Callable[[], int]) -> str:
+    def _repeat_test(
+        self, count_doubtful: Callable[[], int], remove_cause: Callable[[], bool]
+    ) -> str:
         """Return an empty string once the test passes steadily, or else its last failure."""
         passes = failures = 0
         failing_s = 0.0
@@ -182,6 +200,8 @@ class Reconnection:
                 passes += 1
                 continue
             passes = 0
+            if remove_cause():
+                continue
             failures += 1
             self._failures += 1
             failing_s += time.monotonic() - began
