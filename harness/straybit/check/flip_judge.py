@@ -6,6 +6,7 @@ import msgspec
 
 from straybit.capture.candidates import ENCRYPTED, PlannedFlip, value_at
 from straybit.capture.change import changed_value
+from straybit.capture.long_bodies import unrecorded_bytes
 from straybit.capture.messages import Capture, CapturedMessage
 from straybit.check.driver import CheckDriver
 from straybit.check.judge import FlipResult, result_of
@@ -13,6 +14,7 @@ from straybit.check.moving import weigh
 from straybit.check.observation import SubjectRun
 from straybit.check.refusals import is_ciphertext, without_unrelated_check
 from straybit.check.result import Repetition
+from straybit.check.tails import change_in_tail
 from straybit.check.tracing.explain import (
     TLS,
     Explanation,
@@ -66,6 +68,8 @@ class FlipJudge:
             receipt = run.receipt
             about = flip.kind if run.sent is None else run.sent.identity
             change = decoded_change(about, receipt.was, receipt.became, receipt.refused_by)
+        elif run.receipt and run.sent and flip.bit // 8 in unrecorded_bytes(run.sent, flip.field):
+            change = change_in_tail(run.receipt)
         if not flip.control and run.evidence.delivered:
             run, is_certain = yield from self._explain(probe, run)
             run = weigh(flip, _with_refusal_by_format(run, change))

@@ -12,6 +12,7 @@ from itertools import islice
 import msgspec
 
 from straybit.capture.candidates import Candidate, MovingValue, PlannedFlip, ValueKey
+from straybit.check.tails import flips_in_tail
 from straybit_faults.values import Leaf, plausible_bits
 
 MAX_PLACES = 100
@@ -35,11 +36,12 @@ def draw(
     *,
     is_settled: Callable[[ValueKey], bool] = lambda _: False,
     control: bool = False,
+    reaches_tails: bool = False,
 ) -> Iterator[PlannedFlip]:
     """Yield plausible flips in rounds, with one flip in each value that is not settled yet.
 
     The order within a round is random. The rounds end when every value is settled,
-    or has no plausible bits left.
+    or has no plausible bits left. For `reaches_tails`, see `tails`.
     """
     rng = random.Random(seed)
     places_by_value: dict[ValueKey, list[_Place]] = {}
@@ -55,6 +57,8 @@ def draw(
     for key, places in sorted(places_by_value.items()):
         chosen_places = rng.sample(places, min(len(places), MAX_PLACES))
         remaining[key] = _choose_flips(chosen_places, rng)
+        if reaches_tails:
+            remaining[key] = _with_tail(remaining[key], chosen_places, rng)
 
     while remaining:
         for key in rng.sample(list(remaining), len(remaining)):
@@ -63,6 +67,18 @@ def draw(
                 del remaining[key]
                 continue
             yield msgspec.structs.replace(flip, control=control)
+
+
+def _with_tail(
+    flips: Iterator[PlannedFlip], places: Sequence[_Place], rng: random.Random
+) -> Iterator[PlannedFlip]:
+    """Yield the first flip, then those in the tail of one long place, and then the others."""
+    yield from islice(flips, 1)
+    for candidate, value in places:
+        if isinstance(value, Leaf) and (tail := flips_in_tail(candidate, value, rng)):
+            yield from tail
+            break
+    yield from flips
 
 
 def _choose_flips(places: Sequence[_Place], rng: random.Random) -> Iterator[PlannedFlip]:

@@ -152,7 +152,9 @@ class CheckSession:
     ) -> Iterator[PlannedFlip]:
         """Yield flips that no earlier call of `run` has tried."""
         tried = {(earlier.planned.test, earlier.planned.flip) for earlier in self.repetitions}
-        for flip in draw(targets, self.seed, is_settled=is_done):
+        # Tracing a flip inside a test needs the recorded bytes around it.
+        reaches_tails = self.driver.inside is None
+        for flip in draw(targets, self.seed, is_settled=is_done, reaches_tails=reaches_tails):
             if (flip.test, flip.flip) not in tried:
                 yield flip
 

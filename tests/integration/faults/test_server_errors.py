@@ -109,14 +109,15 @@ def test_s3_slows_down_and_fails_a_copy_inside_a_200(local_proxy):
             endpoint_url=f"http://{link.host}:{link.port}",
             config=Config(retries={"total_max_attempts": 1}),
         )
+        s3.create_bucket(Bucket="errors")
         link.fail("http1", "request", "slow_down")
         link.fail("http1", "request", "error_in_200")
         with pytest.raises(ClientError, match="SlowDown"):
-            s3.put_object(Bucket="backup", Key="slow", Body=b"1")
-        s3.put_object(Bucket="backup", Key="kept", Body=b"1")
+            s3.put_object(Bucket="errors", Key="slow", Body=b"1")
+        s3.put_object(Bucket="errors", Key="kept", Body=b"1")
         with pytest.raises(ClientError, match="InternalError"):
-            s3.copy_object(Bucket="backup", Key="copy", CopySource="backup/kept")
-        assert [item["Key"] for item in s3.list_objects(Bucket="backup")["Contents"]] == ["kept"]
+            s3.copy_object(Bucket="errors", Key="copy", CopySource="errors/kept")
+        assert [item["Key"] for item in s3.list_objects(Bucket="errors")["Contents"]] == ["kept"]
         s3.close()
 
 
