@@ -36,7 +36,7 @@ def fuzz_here(reader: str, options: list[str]) -> None:
 
         from straybit_faults.wires import find_wire
 
-        for wire in ("http1", "postgres", "mysql", "mongodb", "resp"):
+        for wire in ("http1", "postgres", "mysql", "mongodb", "resp", "kafka", "smtp"):
             find_wire(wire)
 
     def run_one(data: bytes) -> None:

@@ -17,13 +17,17 @@ sys.path.append(str(Path(__file__).parents[1] / "unit/faults/wires"))
 
 import brotli
 import bson
+import kafka_calls
+import mails
 import memberlist_messages as memberlist
 import msgpack
+import sqs_calls
 import test_database_values as databases
 import test_mysql as mysql
 import test_postgres as postgres
 import test_websocket as websocket
 import zstandard
+from certificates import client_hello
 from fuzz_targets import ENCODINGS, LAYERS, MASK, NEXT_TURN
 from nestings import DOCUMENTS, multipart, nest
 from test_unread_values import array
@@ -80,6 +84,8 @@ def layers() -> list[bytes]:
         "br": brotli.compress(JSON),
         "zstd": zstandard.ZstdCompressor(write_checksum=True).compress(JSON),
         "lzw": memberlist.lzw(JSON),
+        "snappy": b"\x0a\x04ab\x11\2",
+        "lz4": b"\4\x22\x4d\x18\x60\x40\x82\7\0\0\0\x24ab\2\0\x10c\0\0\0\0",
     }
     return [bytes([number]) + packed[layer] for number, layer in enumerate(LAYERS)]
 
@@ -133,6 +139,21 @@ def resp_talks() -> list[bytes]:
     ]
 
 
+def smtp_talks() -> list[bytes]:
+    contents = [mails.PLAIN, *map(mails.multipart_mail, ("quoted-printable", "base64"))]
+    talks = [mails.sending(content) for content in contents]
+    talks.append((*mails.ENVELOPE, b">BDAT 2\r\nabBDAT 1 LAST\r\nc", mails.OK, mails.OK))
+    talks.append((b">AUTH LOGIN YQ==\r\n", b"<334\r\n", b">Yg==\r\n\x17\3\3\0\1a"))
+    return [turns(*mails.HELLO, *talk) for talk in talks]
+
+
+def sqs_talks() -> list[bytes]:
+    in_json = sqs_calls.json_request(b"ReceiveMessage", b', "VisibilityTimeout": 4')
+    in_form = sqs_calls.query_request(b"ReceiveMessage")
+    calls = [(in_json, sqs_calls.JOB), (in_json, b"{}"), (in_form, sqs_calls.NO_JOB_IN_XML)]
+    return [turns(request, reply) for request, body in calls for reply in sqs_calls.replies(body)]
+
+
 def make_seeds() -> dict[str, list[bytes]]:
     """Return the seeds by the name of their target."""
     documents = {name: codec.pack(19.99) for name, codec in DOCUMENTS.items()}
@@ -152,11 +173,15 @@ def make_seeds() -> dict[str, list[bytes]]:
         "escapes": texts,
         **dict.fromkeys(("tree", "flips", "places"), bodies()),
         "websocket": [b"\1" + stream for stream in frames if len(stream) < 1_000],
+        "tls_hello": [client_hello()],
         "sql": STATEMENTS,
         "postgres": postgres_talks(),
         "mysql": mysql_talks(),
         "mongodb": mongodb_talks(),
         "resp": resp_talks(),
+        "kafka": [turns(*call) for calls in kafka_calls.CALLS.values() for call in calls.values()],
+        "smtp": smtp_talks(),
+        "sqs": sqs_talks(),
         "memberlist": [NEXT_TURN.join(exchange) for exchange in memberlist.EXCHANGES.values()],
         "memberlist_packets": memberlist.PACKETS,
     }

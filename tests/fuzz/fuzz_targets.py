@@ -10,6 +10,7 @@ from contextlib import suppress
 
 from straybit_faults.about import WholeMessage, clip_fields
 from straybit_faults.proxy.reader import Reader, UnreadableError
+from straybit_faults.proxy.tls.openings import has_begun_tls, read_hello
 from straybit_faults.values import about_wire, leaf_at, plausible_bits, ranked_flips, values_in
 from straybit_faults.values.binary_containers import binary_members, protobuf_members
 from straybit_faults.values.flips import message_bit
@@ -26,6 +27,7 @@ from straybit_faults.wires.sql import abridge, abridge_main, data_in_sql
 from straybit_faults.wires.sql_names import name_parameters
 
 LAYERS = ("base64", "mask", "gzip", "zlib", "deflate", "deflate-stream", "br", "zstd", "lzw")
+LAYERS += ("snappy", "lz4")
 ENCODINGS = ("", "br", "deflate", "protobuf", "mask", "mask deflate-stream", *SCALARS)
 EXTENSIONS = (
     b"",
@@ -166,8 +168,15 @@ def read_turns(wire_name: str, turns: Sequence[bytes]) -> Iterator[WholeMessage]
 
 def conversation_target(wire: str):
     def target(data: bytes) -> None:
+        protocol = about_wire(wire)
+        read_effect = protocol.effects() if protocol.effects else lambda _: None
         for message in read_turns(wire, data.split(NEXT_TURN)):
             check_leaves(wire, message)
+            protocol.operation(message)
+            protocol.redelivery_s(message)
+            list(protocol.advertised(message))
+            read_effect(message)
+            find_wire(wire).reseal(bytearray(message.data))
 
     return target
 
@@ -208,7 +217,17 @@ def sql(data: bytes) -> None:
             assert 0 <= value.at <= value.at + value.length <= len(data)
 
 
+def tls_hello(data: bytes) -> None:
+    has_begun_tls(data[:8], data[8:16])
+    try:
+        hello = read_hello(data)
+    except ValueError:
+        return
+    assert read_hello(data[: len(data) // 2]) in (None, hello)
+
+
 TARGETS = {
+    "tls_hello": tls_hello,
     "text_containers": text_containers,
     "binary_containers": binary_containers,
     "pickles": pickles,
@@ -224,6 +243,9 @@ TARGETS = {
     "mysql": conversation_target("mysql"),
     "mongodb": conversation_target("mongodb"),
     "resp": conversation_target("resp"),
+    "kafka": conversation_target("kafka"),
+    "smtp": conversation_target("smtp"),
+    "sqs": conversation_target("http1"),
     "memberlist": conversation_target("memberlist"),
     "memberlist_packets": memberlist_packets,
 }

@@ -249,16 +249,21 @@ def _excerpts(was: str, became: str) -> tuple[str, str]:
 # -- behind layers ---------------------------------------------------------------------------------
 
 
+def unpacked_around(message: WholeMessage, leaf: Leaf) -> Iterator[bytes]:
+    """Yield the content of each layer around a leaf, the outermost first."""
+    content = message.data
+    for step in leaf.steps:
+        content = layers.unpack(step, content[step.at : step.at + step.length]).content
+        yield content
+
+
 class _Unpacker:
     """Unpacks the layers around a leaf again after a flip."""
 
     def __init__(self, message: WholeMessage, leaf: Leaf) -> None:
         self._leaf = leaf
-        self._buffers = [message.data]
+        self._buffers = [message.data, *unpacked_around(message, leaf)]
         """The message, and the content of each step."""
-        for step in leaf.steps:
-            packed = self._buffers[-1][step.at : step.at + step.length]
-            self._buffers.append(layers.unpack(step, packed).content)
         self.cost = sum(map(len, self._buffers))
         if any(step.layer in layers.PYTHON_DECODERS for step in leaf.steps):
             self.cost *= PYTHON_COST_FACTOR
