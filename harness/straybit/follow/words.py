@@ -31,7 +31,9 @@ ID_OR_TIME_NAME = _any_of(_ID, r"(?:^|[._])(?:time|timestamp|ts|at)$|(?-i:[a-z]A
 CREDENTIAL_NAME = _any_of(_CREDENTIAL)
 """Only an amount is chosen under such a name, since reports show the value."""
 
-PASSWORD_NAME = _any_of(r"pass(?:word|wd|phrase)|(?<![a-z])(?:pass|pwd?)$")
+PASSWORD_NAME = _any_of(
+    r"pass(?:word|wd|phrase)(?:\d|.?hash|.?confirm\w*)?$|(?<![a-z])(?:pass|pwd?)$"
+)
 """A request with such a value is a login."""
 
 ACCOUNT_NAME = _any_of(r"user|login|email|client|grant|scope")

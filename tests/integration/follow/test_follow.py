@@ -20,6 +20,7 @@ from run_files import text_in
 from straybit.application.session import open_session
 from straybit.cli.follow import command as follow_command
 from straybit.follow.files import ALL_FILES, rewrite
+from straybit.follow.history.replay import judge_history
 from straybit.follow.options import FollowOptions
 from straybit.follow.tracer import ValueTracer
 
@@ -414,3 +415,17 @@ def test_a_slow_test_shows_progress_in_a_log_and_is_stopped_by_the_time_limit(sh
     assert done.returncode == 2
     assert "Running the test without a flip (" in done.stderr
     assert "The time was over before the first fault" in done.stderr.splitlines()[-1]
+
+
+@pytest.mark.slow
+def test_state_and_reset_work_without_containers(shop, tmp_path):
+    """The state shows what the command stored, also when its history is judged again."""
+    receipts = tmp_path / "receipts"
+    script = TEST.replace("sys.exit(", f"print(price, file=open('{receipts}', 'a'), flush=True); (")
+
+    with shop() as run:
+        run("--state", f"till=cat {receipts}", "--reset", f"till=: >{receipts}", script=script)
+
+    route = judge_history(tmp_path / "out/history.ndjson.gz")
+    assert "the state of till has 99.99" in route.hops[0].evidence
+    assert receipts.read_text() == "19.99\n"

@@ -17,7 +17,7 @@ from straybit.capture.logins import Conversations
 from straybit.capture.messages import Capture, CapturedMessage, is_setup
 from straybit.follow.evidence.baseline import Baseline
 from straybit.follow.evidence.place import PlaceEvidence
-from straybit.follow.history.masking import MessageMasker, mask_kind, mask_text
+from straybit.follow.history.masking import MessageMasker, learn_passwords, mask_kind, mask_text
 from straybit.follow.history.messages import StoredMessage
 from straybit.follow.history.records import (
     PlaceAddress,
@@ -106,6 +106,7 @@ class HistoryWriter:
         return StoredRun.of(run, tuple(self._mask_messages(run.messages)))
 
     def _mask_messages(self, run: tuple[CapturedMessage, ...]) -> Iterator[StoredMessage]:
+        learn_passwords(run)
         logins = Conversations([Capture(run)])
         for message in run:
             stored = self._masker.mask(message, is_login=self._is_login(message, logins, run))

@@ -12,7 +12,7 @@ from __future__ import annotations
 
 import hmac
 import re
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 
 import msgspec
 
@@ -39,6 +39,14 @@ def mask_text(text: str) -> str:
 def mask_kind(kind: MessageKind) -> MessageKind:
     """Return the kind that such messages have in a history."""
     return kind._replace(identity=mask_text(kind.identity))
+
+
+def learn_passwords(messages: Iterable[CapturedMessage]) -> None:
+    """Register the secrets among decoded values, so that logs and states lose them, too."""
+    for message in messages:
+        for leaf in message.leaves:
+            if leaf.type == "text" and _has_secret_name(leaf):
+                gate.learn_secret(leaf.text)
 
 
 class MessageMasker:
@@ -109,8 +117,12 @@ def _hidden_spans(message: CapturedMessage) -> Iterator[tuple[int, int]]:
             yield leaf.at, leaf.length
 
 
+def _has_secret_name(leaf: Leaf) -> bool:
+    return is_secret_name(leaf.name) or PASSWORD_NAME.search(leaf.name) is not None
+
+
 def _is_secret(leaf: Leaf, message: CapturedMessage) -> bool:
-    if leaf.unread or is_secret_name(leaf.name) or PASSWORD_NAME.search(leaf.name):
+    if leaf.unread or _has_secret_name(leaf):
         return True
     field = message.field(leaf.field)
     return field is not None and _is_hidden_header(field, message)
