@@ -160,7 +160,7 @@ def test_a_state_that_does_not_show_the_value_does_not_make_a_hop_harmless(appli
 @pytest.mark.proof
 def test_what_is_encrypted_is_called_so(application, tmp_path):
     """An encrypted hop is reported as such, and the other hops are judged as usual."""
-    found = hops(follow(application("tls"), "--json", "--out", str(tmp_path)))
+    found = hops(follow(application("tls"), "--keep-tls", "--json", "--out", str(tmp_path)))
     assert found == [
         ("test", "web", "unnoticed"),
         ("web", "queue", "unnoticed"),

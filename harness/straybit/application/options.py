@@ -19,6 +19,7 @@ class SubjectOptions:
     through: Sequence[str] = ()
     hints: Hints = field(default_factory=Hints)
     seed: int = 0
+    keep_tls: bool = False
 
     def validate(self) -> None:
         """Raise ValueError if the options contradict each other, or if the test cannot be run."""
@@ -30,6 +31,8 @@ class SubjectOptions:
                 "--file, --container, --label and --may-restart need containers. "
                 "They cannot be used with --through."
             )
+        if self.hints.tls:
+            raise ValueError("--tls names files in containers. It cannot be used with --through.")
         if self.hints.notices:
             raise ValueError(
                 "--notices needs the logs of containers. It cannot be used with --through."
@@ -39,6 +42,7 @@ class SubjectOptions:
         """Yield these options as words of a command line."""
         exclude = self.hints.exclude
         excluded = [f"{service}={table}" for service in exclude for table in exclude[service]]
+        tls = {name: f"{hint.certificate},{hint.key}" for name, hint in self.hints.tls.items()}
         repeatable = {
             "--file": self.application.files,
             "--container": self.application.containers,
@@ -49,12 +53,15 @@ class SubjectOptions:
             "--sqlite": _pairs(self.hints.sqlite),
             "--exclude": excluded,
             "--notices": _pairs(self.hints.notices),
+            "--tls": _pairs(tls),
             "--may-damage": self.hints.may_damage,
             "--may-restart": self.hints.may_restart,
         }
         for option, values in repeatable.items():
             for value in values:
                 yield from (option, value)
+        if self.keep_tls:
+            yield "--keep-tls"
 
 
 def _pairs(by_service: dict[str, str]) -> list[str]:

@@ -8,7 +8,9 @@ from contextlib import closing, contextmanager
 from dataclasses import dataclass, field
 
 from straybit.capture.addresses import addresses_of, with_address
+from straybit.capture.advertised import refuse_detours
 from straybit.capture.allowlist import HostAllowlist
+from straybit.capture.messages import Capture
 from straybit.capture.proxy_links import ProxyProcess
 from straybit.target import Address
 from straybit.targets.compose.traffic import TEST, ComposeTraffic
@@ -40,6 +42,16 @@ class ProxiedServers:
     environment: Mapping[str, str] = field(repr=False)
 
 
+class _ThroughTraffic(ComposeTraffic):
+    """The traffic of clients that only reach the proxy because they were given its address."""
+
+    def exchange(self) -> Capture:
+        """See ComposeTraffic. Raises ValueError if a server sends its clients elsewhere."""
+        capture = super().exchange()
+        refuse_detours(capture.messages)
+        return capture
+
+
 @contextmanager
 def servers_behind_proxy(
     variables: Sequence[str], allowlist: HostAllowlist
@@ -56,7 +68,7 @@ def servers_behind_proxy(
             servers[address] = ThroughServer(_server_name(variable), address, variable, setting)
 
     with closing(ProxyProcess()) as proxy:
-        traffic = ComposeTraffic(ProxyServer(*proxy.address))
+        traffic = _ThroughTraffic(ProxyServer(*proxy.address))
         proxied = {address: traffic.through(address, servers[address].name) for address in servers}
         environment = {
             variable: with_address(os.environ[variable], proxied[address])

@@ -14,6 +14,7 @@ from straybit.application.servers import ThroughServer, servers_behind_proxy
 from straybit.backends.containers.engine import find_engine
 from straybit.capture.allowlist import HostAllowlist
 from straybit.experiment.command import CommandRunner
+from straybit.targets.compose.attach.tls import TlsMode
 from straybit.targets.compose.hints import Hints
 from straybit.targets.compose.services import ComposeServices
 from straybit.targets.compose.session import (
@@ -76,6 +77,10 @@ class ApplicationSession:
         self.containers.proxies.check_outside()
         return baseline
 
+    def links_inside_tls(self) -> frozenset[str]:
+        """Return the encrypted links that the proxies have read so far."""
+        return frozenset() if self.containers is None else self.containers.links_inside_tls()
+
     def name_data(self, other_services: Iterable[str] = ()) -> str:
         """Return what faults may damage, as words that can follow "the data of".
 
@@ -123,7 +128,10 @@ def _with_containers(
         application = options.application.find(engine)
         hints = read_hints(application, options.hints, say)
         run_test = command_as_test(options.test, test_environment)
-        with behind_proxies(application, hints, run_test, say=say, show_progress=say) as proxied:
+        tls = TlsMode.NONE if options.keep_tls else TlsMode.ALL
+        with behind_proxies(
+            application, hints, run_test, say=say, show_progress=say, tls=tls
+        ) as proxied:
             yield ApplicationSession(
                 test=options.test,
                 traffic=ComposeTraffic(proxied.proxies.server),

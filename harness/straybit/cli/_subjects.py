@@ -11,7 +11,7 @@ from straybit.cli._applications import application_options, may_restart_option
 from straybit.cli._options import F, convert, together
 from straybit.quoting import gate
 from straybit.targets.compose.choice import ApplicationChoice
-from straybit.targets.compose.hints import Hints
+from straybit.targets.compose.hints import Hints, TlsHint
 
 
 def _parse_pair(text: str) -> tuple[str, str]:
@@ -55,6 +55,16 @@ def subject_options(command: F) -> F:
             help="Allow faults for servers on this other host.",
         ),
         may_restart_option,
+        click.option(
+            "--keep-tls",
+            is_flag=True,
+            help="Do not end TLS between containers; encrypted traffic passes unread.",
+        ),
+        option_by_service(
+            "--tls",
+            "CERTIFICATE,KEY",
+            "Paths in a service of its certificate and key, for clients that verify it.",
+        ),
     )
     return options(command)
 
@@ -81,7 +91,13 @@ def subject_fields(subject: Mapping[str, Any]) -> dict[str, Any]:
         notices=dict(subject.get("notices", ())),
         sqlite=dict(subject.get("sqlite", ())),
         exclude=exclude,
+        tls={service: TlsHint(*paths.split(",", 1)) for service, paths in subject["tls"]},
         may_damage=subject["may_damage"],
         may_restart=subject["may_restart"],
     )
-    return {"application": application, "through": subject["through"], "hints": hints}
+    return {
+        "application": application,
+        "through": subject["through"],
+        "hints": hints,
+        "keep_tls": subject["keep_tls"],
+    }

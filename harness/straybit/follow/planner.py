@@ -5,11 +5,12 @@ This module does no I/O.
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from zlib import crc32
 
 import msgspec
 
+from straybit.capture.message_names import UNKNOWN_NAME, former_name
 from straybit.experiment.model import Probe
 from straybit.follow.errors import TraceError
 from straybit.follow.evidence.baseline import Baseline
@@ -63,6 +64,7 @@ class HopPlanner:
         self._places: list[Place] = []
         self._first_places: dict[HopKey, Place] = {}
         self._ids: dict[HopKey, str] = {}
+        self._former_ids: dict[HopKey, str] = {}
         for place in find_places(
             value, baseline.runs, baseline.idle, by_path=baseline.aims_at_paths
         ):
@@ -85,7 +87,7 @@ class HopPlanner:
         # A poll also returns what flips have left behind, which would hide the next wrong value.
         readable = sorted(self._first_places, key=lambda key: not self._first_places[key].is_polled)
         for key in readable:
-            if self._ids[key] == self._only:
+            if self.is_repeated(key):
                 yield self._probe(key)
                 return
         # A hop that is not readable can only be found again by flips on the hops before it.
@@ -106,12 +108,17 @@ class HopPlanner:
                 continue
             self._add(place)
             yield self._probe(place.hop)
-            if self._ids[place.hop] == self._only:
+            if self.is_repeated(place.hop):
                 return
         if self._only is not None:
             raise TraceError(
                 f"The hop {self._only} was not seen. Hops seen: {', '.join(self._ids.values())}"
             )
+
+    def is_repeated(self, key: HopKey) -> bool:
+        """Return whether `only` names this hop, by its id or by the one that it had before."""
+        ids = self._ids if self._only in self._ids.values() else self._former_ids
+        return ids[key] == self._only
 
     def id_of(self, key: HopKey) -> str:
         """Return the id of a hop."""
@@ -178,16 +185,8 @@ class HopPlanner:
         self._places.append(place)
         if place.hop not in self._first_places:
             self._first_places[place.hop] = place
-            self._ids[place.hop] = self._new_id(place)
-
-    def _new_id(self, place: Place) -> str:
-        """Return an id that is the same in the next run, even with other ports and tokens."""
-        _, direction, kind, identity = place.kind
-        digest = crc32(f"{direction} {kind} {gate.quote(identity)}".encode())
-        plain_id = f"{place.sender}-{place.receiver}-{digest:08x}"
-        # A message may have the value twice, or go to two ports of one service.
-        twins = sum(other.startswith(plain_id) for other in self._ids.values())
-        return f"{plain_id}-{twins + 1}" if twins else plain_id
+            self._ids[place.hop] = _new_id(place.kind, self._ids.values())
+            self._former_ids[place.hop] = _new_id(_former_kind(place), self._former_ids.values())
 
     def _probe(self, key: HopKey) -> Probe[Step]:
         return Probe(TEST, Step(place=self._first_places[key], route=tuple(self._places)))
@@ -197,6 +196,22 @@ class HopPlanner:
         name = link_name(link.caller, link.callee)
         kind = MessageKind(name, Direction.UP, "", f"port {link.port}")
         return hop_of(kind, self._value, unseen="no proxy is on this link")
+
+
+def _new_id(kind: MessageKind, taken: Iterable[str]) -> str:
+    """Return an id that is the same in the next run, even with other ports and tokens."""
+    digest = crc32(f"{kind.direction} {kind.name} {gate.quote(kind.identity)}".encode())
+    plain_id = f"{kind.sender}-{kind.receiver}-{digest:08x}"
+    # A message may have the value twice, or go to two ports of one service.
+    twins = sum(other.startswith(plain_id) for other in taken)
+    return f"{plain_id}-{twins + 1}" if twins else plain_id
+
+
+def _former_kind(place: Place) -> MessageKind:
+    """Return the kind that version 0.5 gave to the message of a place."""
+    identity = former_name(place.sent)
+    name = UNKNOWN_NAME if identity == UNKNOWN_NAME else place.kind.name
+    return place.kind._replace(name=name, identity=identity)
 
 
 def _quoted(hop: Hop) -> Hop:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
+from dataclasses import replace
 
 from straybit.application.session import open_session
 from straybit.follow.evidence.baseline import Baseline
@@ -42,6 +43,7 @@ def open_tracer(
             return tracer
 
         tracer = session.record(record)
+        tracer.baseline = replace(tracer.baseline, links_inside_tls=session.links_inside_tls())
         if services is not None:
             tracer.bypasses = services.proxies.unproxied_links()
             _report_unused_links(services, tracer.baseline, say)

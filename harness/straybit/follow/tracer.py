@@ -157,7 +157,7 @@ class ValueTracer:
 
         def accept(result: HopResult) -> None:
             hop_id = planner.id_of(result.key)
-            if only in (None, hop_id):
+            if only is None or planner.is_repeated(result.key):
                 results.append(result)
                 listener.judged(hop_id, result)
                 publish()

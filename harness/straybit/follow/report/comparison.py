@@ -7,7 +7,9 @@ from __future__ import annotations
 
 from enum import Enum, auto
 
+from straybit.capture.message_names import UNKNOWN_NAME
 from straybit.follow.hops import MIN_FLIPS_FOR_VERDICT, OPEN, Hop, HopVerdict, Route
+from straybit_faults.identity import split_action
 
 
 class HopProtection(Enum):
@@ -34,8 +36,11 @@ def new_holes(before: Route, now: Route) -> list[Hop]:
 
     holes = []
     for hop in now.hops:
+        without_action, _ = split_action(hop.message)
+        names = (hop.message, without_action, UNKNOWN_NAME)  # the last two are those of version 0.5
+        is_known = any((hop.ends, name) in known for name in names)
         was_encrypted = hop.inside_tls and (hop.caller, hop.callee) not in judged_links
-        if hop.verdict in OPEN and (hop.ends, hop.message) not in known and not was_encrypted:
+        if hop.verdict in OPEN and not is_known and not was_encrypted:
             holes.append(hop)
     return holes
 

@@ -33,9 +33,9 @@ from straybit.follow.words import (
     SIGNATURE_NAME,
 )
 from straybit_faults.values import Leaf, ranked_flips
-from straybit_faults.values.flips import to_decimal
+from straybit_faults.values.flips import to_decimal, unpacked_around
 from straybit_faults.values.places import Match, find_equal, word_of
-from straybit_faults.wire import Field
+from straybit_faults.wire import Field, FieldClass
 
 MAX_WITNESSES = 4
 MAX_MESSAGES = 3
@@ -102,7 +102,7 @@ def find_witnesses(place: Place, runs: Sequence[Capture], words: str) -> list[Pl
         and (message is place.sent or not carries(message, place.text))
     ]
     same_way.sort(key=lambda sent: (sent is not place.sent, abs(sent.at - place.sent.at)))
-    witnesses: list[Place] = []
+    witnesses = list(_of_protocol(search))
     for message in same_way[:MAX_MESSAGES]:
         witnesses += [*_in_leaves(search, message), *_in_fields(search, message)]
     return witnesses[:MAX_WITNESSES]
@@ -113,6 +113,10 @@ def _checksums_for(place: Place) -> Checksums:
     value_start, _ = place.span
     spans = [place.span, *spans_around(place.sent, value_start)]
     parts = [place.sent.data[start:stop] for start, stop in spans]
+    for leaf in place.sent.leaves:
+        if (leaf.path, leaf.row) == (place.path, place.row):
+            parts += unpacked_around(place.sent, leaf)
+            break
     return checksums_of([place.text.encode(), *parts])
 
 
@@ -189,6 +193,17 @@ def _harmless_looking_flips(message: CapturedMessage, leaf: Leaf) -> list[int]:
 
 
 # -- in headers and binary data --------------------------------------------------------------------
+
+
+def _of_protocol(search: _Search) -> Iterator[Place]:
+    """Yield the protocol's own checksum: the last one before the value, as in a batch of Kafka."""
+    place, message = search.place, search.place.sent
+    start, _ = place.span
+    for field in reversed(message.fields):
+        if field.cls is FieldClass.CHECKSUM and field.is_number and field.at < start:
+            aim = WholeFieldAim.at(message, field.name, search.runs[-1].messages)
+            yield _witness(place, message, field.name, aim, [0, 7])
+            return
 
 
 def _in_fields(search: _Search, message: CapturedMessage) -> Iterator[Place]:
