@@ -22,7 +22,7 @@ from straybit.backends.containers.route import HOST
 from straybit.backends.containers.tunnel import PortTunnel, open_tunnel
 from straybit.state.rows import StoreError
 from straybit.state.stores.access import StoreAccess
-from straybit.state.stores.logins import ServiceSettings, login_in, logins_for
+from straybit.state.stores.logins import ServiceSettings, StoreLogin, login_in, logins_for
 from straybit.state.stores.sqlite_image import UnsettledError
 from straybit.target import Address
 from straybit.targets.compose.image import proxy_image
@@ -70,6 +70,7 @@ class LocalPlaces:
             name=name,
             reach=lambda: nullcontext(server.address),
             logins=[login_in(server.variable, client)],
+            clients=[client],
         )
 
     def run(self, name: str, command: str) -> str:
@@ -101,7 +102,8 @@ class LocalPlaces:
 class ContainerPlaces:
     """StorePlaces for containers.
 
-    A server is reached on its container's loopback, which the proxies do not watch.
+    A server is called from within its own network namespace, which the proxies do not watch.
+    It is called at its container's address, where it has the same rules as for the application.
     """
 
     def __init__(self, services: ComposeServices) -> None:
@@ -124,11 +126,15 @@ class ContainerPlaces:
         for network in (details["NetworkSettings"]["Networks"] or {}).values():
             hosts.update(filter(None, [network["IPAddress"], *(network.get("Aliases") or ())]))
         clients = [self._settings(other) for other in self._services.names if other != name]
+        logins = [login for client in clients for login in logins_for(hosts, client)]
+        if keys := self._services.hints.s3.get(name):
+            logins.append(StoreLogin(keys.access_key, keys.secret_key))
         return StoreAccess(
             name=name,
             reach=partial(self._reach, name, port),
             settings=self._settings(name),
-            logins=[login for client in clients for login in logins_for(hosts, client)],
+            logins=logins,
+            clients=clients,
             is_shared=False,
             exec_words=("docker", "exec", "--interactive", details["Id"]),
         )
@@ -190,7 +196,7 @@ class ContainerPlaces:
 
     @contextmanager
     def _reach(self, name: str, port: int) -> Iterator[Address]:
-        """Listen only while a reader connects, since a server may trust its own loopback."""
+        """Listen only while a reader connects, since a server may need no password."""
         try:
             tunnel = self._tunnel_to(name)
             local_port = tunnel.open(HOST, port)
@@ -209,7 +215,9 @@ class ContainerPlaces:
             self._tunnels.pop(name).close()
         if name not in self._tunnels:
             image = proxy_image(self._engine, lambda _: None)
-            self._tunnels[name] = open_tunnel(image, container=details["Id"])
+            networks = (details["NetworkSettings"]["Networks"] or {}).values()
+            address = next(filter(None, (network["IPAddress"] for network in networks)), "")
+            self._tunnels[name] = open_tunnel(image, container=details["Id"], far_host=address)
             self._started_at[name] = started_at
         return self._tunnels[name]
 

@@ -39,10 +39,10 @@ MAX_CONNECTIONS = 1000
 T = TypeVar("T")
 
 
-def open_tunnel(image: str, *, container: str = "") -> PortTunnel:
+def open_tunnel(image: str, *, container: str = "", far_host: str = "") -> PortTunnel:
     """Start a tunnel in any image that has Python 3.11 or newer. Raises EngineError.
 
-    With `container`, it leads to that container's loopback instead of the engine's.
+    With `container`, its far end is in that container's network instead of the engine's.
     """
     # An engine that remaps users allows its own network only with --userns.
     network = ["--network=host", "--userns=host"]
@@ -57,19 +57,23 @@ def open_tunnel(image: str, *, container: str = "") -> PortTunnel:
         *("--user=65534", "--read-only", "--cap-drop=ALL", "--security-opt=no-new-privileges"),
         *("--workdir=/", "--entrypoint=python3", image),
     ]
-    return PortTunnel(python, client_environment())
+    return PortTunnel(python, client_environment(), far_host=far_host)
 
 
 class PortTunnel(PortRoute):
     """A tunnel whose far end runs in the interpreter that `python` starts. Thread-safe.
 
     A port has the same number here as there, unless that is taken.
+    With `far_host`, connections lead to that numeric address instead of the loopback.
     """
 
     is_direct = False
 
-    def __init__(self, python: Sequence[str], env: Mapping[str, str] | None = None) -> None:
+    def __init__(
+        self, python: Sequence[str], env: Mapping[str, str] | None = None, *, far_host: str = ""
+    ) -> None:
         super().__init__()
+        self._far_host = far_host
         self._sockets: dict[tuple[str, int], socket.socket] = {}  # by the engine's address
         self._reserved: dict[tuple[str, int], int] = {}  # the ports here that must not change
         self._silent_pings = 0
@@ -241,4 +245,4 @@ class PortTunnel(PortRoute):
         if self.failure:
             reset(client)
         else:
-            self._near_end.carry(client, host, port)
+            self._near_end.carry(client, self._far_host or host, port)

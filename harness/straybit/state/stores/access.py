@@ -30,6 +30,7 @@ class StoreAccess:
     `reach` yields an address that bypasses the proxies. It accepts connections only in that block.
     `requests` are messages that the application has sent to the store.
     `settings` are those of the store's container, and `logins` those of its clients.
+    `clients` has the settings of the services that may call the store.
     `is_shared` means that the server may also have databases of other applications.
     `exec_words` start a program in the store's container, if it has one.
     """
@@ -39,6 +40,7 @@ class StoreAccess:
     requests: Sequence[WholeMessage] = field(default=(), repr=False)
     settings: ServiceSettings = field(default_factory=ServiceSettings)
     logins: Sequence[StoreLogin] = ()
+    clients: Sequence[ServiceSettings] = ()
     is_shared: bool = True
     is_excluded: Callable[[str], bool] = lambda _: False
     exec_words: Sequence[str] = ()

@@ -101,6 +101,7 @@ class RowMirror:
         """Replace all tables, and return the changes; none the first time. Raises StoreError.
 
         If a scan raises an exception, the mirror stays as it was.
+        If too many rows have changed, the error takes the place of all those changes.
         """
         tables = {}
         bytes_left = MAX_MIRROR_BYTES

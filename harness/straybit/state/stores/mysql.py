@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator
 from contextlib import suppress
 
@@ -18,6 +19,8 @@ from straybit.state.stores.mysql_tables import MysqlSession, MysqlTables
 _OWN_DATABASES = {"information_schema", "mysql", "performance_schema", "sys"}
 _BY_PROGRAM = StoreLogin(source="program")
 """Stands for whichever login the client program in the store's container is set up with."""
+_USE = re.compile(rb"\x03(?:\x00\x01)?\s*USE\s+(?:`([^`]+)`|(\w+))", re.IGNORECASE)
+"""The statement USE in a query, which may have an empty list of attributes."""
 _HEADER_BYTES = 4
 _LOGIN_HEAD_BYTES = 36
 """Size of the header, the flags and the filler before the user's name in a login."""
@@ -126,6 +129,8 @@ def _logins_in_traffic(access: StoreAccess) -> Iterator[StoreLogin]:
             yield StoreLogin(_text(user), database=_text(database))
         elif request.kind == "init_db":
             yield StoreLogin(database=_text(body[1:]))
+        elif use := _USE.match(body):
+            yield StoreLogin(database=_text(use[1] or use[2]))
 
 
 def _text(name: bytes) -> str:

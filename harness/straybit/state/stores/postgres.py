@@ -126,6 +126,7 @@ class PostgresReader(ServerReader):
                     database=database,
                     timeout=REPLY_TIMEOUT_S,
                     application_name="straybit",
+                    startup_params={"client_encoding": "UTF8"},
                 )
         except DatabaseError as error:
             if _error_field(error, "C") == _NO_SUCH_DATABASE:

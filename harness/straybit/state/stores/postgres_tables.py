@@ -24,14 +24,12 @@ _FIRST_WITH_RANGE_SCANS = 140_000
 
 # The lock timeout is below `deadlock_timeout`, so the application never loses a deadlock to us.
 # Without row security, a policy causes an error instead of hiding rows.
-_SETTINGS = """
-SELECT set_config(name, value, false) FROM (VALUES
-    ('default_transaction_read_only', 'on'), ('default_transaction_isolation', 'repeatable read'),
-    ('lock_timeout', '300ms'), ('statement_timeout', '50s'), ('row_security', 'off'),
-    ('jit', 'off'), ('enable_seqscan', 'off'), ('max_parallel_workers_per_gather', '0'),
-    ('extra_float_digits', '3'), ('client_encoding', 'UTF8'), ('TimeZone', 'UTC'),
-    ('bytea_output', 'hex'), ('lc_monetary', 'C')
-) wanted (name, value) JOIN pg_settings USING (name)
+# All settings are local, since a pooler may lend the same session to the application next.
+_BEGIN = """
+BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY;
+SET LOCAL lock_timeout = '300ms'; SET LOCAL statement_timeout = '50s'; SET LOCAL row_security = off;
+SET LOCAL jit = off; SET LOCAL enable_seqscan = off; SET LOCAL max_parallel_workers_per_gather = 0;
+SET LOCAL extra_float_digits = 3; SET LOCAL bytea_output = hex; SET LOCAL lc_monetary = 'C';
 """
 _CATALOG_VERSION = """
 SELECT sum(hashtext(xmin::text)) FROM (
@@ -135,14 +133,12 @@ class PostgresTables:
 
     def scan(self) -> Iterator[TableScan]:
         """Yield all tables. The chunks of each must be consumed before the next one."""
-        if not self._snapshot:
-            self.connection.run(_SETTINGS)
-        elif self._value("SELECT txid_current_snapshot()::text") == self._snapshot:
+        if self._value("SELECT txid_current_snapshot()::text") == self._snapshot:
             yield from map(self._mirror.unchanged, self._relations)
             return
 
         [[self._snapshot, catalog_version]] = self.connection.run(
-            f"BEGIN; SELECT txid_current_snapshot()::text, ({_CATALOG_VERSION})::text"
+            f"{_BEGIN} SELECT txid_current_snapshot()::text, ({_CATALOG_VERSION})::text"
         )
         if catalog_version != self._catalog_version:
             self._catalog_version = catalog_version
@@ -150,7 +146,7 @@ class PostgresTables:
             self._prepare_statements()
         sums: dict[int, dict[int, str]] = defaultdict(dict)
         for statement in self._statements:
-            for oid, number, count, total in self.connection.run(f"EXECUTE {statement}"):
+            for oid, number, count, total in self.connection.run(statement):
                 sums[oid][number] = f"{count} {total}"
         for name, relation in self._relations.items():
             yield TableScan(name, self._chunks(name, sums[relation.oid]), relation.decode, _split)
@@ -175,12 +171,20 @@ class PostgresTables:
             template.format(oid=relation.oid, table=relation.quoted)
             for relation in self._relations.values()
         ]
-        self.connection.run("DEALLOCATE ALL")
+        may_prepare = self._has_own_session()
+        if may_prepare:
+            self.connection.run("DEALLOCATE ALL")
         self._statements = []
         for start in range(0, len(queries), TABLES_PER_STATEMENT):
             union = "UNION ALL".join(queries[start : start + TABLES_PER_STATEMENT])
-            self.connection.run(f"PREPARE straybit_{start} AS {union}")
-            self._statements.append(f"straybit_{start}")
+            if may_prepare:
+                self.connection.run(f"PREPARE straybit_{start} AS {union}")
+            self._statements.append(f"EXECUTE straybit_{start}" if may_prepare else union)
+
+    def _has_own_session(self) -> bool:
+        """Return False behind a pooler, which makes up the process id that a client is told."""
+        key_data = getattr(self.connection, "_backend_key_data", None) or b""
+        return int.from_bytes(key_data[:4]) == int(self._value("SELECT pg_backend_pid()"))
 
     def _chunks(self, name: str, sums: Mapping[int, str]) -> Iterator[TableChunk]:
         relation = self._relations[name]
