@@ -176,7 +176,9 @@ def _operation(message: WholeMessage) -> WireOperation:
     """
     command = message.identity.partition(" ")[0]
     if command in _WRITES or (command == "aggregate" and _WRITING_STAGE.search(message.data)):
-        return WireOperation(OperationKind.WRITE, replaces=command == "update")
+        return WireOperation(
+            OperationKind.WRITE, replaces=command == "update", removes=command == "delete"
+        )
     if command == "aggregate" and not message.is_complete:
         return WireOperation(looks_like_read=True)
     return WireOperation(OperationKind.READ if command in _READS else OperationKind.UNKNOWN)

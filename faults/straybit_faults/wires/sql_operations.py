@@ -21,6 +21,7 @@ from straybit_faults.wires.sql_names import split_into_words
 _UNKNOWN = WireOperation()
 _WRITE = WireOperation(OperationKind.WRITE)
 _UPDATE = WireOperation(OperationKind.WRITE, replaces=True)
+_DELETE = WireOperation(OperationKind.WRITE, removes=True)
 _NOTIFY = WireOperation(OperationKind.PUBLISH)
 _UNPROVEN_READ = WireOperation(looks_like_read=True)
 _COMMIT = WireOperation(OperationKind.COMMIT)
@@ -32,6 +33,7 @@ _SETUP = WireOperation(OperationKind.SETUP)
 _PRECEDENCE = (
     _WRITE,
     _UPDATE,
+    _DELETE,
     _UNKNOWN,
     _UNPROVEN_READ,
     _NOTIFY,
@@ -44,7 +46,8 @@ _PRECEDENCE = (
 """A message with several statements has the first of these operations that any of them has."""
 
 _BY_VERB = {
-    **dict.fromkeys(("INSERT", "REPLACE", "MERGE", "DELETE", "TRUNCATE"), _WRITE),
+    **dict.fromkeys(("INSERT", "REPLACE", "MERGE"), _WRITE),
+    **dict.fromkeys(("DELETE", "TRUNCATE"), _DELETE),
     "UPDATE": _UPDATE,
     "NOTIFY": _NOTIFY,
     "SHOW": _READ,

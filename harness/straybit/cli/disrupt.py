@@ -1,27 +1,29 @@
-"""`straybit disrupt`: find out whether an order happens exactly once, whatever the network does."""
+"""`straybit disrupt`: find out whether work happens exactly once, whatever the network does."""
 
 from __future__ import annotations
 
 import os
-import shlex
+import re
 import sys
 from contextlib import ExitStack
 from pathlib import Path
 
 import click
+import msgspec
 
 from straybit.application.folder import recording_errors, remove_old_files
 from straybit.cli._applications import say
 from straybit.cli._errors import one_line
-from straybit.cli._options import DURATION, is_given, seed_option, time_option
-from straybit.cli._subjects import subject_fields, subject_options
-from straybit.disrupt.errors import DisruptError, NoStateError
+from straybit.cli._options import DURATION, convert, is_given, seed_option, time_option
+from straybit.cli._subjects import store_options, subject_fields, subject_options
+from straybit.disk import replace_files
+from straybit.disrupt.errors import DisruptError
 from straybit.disrupt.explorer import explore
 from straybit.disrupt.files import ALL_FILES, REPORT_FILE, load_report, read_report, rewrite
+from straybit.disrupt.history import HISTORY_FILE, DisruptHistory
 from straybit.disrupt.options import BUDGET_S, DisruptOptions
-from straybit.disrupt.proposal import as_yaml
 from straybit.disrupt.recorder import DisruptRecorder
-from straybit.disrupt.results import DisruptReport
+from straybit.disrupt.results import DisruptReport, Shard
 from straybit.disrupt.subjects import open_subject
 from straybit.disrupt.text import format_report
 from straybit.experiment.allowance import TimeAllowance
@@ -41,8 +43,16 @@ DEFAULT_FOLDER = Path("straybit-out/disrupt")
 REPEAT_FOLDER = Path("straybit-out/disrupt-repeat")
 
 
-@click.command("disrupt", short_help="find out whether an order can happen twice, or get lost")
+def _parse_shard(text: str) -> Shard:
+    match = re.fullmatch(r"([0-9]{1,4})/([0-9]{1,4})", text.strip())
+    if match is None or not 1 <= int(match[1]) <= int(match[2]):
+        raise ValueError(f"Expected K/N with K from 1 to N, such as 2/8, not {text!r}.")
+    return Shard(int(match[1]), int(match[2]))
+
+
+@click.command("disrupt", short_help="find out whether work can happen twice, or get lost")
 @subject_options
+@store_options
 @click.option(
     "--budget",
     "budget_s",
@@ -61,7 +71,7 @@ REPEAT_FOLDER = Path("straybit-out/disrupt-repeat")
     "--baseline",
     type=click.Path(path_type=Path, exists=True, dir_okay=False),
     metavar="FILE",
-    help="Earlier output of --json. Only findings that it does not have fail the run.",
+    help="Earlier output of --json. The run fails only if something has become worse.",
 )
 @click.option(
     "--only",
@@ -70,6 +80,19 @@ REPEAT_FOLDER = Path("straybit-out/disrupt-repeat")
     help="Try only the disruptions whose line has all these words; can be repeated.",
 )
 @click.option("--repeat", metavar="ID", help="Try only this one; reports show the whole command.")
+@click.option(
+    "--all",
+    "tries_all",
+    is_flag=True,
+    help="Try every fault on every message, instead of one of each class.",
+)
+@click.option(
+    "--shard",
+    metavar="K/N",
+    callback=convert(_parse_shard),
+    help="Try only part K of N. `straybit report DIR...` joins the parts.",
+)
+@click.option("--no-resend", is_flag=True, help="Do not send a failed step again.")
 @click.option("--control", is_flag=True, help="Apply no fault. Any finding is a false alarm.")
 @seed_option
 @time_option
@@ -88,6 +111,9 @@ def command(
     baseline: Path | None,
     only: tuple[str, ...],
     repeat: str | None,
+    tries_all: bool,
+    shard: Shard | None,
+    no_resend: bool,
     control: bool,
     seed: int,
     time_s: float | None,
@@ -101,10 +127,9 @@ def command(
     \b
     straybit disrupt -- npm run e2e
     straybit disrupt --budget 10s --time 10m -- pytest tests/e2e
-    straybit disrupt --through REDIS_URL --state 'redis=redis-cli get total' -- npm test
+    straybit disrupt --through REDIS_URL -- npm test
 
-    The output of `state` shows whether the order happened exactly once.
-    Without one, this command proposes it.
+    straybit reads the databases, and checks that each step of the test happens exactly once.
     """  # noqa: D301 - click looks for the character \b, after which it wraps no lines
     gate.learn_environment(os.environ.items())
     if repeat and not is_given("out"):
@@ -119,6 +144,9 @@ def command(
         only=only,
         repeat=repeat,
         control=control,
+        tries_all=tries_all,
+        shard=shard,
+        resends=not no_resend,
     )
     with one_line():
         remove_old_files(out, ALL_FILES, result=REPORT_FILE, baseline=baseline)
@@ -127,12 +155,9 @@ def command(
         out.mkdir(parents=True, exist_ok=True)
         try:
             _run(options, out, earlier, baseline)
-        except NoStateError as error:
-            _print_proposal(error.proposal, options, to_stderr=prints_json)
-            raise
         finally:  # an aborted run still reports the disruptions that it finished
             result = rewrite(out)
-            _print_report(out, prints_json=prints_json)
+            print_report(out, prints_json=prints_json)
     if earlier is not None:
         for expectation in result.expectations:
             if not expectation.met:
@@ -158,26 +183,22 @@ def _run(
         try:
             with recording_errors(journal), progress.shown(), ExitStack() as cleanup:
                 with allowance.preparing():
-                    driver, usual = cleanup.enter_context(open_subject(options, progress.say))
+                    runs, recorded = cleanup.enter_context(open_subject(options, progress.say))
                 cleanup.callback(progress.show, "Removing the proxies")
-                explore(driver, usual, options, recorder, progress, time_s=allowance.left_s())
+                cleanup.callback(_store_history, recorded.usual.history, folder)
+                explore(runs, recorded, options, recorder, progress, time_s=allowance.left_s())
         except ProxyError as error:
             raise DisruptError(f"The run broke off: {error}. Try again.") from error
         finally:
             recorder.end()
 
 
-def _print_proposal(commands: dict[str, str], options: DisruptOptions, *, to_stderr: bool) -> None:
-    if not commands:
-        return
-    if options.through or options.application.containers or options.application.labels:
-        words = (f"--state {shlex.quote(f'{name}={text}')}" for name, text in commands.items())
-        click.echo(" ".join(words), err=to_stderr)
-    else:
-        click.echo(as_yaml(commands), err=to_stderr)
+def _store_history(history: DisruptHistory, folder: Path) -> None:
+    replace_files(folder, {HISTORY_FILE: msgspec.json.encode(history)})
 
 
-def _print_report(folder: Path, *, prints_json: bool) -> None:
+def print_report(folder: Path, *, prints_json: bool) -> None:
+    """Print the findings of the run in a folder."""
     report = load_report(folder)
     if report is None:
         return

@@ -12,10 +12,14 @@ from straybit.campaign.files import is_campaign
 from straybit.campaign.files import rewrite as rewrite_campaign
 from straybit.campaign.store import StoreError
 from straybit.check.report.files import rewrite as rewrite_check
+from straybit.cli._applications import say
+from straybit.cli._errors import one_line
 from straybit.cli._findings import describe_missing_journal
 from straybit.cli._screen import Screen, busy
+from straybit.cli.disrupt import print_report
 from straybit.disk import DiskFull
 from straybit.disrupt.files import rewrite as rewrite_disrupt
+from straybit.disrupt.shards import JOINED_FOLDER, is_shard, join_shards
 from straybit.follow.files import rewrite as rewrite_follow
 from straybit.journal.file import JOURNAL, JournalError, read_journal
 from straybit.journal.records import Detail, Trial
@@ -24,18 +28,46 @@ from straybit.report.write import write_reports
 
 
 @click.command("report")
-@click.argument("folder", type=click.Path(path_type=Path), metavar="DIR")
+@click.argument(
+    "folders", type=click.Path(path_type=Path), metavar="DIR...", nargs=-1, required=True
+)
+@click.option(
+    "--out",
+    type=click.Path(path_type=Path, file_okay=False),
+    default=JOINED_FOLDER,
+    show_default=True,
+    help="Folder for the reports of joined shards.",
+)
 @click.option("--json", "as_json", is_flag=True, help="Print only the result, as JSON.")
-def command(folder: Path, as_json: bool) -> None:
+def command(folders: tuple[Path, ...], out: Path, as_json: bool) -> None:
     """Write result.json, report.html, summary.md and junit.xml of a run again, from its journal.
 
     DIR is the folder of any run: a check, a campaign, a scenario, and so on.
+    The folders of `straybit disrupt --shard` are joined, and none may be missing.
     The exit code is that of the run, or 2 if the journal is damaged.
     """
-    kind = _kind_of_run(folder)
+    folder = folders[0]
+    kind, *_ = map(_kind_of_run, folders)
+    if len(folders) > 1 or (kind == "disrupt" and is_shard(folder)):
+        with one_line():
+            result = join_shards(folders, out)
+        folder = out
+    else:
+        result = _regenerate(folder, kind)
+
+    if kind == "disrupt" and not as_json:
+        print_report(folder, prints_json=False)
+        for reason in result.reasons:
+            say(f"No verdict: {reason}")
+    else:
+        Screen(as_json=as_json).show(result, folder)
+    sys.exit(exit_code(result.verdict))
+
+
+def _regenerate(folder: Path, kind: str) -> RunResult:
     try:
         with busy(f"reading {folder}"):  # a long run's journal takes a while
-            result = _regenerate_reports(folder, kind)
+            return _regenerate_reports(folder, kind)
     except DiskFull:
         raise
     except StoreError as error:
@@ -44,8 +76,6 @@ def command(folder: Path, as_json: bool) -> None:
         raise click.UsageError(
             f"{folder} cannot be written: {error.strerror}; copy it to another place"
         ) from None
-    Screen(as_json=as_json).show(result, folder)
-    sys.exit(exit_code(result.verdict))
 
 
 def _kind_of_run(folder: Path) -> str:

@@ -1,4 +1,11 @@
-"""`straybit disrupt`: whether an order happens exactly once, and how long recovery takes.
+"""`straybit disrupt`: check that each step of a test happens exactly once, despite faults.
 
-Start reading at `explorer.py`.
+    planner, short_plan     which faults to try, on the `sites` that baseline runs show
+    judge                   which runs a trial needs
+    driver                  runs the test, and reads the stores between its `steps`
+    observer                turns messages and rows into the `history`
+    rules/                  verdicts, from the history alone
+    recorder, gate          the journal, from which `files` makes the reports
+
+Start at `explorer.py`.
 """

@@ -1,171 +1,186 @@
-"""The runs without a fault, which show the calls of an order and what it does to the state."""
+"""The runs without a fault, which show the calls of a test and what each step stores."""
 
 from __future__ import annotations
 
-import operator
-import time
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
-from functools import reduce
 
+from straybit.application.state import ApplicationState
 from straybit.capture.messages import CapturedMessage, is_setup
 from straybit.capture.unread import Unread
-from straybit.disrupt.changes import StateChange, Vocabulary
-from straybit.disrupt.driver import DisruptDriver
-from straybit.disrupt.effects import EffectModel, OrderSample
 from straybit.disrupt.errors import DisruptError
-from straybit.disrupt.model import MoveResult
-from straybit.disrupt.orders import Answers, answers_in, data_of, until_done, writes_of_test
-from straybit.disrupt.steps import BackgroundTraffic, OrderStep, steps_in
+from straybit.disrupt.history import DisruptHistory, RunRecord
+from straybit.disrupt.model import Observation
+from straybit.disrupt.observer import ObservedRun, RunObserver
+from straybit.disrupt.rules.usual import UsualRun
+from straybit.disrupt.runs import ApplicationRuns
+from straybit.disrupt.sites import BackgroundTraffic, CallSite, sites_in
+from straybit.disrupt.steps import StepLayout, find_layout, hold_aims
+from straybit.disrupt.topology import (
+    find_queues,
+    has_workers,
+    redelivery_times,
+    unprinted_tables,
+    unread_services,
+)
 from straybit.disrupt.unread import unread_traffic
-from straybit.quoting import gate
+from straybit.state.effects import net_changes
+from straybit.state.masking import RowMasker
 from straybit.targets.compose.errors import FailingTestError
 from straybit.targets.compose.unread import describe_unread
 
+BASELINE_RUNS = 3
 IDLE_S = 1.5
-"""How long the application is watched for background traffic before the test runs."""
+"""How long the application is watched while no test runs."""
 QUIET_S = 3.0
-"""The state has settled after the first run if it does not change for this long."""
+"""The work of the first run is done if nothing new is written for this long."""
 MAX_QUIET_WAITS = 6
 DELAY_FACTOR = 1.5
-SPARE_S = 0.3
-"""Later runs wait `DELAY_FACTOR` times as long as the state took to settle, plus this."""
+SPARE_S = 0.2
+"""Later runs wait `DELAY_FACTOR` times as long as the work took, plus this."""
 
 
 @dataclass(frozen=True, kw_only=True)
-class UsualOrder:
-    """What an order does without a fault.
+class DisruptBaseline:
+    """What the test does without a fault.
 
-    `calls` has the calls of each run but the first, and `answers` those to the test's writes.
-    The test takes `took_s` at least and `max_took_s` at most.
-    Its work is done `settle_s` after it has ended.
-    `accumulates` means that it works without a reset, and `is_repeatable` that straybit can make
-    it place the same order again. `unread` is traffic whose messages may be missing in `calls`.
+    `messages` and `calls` have an entry for each run. The work is done `settle_s` after the
+    test's end, and the last message comes within `late_s`.
+    `accumulates` means that the test works without a reset, and `is_repeatable` that straybit
+    can make it send the same data again. `unread` is traffic that may be missing in `calls`.
     """
 
-    calls: tuple[Sequence[OrderStep], ...]
-    background: BackgroundTraffic
-    answers: Answers
-    effects: EffectModel
-    took_s: float
+    usual: UsualRun
+    observer: RunObserver
+    messages: Sequence[Sequence[CapturedMessage]]
+    calls: Sequence[Sequence[CallSite]]
     max_took_s: float
     settle_s: float
+    late_s: float
     accumulates: bool
     is_repeatable: bool
-    unread: tuple[Unread, ...] = ()
+    redelivery_s: dict[str, float]
+    unread: tuple[Unread, ...]
 
 
-class OrderRecorder:
-    """Runs the test without a fault. Methods raise FailingTestError and DisruptError."""
+class BaselineRuns:
+    """Runs the test without a fault."""
 
-    def __init__(
-        self, driver: DisruptDriver, say: Callable[[str], None], *, idle_s: float, quiet_s: float
-    ) -> None:
+    def __init__(self, runs: ApplicationRuns, say: Callable[[str], None], quiet_s: float) -> None:
+        self._runs = runs
         self._say = say
-        self._count = 0
-        self.logins: list[CapturedMessage] = []
-        """The messages that set up connections before the first run."""
-        self._driver = driver
-        self._idle_s = idle_s
         self._quiet_s = quiet_s
-        self._settle_s = 0.0
+        self._masker = RowMasker()
+        self._logins = [
+            message for message in runs.network.exchange().messages if is_setup(message)
+        ]
+        self._idle_messages: list[CapturedMessage] = []
+        self._late_s = 0.0
 
-    def first_run(self) -> MoveResult:
-        """Learn the background traffic, and how long the work of an order takes."""
-        driver = self._driver
-        self.logins += filter(is_setup, driver.network.exchange().messages)
-        time.sleep(self._idle_s)  # no event signals that the services are idle
-        idle = driver.network.exchange().messages
-        driver.background = BackgroundTraffic(idle)
-        if driver.services is not None:
-            driver.services.forget_finished()
-
-        run = _passing(self._order(resets=True))
-        changed_at = run.ended
-        previous = run
-        looks = []
-        while previous.at < max(changed_at, run.at) + self._quiet_s:
-            look = driver.look()
-            looks.append(look)
-            change = StateChange(previous.state, look.state)
-            if any(Vocabulary([change]).measure(change).values()):
-                changed_at = look.at
-                if changed_at > run.at + MAX_QUIET_WAITS * self._quiet_s:
-                    raise _restless_state(change)
-            previous = look
-        self._settle_s = DELAY_FACTOR * (changed_at - run.ended) + SPARE_S
-        work = [look for look in looks if look.at <= changed_at + self._quiet_s / 2]
-        driver.background = BackgroundTraffic(idle + _messages_of(looks[len(work) + 1 :]))
-        return replace(run, state=previous.state, messages=_messages_of([run, *work]))
-
-    def record(self) -> UsualOrder:
-        """Return what is the same in each order."""
-        driver = self._driver
-        self.first_run()  # it also fills caches, and creates what later runs find
-        has_reset = bool(driver.stores.hints.reset)
+    def record(self, budget_s: float) -> DisruptBaseline:
+        """Return what the runs have in common. Raises FailingTestError and DisruptError."""
+        session = self._runs.session
+        warm_up, state = self._warm_up()
+        self._runs.holds = hold_aims(sites_in(warm_up.messages, BackgroundTraffic(())))
         first = _passing(self._settled_run(resets=True))
-        second = replace(self._settled_run(resets=False), state_before=first.state)
-        if not has_reset:
-            _passing(second)
-        third = _passing(self._settled_run(resets=True))
-
-        runs = [first, second, third]
+        # The pause also makes numbers that follow the clock move differently in each run.
+        idle = self._watch(self._runs.look(), until=first.at + IDLE_S)
+        later, accumulates = self._later_runs(first)
+        runs = [first, *later]
         unread = unread_traffic(runs)
         if not any(run.messages for run in runs):
             raise no_messages("No message passed a proxy.", unread)
-        effects = self._model_of(runs)
-        accumulates = not second.failure
-        if has_reset:
-            after_resets = self._model_of([first, third], may_restart_ids=True)
-            accumulates &= len(effects.shapes) >= len(after_resets.shapes)
-            if not accumulates:
-                runs, effects = [first, third], after_resets
-        if not effects.shapes:
-            raise _no_effect(effects, has_reset=has_reset)
 
-        driver.clean_runs = [*(run.messages for run in runs), third.messages]
-        calls = tuple(steps_in(run.messages, driver.background) for run in runs)
-        state_commands = " ".join(driver.stores.hints.state.values())
-        answers = (answers_in(until_done(one, state_commands)) for one in calls)
-        return UsualOrder(
+        history = DisruptHistory(budget_s=budget_s, is_command_judged=session.services is None)
+        observer = self._new_observer([warm_up, *runs], idle, history)
+        observer.add_run(warm_up)
+        observed = [observer.add_run(first)]
+        history.idle = observer.add_idle(idle)
+        observed += map(observer.add_run, later)
+        history.baseline = [run.record for run in observed]
+
+        calls = [sites_in(run.messages, observer.background) for run in runs]
+        history.stores = frozenset(state.stores | {store for store, _ in _tables_in(first)})
+        history.has_workers = has_workers(calls[-1], history.baseline[-1])
+        history.unread = unread_services(calls[-1], state, history)
+        history.unprinted = unprinted_tables(calls[-1], session.hints.state)
+        usual = UsualRun(history)
+        if not usual.quantities:
+            raise _no_effect(usual, unread)
+        self._runs.holds = hold_aims(calls[-1], only_removals=not observer.layout.names)
+        return DisruptBaseline(
+            usual=usual,
+            observer=observer,
+            messages=[run.messages for run in runs],
             calls=calls,
-            background=driver.background,
-            answers=reduce(operator.and_, answers),
-            effects=effects,
-            took_s=min(run.took_s for run in runs),
-            max_took_s=max(run.took_s for run in runs),
-            settle_s=self._settle_s,
+            max_took_s=max(run.ended - run.began for run in runs),
+            settle_s=DELAY_FACTOR * max(_lag_of(usual, run) for run in history.baseline),
+            late_s=self._late_s,
             accumulates=accumulates,
-            is_repeatable=_is_repeatable(third, calls, has_reset=has_reset),
+            is_repeatable=_is_repeatable(runs[-1].order_id, observed),
+            redelivery_s=redelivery_times([*self._logins, *warm_up.messages, *first.messages]),
             unread=unread,
         )
 
-    def _order(self, *, resets: bool) -> MoveResult:
-        self._count += 1
-        self._say(f"Run {self._count} without a fault.")
-        return self._driver.order(resets=resets)
+    def _warm_up(self) -> tuple[Observation, ApplicationState]:
+        """Run the test to fill caches, to find the stores, and to learn how long its work takes."""
+        run = _passing(self._run(resets=True))
+        if self._runs.session.services is not None:
+            self._runs.session.services.forget_finished()
+        state = self._runs.open_stores([*self._logins, *run.messages], self._say)
+        links = {message.link for message in run.messages}
 
-    def _settled_run(self, *, resets: bool) -> MoveResult:
-        run = self._order(resets=resets)
-        moves = [run, self._driver.look()]
-        while moves[-1].at < run.ended + self._settle_s:
-            moves.append(self._driver.look())
-        unreadable = tuple(stream for move in moves for stream in move.unreadable)
-        return replace(
-            run, state=moves[-1].state, messages=_messages_of(moves), unreadable=unreadable
-        )
+        written: set[tuple[str, str]] = set()
+        worked_at = run.ended
+        deadline = run.at + MAX_QUIET_WAITS * self._quiet_s
+        while run.at < min(deadline, worked_at + self._quiet_s):
+            look = self._runs.look()
+            run = run.followed_by(look)
+            if news := (_tables_in(look) | _writes_in(look)) - written:
+                written |= news
+                worked_at = look.at
+        self._late_s = DELAY_FACTOR * (worked_at - run.ended) + SPARE_S
+        idle_since = worked_at + self._quiet_s / 2
+        self._idle_messages = [message for message in run.messages if message.at > idle_since]
+        if any(link not in links for link, _ in _writes_in(run)):
+            state = self._runs.open_stores([*self._logins, *run.messages], self._say)
+        return run, state
 
-    def _model_of(
-        self, runs: Sequence[MoveResult], *, may_restart_ids: bool = False
-    ) -> EffectModel:
-        samples = [
-            OrderSample(
-                StateChange(run.state_before, run.state),
-                data_of(steps_in(run.messages, self._driver.background)),
-            )
-            for run in runs
-        ]
-        return EffectModel(samples, may_restart_ids=may_restart_ids)
+    def _later_runs(self, first: Observation) -> tuple[list[Observation], bool]:
+        """Return the remaining runs, and whether they work without a reset."""
+        second = self._settled_run(resets=False)
+        is_alike = not second.failure and _added_to(second) >= _added_to(first)
+        accumulates = is_alike or not self._runs.session.hints.reset
+        runs = [_passing(second)] if accumulates else []
+        while len(runs) < BASELINE_RUNS - 1:
+            runs.append(_passing(self._settled_run(resets=not accumulates)))
+        return runs, accumulates
+
+    def _new_observer(
+        self, runs: Sequence[Observation], idle: Observation, history: DisruptHistory
+    ) -> RunObserver:
+        """Return an observer that knows the steps. A first pass over the runs finds them."""
+        background = BackgroundTraffic([*self._idle_messages, *idle.messages])
+        first_pass = RunObserver(self._masker, background, StepLayout())
+        _, *observed = (first_pass.add_run(replace(run, readings=())) for run in runs)
+        attempts = [run.attempts for run in observed]
+        layout = find_layout(attempts, is_command_judged=history.is_command_judged)
+        return RunObserver(self._masker, background, layout, find_queues(runs[-1].messages))
+
+    def _run(self, *, resets: bool) -> Observation:
+        self._say(f"Run {self._runs.count + 1} without a fault.")
+        if resets:
+            self._runs.reset()
+        return self._runs.run()
+
+    def _settled_run(self, *, resets: bool) -> Observation:
+        run = self._run(resets=resets)
+        return self._watch(run, until=run.ended + self._late_s)
+
+    def _watch(self, seen: Observation, *, until: float) -> Observation:
+        while seen.at < until:
+            seen = seen.followed_by(self._runs.look())
+        return seen
 
 
 def no_messages(problem: str, unread: Sequence[Unread]) -> DisruptError:
@@ -174,44 +189,59 @@ def no_messages(problem: str, unread: Sequence[Unread]) -> DisruptError:
     return DisruptError(" ".join([problem, *advice]))
 
 
-def _passing(run: MoveResult) -> MoveResult:
+def _passing(run: Observation) -> Observation:
     if run.failure:
         raise FailingTestError(run.failure)
     return run
 
 
-def _messages_of(moves: Sequence[MoveResult]) -> tuple[CapturedMessage, ...]:
-    return tuple(message for move in moves for message in move.messages)
+def _tables_in(seen: Observation) -> set[tuple[str, str]]:
+    return {(change.store, change.table) for change in seen.changes}
 
 
-def _is_repeatable(
-    run: MoveResult, calls: Sequence[Sequence[OrderStep]], *, has_reset: bool
-) -> bool:
-    """Return whether the test uses the id that it is given, or always places the same order."""
-    requests = [request for call in writes_of_test(calls[-1]) for request in call.requests]
-    texts = [leaf.text for request in requests for leaf in request.leaves]
-    texts += [request.data.decode("latin-1") for request in requests]
-    if any(run.order_id in text for text in texts):
-        return True
-    orders = [data_of(calls_of_run) for calls_of_run in calls]
-    return has_reset and bool(orders[0]) and all(order == orders[0] for order in orders)
+def _added_to(run: Observation) -> set[tuple[str, str, bool]]:
+    """Return the tables that a run has changed, each with whether it got a new row."""
+    return {(row.store, row.table, row.before is None) for row in net_changes(run.changes)}
 
 
-def _restless_state(change: StateChange) -> DisruptError:
-    service, line = next(iter(change.counts))
-    return DisruptError(
-        f'The state of {service} never settles: "{gate.quote(line)[:80]}" keeps changing. '
-        "Leave it out of `state`."
-    )
+def _writes_in(seen: Observation) -> set[tuple[str, str]]:
+    sites = sites_in(seen.messages, BackgroundTraffic(()))
+    return {(site.key.link, site.key.name) for site in sites if site.is_likely_write}
 
 
-def _no_effect(effects: EffectModel, *, has_reset: bool) -> DisruptError:
-    if effects.uncompared:
-        return DisruptError(
-            f"The state changes differently in each run, as in {effects.uncompared[0]}. "
-            "Let `state` print one line for each order."
+def _lag_of(usual: UsualRun, run: RunRecord) -> float:
+    """Return how long after the test's end the last of its usual rows was seen."""
+    tables = {one.column.rows for one in usual.quantities if one not in usual.deferred}
+    for reading in reversed(run.readings):
+        if any(one.column.rows in tables for one in usual.measure(run, reading.changes)):
+            return max(0.0, reading.at - run.ended)
+    return 0.0
+
+
+def _is_repeatable(order_id: str, runs: Sequence[ObservedRun]) -> bool:
+    """Return whether the test's writes differ between runs only in the id that it is given."""
+    contents = [[one.content for one in run.attempts if one.site.is_write] for run in runs]
+    if order_id in str(contents[-1]):
+        return runs[-1].record.tokens == {order_id}
+    return contents[-1] == contents[0]
+
+
+def _no_effect(usual: UsualRun, unread: Sequence[Unread]) -> DisruptError:
+    history = usual.history
+    if usual.noise:
+        problem = (
+            f"The data changes differently in each run, as in {min(usual.noise)}. "
+            "Let the test add a row, or use fixed amounts."
         )
-    advice = "" if has_reset else ", or add a `reset`"
-    return DisruptError(
-        f"The test changes nothing that `state` prints. Print what the test writes{advice}."
-    )
+    elif history.stores:
+        problem = (
+            f"The test changes nothing in {', '.join(sorted(history.stores))}. "
+            "Let it use new data in each run, or add a `reset`, or a `state` for what it writes."
+        )
+    else:
+        problem = (
+            "There is no store that straybit can read. "
+            "Add a command that prints what the test leaves behind: --state SERVICE=COMMAND."
+        )
+    reasons = [f"Also, {reason}." for reason in history.unread.values()]
+    return DisruptError(" ".join([problem, *reasons, *describe_unread(unread)]))

@@ -1,53 +1,41 @@
-"""Carry out the moves of `straybit disrupt` through the rerun driver."""
+"""Carry out the moves of `straybit disrupt`, and add what they show to the history."""
 
 from __future__ import annotations
 
-import secrets
-import time
-from collections.abc import Iterable, Sequence
+from collections.abc import Sequence
 
-from straybit.application.state import Stores
 from straybit.capture.messages import CapturedMessage
-from straybit.disrupt.faults import CallFault, receiver_of, steps_open_to, toxic_for
-from straybit.disrupt.model import ID_VARIABLE, Move, MoveResult, PlannedFault, Turn
-from straybit.disrupt.network import ArmedFault, DisruptNetwork
-from straybit.disrupt.steps import BackgroundTraffic, steps_in, steps_with
-from straybit.experiment.command import CommandRunner
+from straybit.disrupt.baseline import DisruptBaseline
+from straybit.disrupt.faults import CallFault, sites_open_to, toxic_for
+from straybit.disrupt.history import RunRecord, TrialRecord
+from straybit.disrupt.model import Move, MoveResult, Observation, PlannedFault, Turn
+from straybit.disrupt.network import ArmedFault
+from straybit.disrupt.observer import ObservedRun
+from straybit.disrupt.options import DisruptOptions
+from straybit.disrupt.resend import can_resend
+from straybit.disrupt.runs import ApplicationRuns
+from straybit.disrupt.sites import CallSite, all_sites_in, sites_with
+from straybit.disrupt.steps import group_attempts
+from straybit.disrupt.timeline import calls_around
 from straybit.experiment.model import Probe
-from straybit.experiment.rerun import RerunDriver
-from straybit.quoting import gate
-from straybit.targets.compose.services import ComposeServices
 from straybit.targets.compose.traffic import TEST, link_ends
-
-LOOK_PAUSE_S = 0.25
-"""Pause before the state is read again. No event tells when it has changed."""
-RUNS_AFTER_RESTART = 3
-FIRST_ID = 100_000_000
-"""Ids have nine digits, so they fit into any column for integers."""
 
 
 class DisruptDriver:
-    """Runs the test, and collects the messages and the state of each run.
-
-    `services` are the application's containers, if it has any.
-    """
+    """Runs the test, with or without a fault. It neither chooses faults nor judges them."""
 
     def __init__(
-        self,
-        runner: CommandRunner,
-        network: DisruptNetwork,
-        stores: Stores,
-        services: ComposeServices | None,
+        self, runs: ApplicationRuns, baseline: DisruptBaseline, options: DisruptOptions
     ) -> None:
-        self.runner = runner
-        self.network = network
-        self.stores = stores
-        self.services = services
-        # The services are handled here, because most runs must keep the data of earlier ones.
-        self._rerun = RerunDriver(runner, network, drains=True)
-        self.background = BackgroundTraffic(())
-        self.clean_runs: list[Sequence[CapturedMessage]] = []
-        """The messages of the baseline runs, and of the latest run that passed after a fault."""
+        self._runs = runs
+        self._baseline = baseline
+        self._options = options
+        self._observer = baseline.observer
+        self._history = baseline.usual.history
+        self._latest: list[CapturedMessage] = []
+        """The messages of the latest run that passed without a fault."""
+        self._latest_until = 0.0
+        self._disrupted: ObservedRun | None = None
         self._disrupted_id = ""
 
     def run(self, probe: Probe[Turn]) -> MoveResult:
@@ -55,111 +43,107 @@ class DisruptDriver:
         planned = probe.fault.planned
         match probe.fault.move:
             case Move.DISRUPT:
-                self._disrupted_id = _new_id()
-                return self.order(resets=True, order_id=self._disrupted_id, planned=planned)
-            case Move.REPEAT:
-                return self.order(resets=False, order_id=self._disrupted_id)
+                return self._disrupt(planned)
+            case Move.RUN:
+                return self._run_without_fault()
+            case Move.RESEND:
+                return self._resend()
             case Move.LOOK:
-                return self.look()
-            case Move.RESTORE:
-                return self._restore(planned)
-            case move:
-                result = self.order(resets=move is Move.ORDER_AFTER_RESET)
-                if not result.failure:
-                    self.clean_runs[-1] = result.messages
-                return result
+                self._look(pauses=True)
+            case Move.RESET if self._runs.session.hints.reset:
+                self._look(pauses=False)
+                self._runs.reset()
+            case Move.RESTART_CALLER | Move.RESTART_ALL as move:
+                if (services := self._runs.session.services) is not None:
+                    is_one = move is Move.RESTART_CALLER
+                    names = [planned.key.caller] if is_one else services.proxies.callers()
+                    services.revive([name for name in names if name != TEST])
+        return MoveResult()
 
-    def order(
-        self, *, resets: bool, order_id: str = "", planned: PlannedFault | None = None
-    ) -> MoveResult:
-        """Run the test once."""
-        earlier_exits = self._revive()
-        if resets:
-            self.stores.reset()
-        state_before = self.stores.print_state() if resets else {}
-        order_id = order_id or _new_id()
-        self.runner.environment = {**self.runner.environment, ID_VARIABLE: order_id}
-        fault = None if planned is None else self._aim(planned)
-        started: list[float] = []
-        try:
-            run = self._rerun.run(
-                TEST, fault=fault, on_prepared=lambda: started.append(time.monotonic())
-            )
-        finally:
-            self.network.disarm()
-        return MoveResult(
-            state_before=state_before,
-            began=started[0],
-            ended=started[0] + run.took_s,
-            failure=gate.quote(run.trouble),
-            order_id=order_id,
-            messages=run.capture.messages,
-            unreadable=run.capture.unreadable,
-            applied=None if fault is None else fault.applied,
-            miss="" if fault is None else fault.miss,
-            exits=self._exits_since(earlier_exits),
-            at=time.monotonic(),
-            state=self.stores.print_state(),
+    def _look(self, *, pauses: bool) -> None:
+        look = self._runs.look(pauses=pauses)
+        self._observer.add_look(look)
+        self._history.until = look.at
+        self._latest += (message for message in look.messages if message.at < self._latest_until)
+
+    def _add(self, run: Observation, *, retry_of: RunRecord | None = None) -> ObservedRun:
+        self._history.until = run.at
+        self._latest_until = 0.0
+        return self._observer.add_run(run, retry_of=retry_of)
+
+    def _run_without_fault(self) -> MoveResult:
+        run = self._runs.run()
+        record = self._add(run).record
+        if not run.failure:
+            self._latest = list(run.messages)
+            self._latest_until = run.ended + self._baseline.late_s
+        return MoveResult(run=record)
+
+    # -- faults ------------------------------------------------------------------------------------
+
+    def _disrupt(self, planned: PlannedFault) -> MoveResult:
+        fault, targets = self._aim(planned)
+        self._look(pauses=False)
+        run = self._runs.run(fault=fault)
+        observed = self._add(run)
+        hit, applied = observed.hit, run.applied
+        if applied is None:
+            return MoveResult(miss=fault.miss or "the message did not come")
+        if hit is None or not hit.is_like(targets[0]) or self._observer.is_from_earlier_run(hit):
+            return MoveResult(miss="the fault hit another message")
+
+        self._disrupted, self._disrupted_id = observed, run.order_id
+        was_retried = len(sites_with(planned.key, observed.sites)) > len(targets)
+        caller = fault.victim or planned.key.caller
+        redelivery_s = self._baseline.redelivery_s.get(caller, 0.0)
+        trial = TrialRecord(
+            id=planned.id,
+            fault=planned.fault,
+            caller=caller,
+            began=applied.began,
+            ended=applied.ended,
+            patience_s=self._options.patience_s + redelivery_s,
+            run=observed.record,
+            is_delivery=planned.key.is_delivery,
+            is_in_doubt=planned.fault.spec.is_executed and hit.is_write and not was_retried,
+            redelivery_s=redelivery_s,
+            calls=calls_around(hit, observed.sites),
         )
+        return MoveResult(trial=trial, receipt=applied.receipt)
 
-    def look(self) -> MoveResult:
-        """Wait a moment, and return the state and the messages since the last move."""
-        time.sleep(LOOK_PAUSE_S)
-        earlier_exits = self._revive()
-        capture = self.network.exchange()
-        return MoveResult(
-            messages=capture.messages,
-            unreadable=capture.unreadable,
-            exits=self._exits_since(earlier_exits),
-            at=time.monotonic(),
-            state=self.stores.print_state(),
-        )
-
-    def _aim(self, planned: PlannedFault) -> ArmedFault:
+    def _aim(self, planned: PlannedFault) -> tuple[ArmedFault, Sequence[CallSite]]:
         """Aim by the latest run that had the call: a service may have prepared or cached since."""
-        for run in reversed(self.clean_runs):
-            equal = steps_with(planned.key, steps_in(run, self.background))
-            if calls := steps_open_to(planned.fault, equal):
+        for run in (self._latest, *reversed(self._baseline.messages)):
+            equal = sites_with(planned.key, all_sites_in(run, self._observer.background))
+            if calls := sites_open_to(planned.fault, equal):
                 break
         call = calls[-1 if planned.is_last else 0]
-        receiver = receiver_of(call.key)
-        links = [link for link in self.network.links() if receiver in link_ends(link)]
+        links = [link for link in self._runs.network.links() if call.victim in link_ends(link)]
         toxic = toxic_for(planned.fault, call, run, links)
-        victim = receiver if planned.fault is CallFault.KILLED else ""
-        return ArmedFault(planned.key.link, toxic, planned.fault.duration_s, victim)
+        victim = call.victim if planned.fault is CallFault.KILLED else ""
+        return ArmedFault(planned.key.link, planned.fault, toxic, victim), calls
 
-    def _revive(self) -> int:
-        """Start the services that a fault made exit, and return the number of exits so far."""
-        if self.services is None:
-            return 0
-        if self._rerun.has_run_faults:
-            self.services.revive()
-        return len(self.services.exits())
+    # -- the retry of a failed step ----------------------------------------------------------------
 
-    def _exits_since(self, count: int) -> tuple[str, ...]:
-        exits = () if self.services is None else self.services.exits()[count:]
-        return tuple(self.services.complaint_for(exit).service for exit in exits if self.services)
+    def _resend(self) -> MoveResult:
+        """Send the last step of the disrupted run again."""
+        assert self._disrupted is not None
+        layout = self._observer.layout
+        if not self._options.resends:
+            return MoveResult(miss="of --no-resend")
+        if layout.names:
+            requests = group_attempts(self._disrupted.attempts, layout.names)[-1][-1].site.requests
+            if can_resend(requests):
+                return self._retry(self._runs.resend(requests, self._options.patience_s))
+        if len(self._baseline.usual.steps) > 1:
+            return MoveResult(miss="straybit can only repeat a complete HTTP/1 request")
+        if not self._baseline.is_repeatable:
+            return MoveResult(miss="the test generates its data (let it use $STRAYBIT_ID instead)")
+        return self._retry(self._runs.run(order_id=self._disrupted_id))
 
-    def _restore(self, planned: PlannedFault) -> MoveResult:
-        """Restart the caller, and then all callers, until the test passes."""
-        suspects: list[Iterable[str]] = [[planned.key.caller]]
-        if self.services is not None:
-            suspects.append(self.services.proxies.callers())
-        for names in suspects:
-            if self.services is not None:
-                self.services.revive([name for name in names if name != TEST])
-            for _ in range(RUNS_AFTER_RESTART):
-                result = self.order(resets=True)
-                if not result.failure:
-                    return result
-                self.look()
-        return result
-
-
-def _new_id() -> str:
-    return str(FIRST_ID + secrets.randbelow(9 * FIRST_ID))
-
-
-def new_order_environment() -> dict[str, str]:
-    """Return the environment variables for a new order."""
-    return {ID_VARIABLE: _new_id()}
+    def _retry(self, run: Observation) -> MoveResult:
+        assert self._disrupted is not None
+        record = self._add(run, retry_of=self._disrupted.record).record
+        if not record.steps:
+            return MoveResult(miss="its service cannot be reached from this machine")
+        return MoveResult(run=record)

@@ -1,56 +1,44 @@
-"""Apply each fault to each kind of call that a test causes, and see what becomes of the order.
-
-`baseline.py` records what an order does. The experiment loop then connects `planner.py`,
-`judge.py`, which asks for runs and weighs them, and `driver.py`, which runs the test.
-`recorder.py` writes the results to the journal, from which `files.py` makes the reports.
-"""
+"""Plan the faults for a recorded test, and pass them through the experiment loop."""
 
 from __future__ import annotations
 
 import math
 import time
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 
-from straybit.disrupt.baseline import IDLE_S, QUIET_S, OrderRecorder, UsualOrder, no_messages
+from straybit.disrupt.baseline import (
+    DisruptBaseline,
+    no_messages,
+)
+from straybit.disrupt.choice import choose
 from straybit.disrupt.driver import DisruptDriver
-from straybit.disrupt.errors import DisruptError, NoStateError
+from straybit.disrupt.errors import DisruptError
 from straybit.disrupt.faults import LATE_S
 from straybit.disrupt.judge import DisruptionJudge, FaultResult
 from straybit.disrupt.kills import refused_kills
 from straybit.disrupt.model import PlannedFault, Turn
 from straybit.disrupt.options import DisruptOptions
 from straybit.disrupt.planner import describe_gaps, plan_faults
-from straybit.disrupt.proposal import propose_state
 from straybit.disrupt.recorder import DisruptRecorder
-from straybit.disrupt.recovery import STEADY_RUNS
 from straybit.disrupt.results import describe_plan
+from straybit.disrupt.runs import ApplicationRuns
+from straybit.disrupt.short_plan import find_stand_ins
+from straybit.disrupt.sites import all_sites_in
 from straybit.disrupt.text import describe_call
 from straybit.experiment.command import SLOWDOWN_FACTOR
-from straybit.experiment.loop import ExperimentLimits, run_experiment
+from straybit.experiment.loop import ExperimentLimits, run_attempts, run_experiment
 from straybit.experiment.model import Probe
 from straybit.experiment.progress import RunProgress
 from straybit.targets.compose.traffic import TEST
 
+RUNS_PER_FAULT = 3
 MIN_DONE_FOR_ESTIMATE = 5
 """Number of disruptions after which the remaining time is shown. One finding can take a minute."""
 
 
-def record_order(
-    driver: DisruptDriver, options: DisruptOptions, say: Callable[[str], None]
-) -> UsualOrder:
-    """Run the test without a fault. Raises FailingTestError and DisruptError."""
-    # Without containers, only the command's own links are seen, and they end with it.
-    idle_s = 0.0 if driver.services is None else IDLE_S
-    recorder = OrderRecorder(driver, say, idle_s=idle_s, quiet_s=options.wait_s or QUIET_S)
-    if not driver.stores.hints.state:
-        run = recorder.first_run()
-        raise NoStateError(propose_state([*recorder.logins, *run.messages]))
-    return recorder.record()
-
-
 def explore(
-    driver: DisruptDriver,
-    usual: UsualOrder,
+    runs: ApplicationRuns,
+    baseline: DisruptBaseline,
     options: DisruptOptions,
     recorder: DisruptRecorder,
     progress: RunProgress,
@@ -58,30 +46,11 @@ def explore(
     time_s: float | None,
 ) -> None:
     """Try the planned faults. None begins after `time_s`. Raises DisruptError."""
-    services = driver.services
-    plan = plan_faults(
-        usual,
-        has_containers=services is not None,
-        state_commands=" ".join(driver.stores.hints.state.values()),
-        seed=options.seed,
-    )
-    if not plan:
-        raise no_messages("No message is sent in every run.", usual.unread)
-    wanted = _choose(plan, options)
-    refused = {} if services is None else refused_kills(wanted, services)
-    chosen = [planned for planned in wanted if planned not in refused]
-    unproxied = [] if services is None else services.proxies.unproxied_links()
-    gaps = [
-        f"Not tried, because it has no proxy: {one.caller} -> {one.callee}." for one in unproxied
-    ]
-    recorder.begin(plan, chosen, [*describe_gaps(usual), *gaps], usual.unread)
-    recorder.leave_out(refused)
-    if not chosen:
-        raise DisruptError(f"Nothing was tried, because {refused[wanted[0]]}.")
-
-    progress.say(_announce(len(chosen), usual, options.budget_s, time_s))
-    driver.network.late_s = usual.settle_s
-    driver.runner.limit_s = SLOWDOWN_FACTOR * usual.max_took_s + LATE_S + options.patience_s
+    history = baseline.usual.history
+    chosen = _plan(runs, baseline, options, recorder)
+    progress.say(_announce(len(chosen), baseline, time_s))
+    runs.network.late_s = baseline.late_s
+    runs.runner.limit_s = SLOWDOWN_FACTOR * baseline.max_took_s + LATE_S + options.patience_s
 
     def probes(_: Sequence[FaultResult]) -> Iterator[Probe[Turn]]:
         began = time.monotonic()
@@ -90,30 +59,90 @@ def explore(
             yield Probe(TEST, Turn(planned))
 
     def accept(result: FaultResult) -> None:
-        recorder.add(result)
+        recorder.add(result, history)
         line = describe_call(describe_plan(result.planned))
         number = chosen.index(result.planned) + 1
-        progress.say(f"{number} of {len(chosen)}, {line}: {result.verdict or 'not applied'}")
+        progress.say(f"{number} of {len(chosen)}, {line}: {_verdict_so_far(result)}")
         if result.breakdown:
             raise DisruptError(
                 f"The application did not come back after {line}, even after restarts: "
                 f"{result.breakdown}. Add a `reset` that repairs it."
             )
 
-    judge = DisruptionJudge(usual, options.budget_s, options.patience_s)
-    limits = ExperimentLimits(time_s=time_s)
-    run_experiment(driver, probes, judge, limits=limits, on_result=accept)
-    recorder.finish()
+    driver = DisruptDriver(runs, baseline, options)
+    judge = DisruptionJudge(
+        baseline.usual,
+        settle_s=baseline.settle_s,
+        accumulates=baseline.accumulates,
+        patience_s=options.patience_s,
+    )
+    is_complete = False
+    try:
+        limits = ExperimentLimits(time_s=time_s)
+        run_experiment(driver, probes, judge, limits=limits, on_result=accept)
+        progress.show("Waiting for late work")
+        run_attempts(driver, judge.await_suspects())
+        recorder.finish()
+        is_complete = True
+    finally:
+        recorder.conclude(history, is_complete=is_complete)
+    progress.say(f"The test ran {runs.count} times.")
 
 
-def _announce(count: int, usual: UsualOrder, budget_s: float, time_s: float | None) -> str:
+def _plan(
+    runs: ApplicationRuns,
+    baseline: DisruptBaseline,
+    options: DisruptOptions,
+    recorder: DisruptRecorder,
+) -> list[PlannedFault]:
+    """Record the plan, and return the faults to try."""
+    services = runs.session.services
+    history = baseline.usual.history
+    background = baseline.observer.background
+    plan = plan_faults(baseline.calls, has_containers=services is not None, seed=options.seed)
+    if not plan:
+        raise no_messages("No readable message is sent in every run.", baseline.unread)
+    all_calls = [all_sites_in(messages, background) for messages in baseline.messages]
+    earlier = () if recorder.baseline is None else recorder.baseline.disruptions
+    choice = choose(
+        list(plan),
+        find_stand_ins(plan, baseline.calls[-1], is_command_judged=history.is_command_judged),
+        options,
+        unplanned=[one for one in plan_faults(all_calls, has_containers=False) if one not in plan],
+        baseline_ids={disruption.id for disruption in earlier},
+    )
+
+    gaps = list(describe_gaps(baseline.calls, background))
+    refused: dict[PlannedFault, str] = {}
+    if services is not None:
+        victims = {planned: plan[planned].victim for planned in choice.chosen if planned in plan}
+        refused = refused_kills(victims, services, {*services.hints.state, *history.unread})
+        choice.leave_out(refused)
+        for link in services.proxies.unproxied_links():
+            gaps.append(f"Not tried, because it has no proxy: {link.caller} -> {link.callee}.")
+    assert runs.state is not None
+    recorder.exclusion_for = runs.state.exclusion_for
+    recorder.begin(choice, gaps, baseline.unread, history.unread)
+    if refused and not choice.chosen and options.shard is None:
+        raise DisruptError(f"Nothing was tried, because {next(iter(refused.values()))}.")
+    return choice.chosen
+
+
+def _verdict_so_far(result: FaultResult) -> str:
+    if result.ruling is None:
+        return "not applied"
+    is_open = result.is_pending and not result.ruling.verdict.is_finding
+    return "watching for late work" if is_open else result.ruling.verdict
+
+
+def _announce(count: int, baseline: DisruptBaseline, time_s: float | None) -> str:
     """Return a line that says how long the disruptions take if there is no finding."""
-    each_s = (STEADY_RUNS + 1) * usual.max_took_s + usual.settle_s + budget_s / 2
-    if time_s is not None and time_s < count * each_s:
-        fitting = math.ceil(time_s / each_s)
-        return f"About {fitting} of the {count} disruptions fit into the time limit."
+    each_s = RUNS_PER_FAULT * (baseline.max_took_s + baseline.settle_s)
     noun = "disruption" if count == 1 else "disruptions"
-    return f"Trying {count} {noun}. That takes {math.ceil(count * each_s / 60)} min or more."
+    text = f"Trying {count} {noun}. That takes about {math.ceil(count * each_s / 60)} min."
+    if time_s is not None and time_s < count * each_s:
+        text += f" About {math.ceil(time_s / each_s)} of them fit into the time limit."
+    return text
 
 
 def describe_progress(done: int, count: int, elapsed_s: float, time_s: float | None) -> str:
@@ -125,33 +154,3 @@ def describe_progress(done: int, count: int, elapsed_s: float, time_s: float | N
     if time_s is not None:
         left_s = min(left_s, time_s - elapsed_s)
     return f"{text}, about {max(1, round(left_s / 60))} min left"
-
-
-def _choose(plan: Sequence[PlannedFault], options: DisruptOptions) -> list[PlannedFault]:
-    """Return the faults that `--repeat` and `--only` leave. Raises DisruptError if none is left."""
-    chosen = [planned for planned in plan if options.repeat in (None, *planned.ids)]
-    if not chosen:
-        raise DisruptError(f"The test does not cause {options.repeat}. Run without --repeat.")
-    if options.only:
-        named = {planned for text in options.only for planned in _named_by(text, chosen)}
-        chosen = [planned for planned in chosen if planned in named]
-    if not chosen:
-        example = describe_call(describe_plan(plan[0]))
-        raise DisruptError(f'No disruption matches --only. Use words of a line like "{example}".')
-    return chosen
-
-
-def _named_by(text: str, plan: Sequence[PlannedFault]) -> list[PlannedFault]:
-    """Return the faults whose lines have these words, or else those whose aliases have them."""
-    if named := [planned for planned in plan if _has_words(planned, text)]:
-        return named
-    return [
-        planned
-        for planned in plan
-        if any(_has_words(spelling, text) for spelling in planned.spellings)
-    ]
-
-
-def _has_words(planned: PlannedFault, text: str) -> bool:
-    line = f"{describe_call(describe_plan(planned))} {planned.fault}".lower()
-    return all(word in line for word in text.lower().split())

@@ -5,7 +5,7 @@ This module does no I/O.
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from enum import StrEnum
 from typing import Any
@@ -13,7 +13,7 @@ from typing import Any
 from straybit.capture.calls import without_optional
 from straybit.capture.message_names import general_name
 from straybit.capture.messages import CapturedMessage
-from straybit.disrupt.steps import CallKey, OrderStep
+from straybit.disrupt.sites import CallSite
 from straybit_faults.identity import matches
 from straybit_faults.operation import OperationKind
 from straybit_faults.toxics.error_reply import can_reply_with_error
@@ -40,21 +40,33 @@ class CallFault(StrEnum):
     REPLY_LATE = "reply late"
 
     @property
-    def hits_reply(self) -> bool:
-        """Whether the callee has executed the request."""
-        return self in (self.REPLY_LOST, self.ERROR_AFTER, self.REPLY_CUT, self.REPLY_LATE)
-
-    @property
-    def duration_s(self) -> float:
-        """How long the fault lasts. A killed service is started again at once."""
-        return {CallFault.DOWN: DOWN_S, CallFault.REPLY_LATE: LATE_S}.get(self, 0.0)
+    def spec(self) -> FaultSpec:
+        """Where and how the fault is applied."""
+        return _SPECS[self]
 
     @property
     def label(self) -> str:
         """The fault as reports show it."""
-        if self is CallFault.DOWN:
-            return f"down for {DOWN_S:g} s"
-        return f"reply {LATE_S:g} s late" if self is CallFault.REPLY_LATE else self.value
+        return self.spec.label or self.value
+
+
+@dataclass(frozen=True)
+class FaultSpec:
+    """All that is known about one fault. To add a fault, add a row to `_SPECS`.
+
+    `target` returns the message of a call that the `toxic` is aimed at, or None if the fault
+    cannot happen to that call. `attributes` returns those of the toxic, given that message.
+    `is_executed` means that the callee gets the request.
+    `status` is what the caller gets: an empty string for no reply, and None for the real one.
+    """
+
+    toxic: str
+    target: Callable[[CallSite], CapturedMessage | None]
+    attributes: Callable[[CapturedMessage], dict[str, Any]] = lambda _: {}
+    is_executed: bool = False
+    status: str | None = ""
+    duration_s: float = 0.0
+    label: str = ""
 
 
 @dataclass(frozen=True)
@@ -66,74 +78,100 @@ class AimedToxic:
     attributes: dict[str, Any]
 
 
-def faults_for(call: OrderStep, *, may_kill: bool) -> list[CallFault]:
-    """Return the faults that can happen to a call."""
-    possible = {CallFault.DOWN}
-    if may_kill and call.is_write:
-        possible.add(CallFault.KILLED)
-    if call.requests:
-        possible.add(CallFault.REQUEST_LOST)
-    if call.replies:
-        possible |= {CallFault.REPLY_LOST, CallFault.REPLY_LATE}
-    if call.replies and _size_to_cut(_main(call.replies)) > 1:
-        possible.add(CallFault.REPLY_CUT)
-    if _can_get_error(call.requests):
-        possible |= {CallFault.ERROR_BEFORE, CallFault.THROTTLED}
-    if _can_get_error(call.replies) and call.is_write:
-        possible.add(CallFault.ERROR_AFTER)
-    return [fault for fault in CallFault if fault in possible]
-
-
-def _can_get_error(messages: Sequence[CapturedMessage]) -> bool:
-    return bool(messages) and can_reply_with_error(messages[0].wire, _first(messages).kind)
-
-
-def steps_open_to(fault: CallFault, steps: Sequence[OrderStep]) -> list[OrderStep]:
-    """Return the steps to which a fault can happen. Of equal calls, some may have no reply."""
-    return [step for step in steps if fault in faults_for(step, may_kill=True)]
-
-
-def receiver_of(key: CallKey) -> str:
-    """Return the service that gets the work of a call."""
-    return key.caller if key.is_delivery else key.callee
+def sites_open_to(fault: CallFault, sites: Sequence[CallSite]) -> list[CallSite]:
+    """Return the sites at which a fault can happen. Of equal calls, some may have no reply."""
+    return [site for site in sites if fault.spec.target(site) is not None]
 
 
 def toxic_for(
     fault: CallFault,
-    call: OrderStep,
+    call: CallSite,
     run: Sequence[CapturedMessage],
-    receiver_links: Sequence[str],
+    victim_links: Sequence[str],
 ) -> AimedToxic:
-    """Return the toxic that hits a call of `run` when the test runs again.
+    """Return the toxic that hits a call of `run` when the test runs again."""
+    message = fault.spec.target(call)
+    assert message is not None
+    attributes = fault.spec.attributes(message) | _aim_at(message, run, call)
+    if fault is CallFault.KILLED:
+        attributes["links"] = [link for link in victim_links if link != call.key.link]
+    return AimedToxic(fault.spec.toxic, message.direction, attributes)
 
-    `receiver_links` are all links of the call's receiver.
-    """
-    messages = call.replies if fault.hits_reply or not call.requests else call.requests
-    is_whole_reply = messages is call.replies and fault is not CallFault.REPLY_CUT
-    message = _start_of_reply(messages) if is_whole_reply else _main(messages)
-    attributes: dict[str, Any]
-    match fault:
-        case CallFault.REPLY_LOST | CallFault.REQUEST_LOST:
-            kind, attributes = "disconnect", {}
-        case CallFault.REPLY_CUT:
-            kind, attributes = "truncate", {"bytes": _size_to_cut(message) // 2}
-        case CallFault.REPLY_LATE:
-            kind, attributes = "stall", {"delay": round(LATE_S * 1000)}
-        case CallFault.DOWN:
-            kind, attributes = "outage", {"duration": round(DOWN_S * 1000)}
-        case CallFault.KILLED:
-            # A kill takes longer than most work does, so the receiver is cut off first.
-            message = messages[-1]
-            kind = "outage"
-            attributes = {
-                "duration": round(MAX_KILL_S * 1000),
-                "deliver": True,
-                "links": [link for link in receiver_links if link != call.key.link],
-            }
-        case _:
-            message = _first(messages)
-            kind, attributes = "error_reply", {"status": int(fault.split()[0])}
-    return AimedToxic(kind, message.direction, attributes | _aim_at(message, run, call))
+
+def _request(call: CallSite) -> CapturedMessage | None:
+    return _main(call.requests) if call.requests else None
+
+
+def _reply(call: CallSite) -> CapturedMessage | None:
+    return _start_of_reply(call.replies) if call.replies else None
+
+
+def _long_reply(call: CallSite) -> CapturedMessage | None:
+    is_long = bool(call.replies) and _size_to_cut(_main(call.replies)) > 1
+    return _main(call.replies) if is_long else None
+
+
+def _end_of_work(call: CallSite) -> CapturedMessage | None:
+    return (call.requests or call.replies)[-1] if call.is_write else None
+
+
+def _refusable(messages: Sequence[CapturedMessage]) -> CapturedMessage | None:
+    if messages and can_reply_with_error(messages[0].wire, _first(messages).kind):
+        return _first(messages)
+    return None
+
+
+def _error_before(status: int) -> FaultSpec:
+    return FaultSpec(
+        "error_reply",
+        lambda call: _refusable(call.requests),
+        lambda _: {"status": status},
+        status=str(status),
+    )
+
+
+_SPECS = {
+    CallFault.REPLY_LOST: FaultSpec("disconnect", _reply, is_executed=True),
+    CallFault.REQUEST_LOST: FaultSpec("disconnect", _request),
+    CallFault.ERROR_AFTER: FaultSpec(
+        "error_reply",
+        lambda call: _refusable(call.replies) if call.is_write else None,
+        lambda _: {"status": 503},
+        is_executed=True,
+        status="503",
+    ),
+    # A kill takes longer than most work does, so the victim is cut off first.
+    CallFault.KILLED: FaultSpec(
+        "outage",
+        _end_of_work,
+        lambda _: {"duration": round(MAX_KILL_S * 1000), "deliver": True},
+        is_executed=True,
+    ),
+    CallFault.DOWN: FaultSpec(
+        "outage",
+        lambda call: _request(call) or _reply(call),
+        lambda _: {"duration": round(DOWN_S * 1000)},
+        duration_s=DOWN_S,
+        label=f"down for {DOWN_S:g} s",
+    ),
+    CallFault.REPLY_CUT: FaultSpec(
+        "truncate",
+        _long_reply,
+        lambda reply: {"bytes": _size_to_cut(reply) // 2},
+        is_executed=True,
+    ),
+    CallFault.ERROR_BEFORE: _error_before(503),
+    CallFault.THROTTLED: _error_before(429),
+    CallFault.REPLY_LATE: FaultSpec(
+        "stall",
+        _reply,
+        lambda _: {"delay": round(LATE_S * 1000)},
+        is_executed=True,
+        status=None,
+        duration_s=LATE_S,
+        label=f"reply {LATE_S:g} s late",
+    ),
+}
 
 
 def _first(messages: Sequence[CapturedMessage]) -> CapturedMessage:
@@ -162,7 +200,7 @@ def _size_to_cut(reply: CapturedMessage) -> int:
 
 
 def _aim_at(
-    message: CapturedMessage, run: Sequence[CapturedMessage], call: OrderStep
+    message: CapturedMessage, run: Sequence[CapturedMessage], call: CallSite
 ) -> dict[str, Any]:
     aim: dict[str, Any] = {"wire": message.wire, "message": message.kind}
     pattern = "*"
@@ -182,5 +220,24 @@ def _aim_at(
         and not (skips_empty and other.is_empty)
         and matches(pattern, other.identity)
     ]
+    if call.key.after:  # its place among all commits depends on the timing of background work
+        previous = _previous_identities(message, run)
+        if name := previous.get(id(message)):
+            aim["after"] = general_name(name)
+            counted = [one for one in counted if matches(aim["after"], previous.get(id(one), ""))]
     aim["ordinal"] = next((n for n, other in enumerate(counted) if other is message), 0)
     return aim
+
+
+def _previous_identities(like: CapturedMessage, run: Sequence[CapturedMessage]) -> dict[int, str]:
+    """Return the last other identity before each message of one link and direction, by its `id`."""
+    last_two: dict[int, tuple[str, str]] = {}
+    previous = {}
+    for message in run:
+        if (message.link, message.direction) != (like.link, like.direction):
+            continue
+        earlier, latest = last_two.get(message.connection, ("", ""))
+        if message.identity not in (message.kind, latest):
+            earlier, latest = last_two[message.connection] = (latest, message.identity)
+        previous[id(message)] = earlier
+    return previous

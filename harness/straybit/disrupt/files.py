@@ -10,8 +10,9 @@ import msgspec
 
 from straybit.application.folder import COMMON_FILES, details_in, read_saved_output
 from straybit.disk import replace_files
+from straybit.disrupt.history import HISTORY_FILE
 from straybit.disrupt.page import report_html, report_markdown
-from straybit.disrupt.results import Disruption, DisruptReport, OrderVerdict
+from straybit.disrupt.results import SCHEMA, Disruption, DisruptReport, OrderVerdict
 from straybit.disrupt.text import describe_call, describe_untried
 from straybit.experiment.baseline_file import (
     may_write_result,
@@ -26,9 +27,13 @@ DETAIL_OF = "disrupt"
 """Marks the `Detail` records of this command. Each of them updates the report."""
 
 REPORT_FILE = "disruptions.json"
-ALL_FILES = (*COMMON_FILES, REPORT_FILE)
+ALL_FILES = (*COMMON_FILES, REPORT_FILE, HISTORY_FILE)
 
 _DECODER = msgspec.json.Decoder(DisruptReport)
+
+
+class _Version(msgspec.Struct):
+    schema: int = SCHEMA
 
 
 def rewrite(folder: Path) -> RunResult:
@@ -43,7 +48,7 @@ def rewrite(folder: Path) -> RunResult:
     if report is not None:
         unclear = [f"{describe_call(call)}: {call.reason}" for call in _unclear(report)]
         result = msgspec.structs.replace(result, not_tested=(*unclear, *describe_untried(report)))
-        has_passed = result.verdict is Verdict.MET and not (unclear or report.untried)
+        has_passed = result.verdict is Verdict.MET and not (unclear or report.skipped)
         if may_write_result(folder / REPORT_FILE, has_passed_in_full=has_passed):
             files[REPORT_FILE] = as_json(report)
     files["result.json"] = as_json(result)
@@ -57,22 +62,28 @@ def rewrite(folder: Path) -> RunResult:
 def load_report(folder: Path) -> DisruptReport | None:
     """Return the report in the folder's journal, or None if the run had no plan."""
     report: dict[str, Any] = {}
-    disruptions = []
+    disruptions: dict[str, Any] = {}
     untried: dict[str, Any] = {}
     for detail in details_in(folder, DETAIL_OF):
         report |= detail
         untried |= {call["id"]: call for call in detail.get("untried", ())}
-        if disruption := detail.get("disruption"):
-            disruptions.append(disruption)
+        for disruption in filter(None, [detail.get("disruption"), *detail.get("disruptions", ())]):
+            is_finding = OrderVerdict(disruption["verdict"]).is_finding  # 0.4 did not store it
+            disruptions[disruption["id"]] = disruption | {"is_finding": is_finding}
             untried.pop(disruption["id"], None)
     if not report:
         return None
-    report |= {"disruptions": disruptions, "untried": list(untried.values())}
+    report |= {"disruptions": list(disruptions.values()), "untried": list(untried.values())}
     return gate.mask_data(msgspec.convert(report, DisruptReport))
 
 
 def read_report(path: Path) -> DisruptReport:
     """Return the report in a file that a user has saved. Raises ValueError and OSError."""
+    schema = read_saved_output(path, DETAIL_OF, msgspec.json.Decoder(_Version)).schema
+    if schema > SCHEMA:
+        raise ValueError(
+            f"{path} has format {schema}, and this version reads only {SCHEMA}. Upgrade straybit."
+        )
     return read_saved_output(path, DETAIL_OF, _DECODER)
 
 
@@ -83,7 +94,7 @@ def _unclear(report: DisruptReport) -> list[Disruption]:
 def _unjudged(report: DisruptReport) -> Iterator[RunCase]:
     for disruption in _unclear(report):
         yield without_verdict(f"fault {disruption.id}", disruption.reason, disruption.repeat)
-    for call in report.untried:
+    for call in report.skipped:
         yield without_verdict(f"fault {call.id}", f"not tried, because {call.reason}", call.repeat)
     for part in report.unread:
         yield without_verdict(f"traffic on {part.link}", part.reason, part.advice)

@@ -3,24 +3,26 @@
 from __future__ import annotations
 
 import hashlib
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from enum import Enum, auto
+from typing import NamedTuple
 
 from straybit.capture.messages import CapturedMessage
-from straybit.disrupt.changes import State
 from straybit.disrupt.faults import CallFault
-from straybit.disrupt.steps import CallKey
+from straybit.disrupt.history import Reading, RunRecord, TrialRecord
+from straybit.disrupt.sites import CallKey
+from straybit.state.rows import RowChange
 from straybit_faults.receipt import Receipt
 
 ID_VARIABLE = "STRAYBIT_ID"
-"""The environment variable with a number for each order. A repeat gets the same one."""
+"""The environment variable with a number for each run of the test. A repeat gets the same one."""
 
 
 @dataclass(frozen=True)
 class PlannedFault:
     """One fault on the first call of a kind, or on the last of several.
 
-    For `aliases`, see `OrderStep`.
+    For `aliases`, see `CallSite`.
     """
 
     key: CallKey
@@ -51,16 +53,17 @@ class Move(Enum):
     """What the judge asks of the driver."""
 
     DISRUPT = auto()
-    """Reset the data, and run the test with the fault."""
-    ORDER = auto()
-    """Run the test for a new order, and keep the data."""
-    ORDER_AFTER_RESET = auto()
-    REPEAT = auto()
-    """Run the test again for the order that was disrupted, and keep the data."""
+    """Run the test with the fault."""
+    RUN = auto()
+    """Run the test without a fault."""
+    RESEND = auto()
+    """Send the last step of the disrupted run again."""
     LOOK = auto()
-    """Wait a moment, and read the state."""
-    RESTORE = auto()
-    """Restart services until the test passes."""
+    """Wait a moment, and read the stores."""
+    RESET = auto()
+    """Run the user's `reset`, if there is one."""
+    RESTART_CALLER = auto()
+    RESTART_ALL = auto()
 
 
 @dataclass(frozen=True)
@@ -72,37 +75,66 @@ class Turn:
 
 
 @dataclass(frozen=True, kw_only=True)
+class MoveResult:
+    """The `trial` that a move has begun, or the `run` that it has made; else `miss` may say why."""
+
+    trial: TrialRecord | None = None
+    receipt: Receipt | None = None
+    run: RunRecord | None = None
+    miss: str = ""
+
+
+@dataclass(frozen=True, kw_only=True)
 class AppliedFault:
-    """A fault that has hit a message. Times are on this machine's monotonic clock."""
+    """A fault that has hit a message of `wire`. For `status`, see `FaultSpec`."""
 
     receipt: Receipt
+    wire: str
+    status: str | None
     began: float
     ended: float
 
 
-@dataclass(frozen=True, kw_only=True, eq=False)
-class MoveResult:
-    """What a move showed. The test, if it ran, did so from `began` to `ended`.
+class HeldRequest(NamedTuple):
+    """A request of the test that waited at the proxy while the stores were read."""
 
-    `failure` is empty if it passed. `state` was read at `at`, and `state_before` before the test.
+    identity: str
+    at: float
+    released: float
+
+
+@dataclass(frozen=True, kw_only=True, eq=False)
+class Observation:
+    """What happened up to the time `at`, before secrets are masked.
+
+    The test, if it ran, did so from `began` to `ended`. `failure` is empty if it passed.
     `unreadable` is as in `Capture`. `exits` names the services that exited by themselves.
-    If a fault was armed but not `applied`, `miss` may say why.
     """
 
     at: float
-    state: State
-    state_before: State = field(default_factory=dict)
     began: float = 0.0
     ended: float = 0.0
     failure: str = ""
     order_id: str = ""
     messages: tuple[CapturedMessage, ...] = ()
     unreadable: tuple[tuple[str, str], ...] = ()
+    holds: tuple[HeldRequest, ...] = ()
+    readings: tuple[Reading, ...] = ()
     exits: tuple[str, ...] = ()
     applied: AppliedFault | None = None
-    miss: str = ""
 
     @property
-    def took_s(self) -> float:
-        """How long the test ran."""
-        return self.ended - self.began
+    def changes(self) -> list[RowChange]:
+        """The changes of all readings."""
+        return [change for reading in self.readings for change in reading.changes]
+
+    def followed_by(self, look: Observation) -> Observation:
+        """Return this observation together with a later one."""
+        return replace(
+            self,
+            at=look.at,
+            messages=self.messages + look.messages,
+            unreadable=self.unreadable + look.unreadable,
+            readings=self.readings + look.readings,
+            exits=self.exits + look.exits,
+        )

@@ -9,7 +9,7 @@ from contextlib import suppress
 from dataclasses import dataclass, field
 
 from straybit.capture.messages import Capture
-from straybit.disrupt.faults import AimedToxic
+from straybit.disrupt.faults import AimedToxic, CallFault
 from straybit.disrupt.model import AppliedFault
 from straybit.targets.compose.services import ComposeServices
 from straybit.targets.compose.traffic import TEST, ComposeTraffic, link_ends
@@ -21,11 +21,11 @@ POLL_INTERVAL_S = 0.05
 
 @dataclass(eq=False)
 class ArmedFault:
-    """A toxic on a link, whose fault lasts for `duration_s`, and kills the service `victim`."""
+    """A toxic on a link, which applies a `kind` of fault and may kill the service `victim`."""
 
     link: str
+    kind: CallFault
     toxic: AimedToxic
-    duration_s: float
     victim: str = ""
     applied: AppliedFault | None = None
     miss: str = ""
@@ -82,15 +82,21 @@ class DisruptNetwork:
             if fault.is_called_off.wait(POLL_INTERVAL_S):
                 return
         fault.has_hit.set()
-        began = time.monotonic()
+        noticed = time.monotonic()
         if not self._control:
-            fault.is_called_off.wait(fault.duration_s)
+            fault.is_called_off.wait(fault.kind.spec.duration_s)
         if fault.victim and self._services is not None and not self._control:
             self._services.kill_service(fault.victim)
             self._server.remove_toxic(fault.link, self._name)  # ends the outage
             self._services.revive()
         receipt = self._server.receipts(toxic=self._name, since=receipts[0].seq)[0]
-        fault.applied = AppliedFault(receipt=receipt, began=began, ended=time.monotonic())
+        fault.applied = AppliedFault(
+            receipt=receipt,
+            wire=fault.toxic.attributes["wire"],
+            status=None if self._control else fault.kind.spec.status,
+            began=receipt.sent or noticed,
+            ended=time.monotonic(),
+        )
 
     def exchange(self, since: float = 0.0) -> Capture:
         """Wait for the end of a fault, and return all traffic since the last call."""

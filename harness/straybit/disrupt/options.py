@@ -6,6 +6,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
 
 from straybit.application.options import SubjectOptions
+from straybit.disrupt.results import Shard
 from straybit.quoting import gate
 
 BUDGET_S = 5.0
@@ -24,10 +25,13 @@ class DisruptOptions(SubjectOptions):
     only: Sequence[str] = ()
     repeat: str | None = None
     control: bool = False
+    tries_all: bool = False
+    resends: bool = True
+    shard: Shard | None = None
 
     @property
     def patience_s(self) -> float:
-        """How long after a fault an order is lost, or the application stuck."""
+        """How long after a fault work is lost, or the application stuck."""
         if self.wait_s is not None:
             return max(self.wait_s, self.budget_s)
         return max(MIN_PATIENCE_S, PATIENCE_FACTOR * self.budget_s)
@@ -38,7 +42,9 @@ class DisruptOptions(SubjectOptions):
 
     def command_for(self, disruption_id: str) -> str:
         """Return the command that repeats one disruption."""
-        return replace(self, repeat=disruption_id, only=()).command_line()
+        return replace(
+            self, repeat=disruption_id, only=(), tries_all=False, shard=None
+        ).command_line()
 
     def _words(self) -> Iterator[str]:
         if self.repeat:
@@ -51,6 +57,12 @@ class DisruptOptions(SubjectOptions):
             yield from ("--seed", str(self.seed))
         if self.control:
             yield "--control"
+        if self.tries_all:
+            yield "--all"
+        if not self.resends:
+            yield "--no-resend"
+        if self.shard is not None:
+            yield from ("--shard", f"{self.shard.number}/{self.shard.total}")
         for text in self.only:
             yield from ("--only", text)
         yield from self.subject_words()

@@ -8,6 +8,7 @@ from straybit.disrupt.faults import CallFault
 from straybit.disrupt.results import DisruptedCall, Disruption, DisruptReport, OrderVerdict
 from straybit.disrupt.text import (
     describe_call,
+    describe_interruptions,
     describe_recovery,
     describe_untried,
     group_by_cause,
@@ -34,12 +35,14 @@ def _context(report: DisruptReport | None, result: RunResult) -> dict[str, Any]:
     report = report or _NO_PLAN
     unclear = [one for one in report.disruptions if one.verdict is OrderVerdict.UNCLEAR]
     rows: dict[str, dict[CallFault, DisruptedCall]] = {}
-    for call in (*report.disruptions, *report.untried):
+    for call in (*report.disruptions, *report.skipped):
         rows.setdefault(f"{' → '.join(call.route)}: {call.label}", {})[call.fault] = call
     colour = result.verdict
     if report.findings:  # also if the baseline has them
         colour = Verdict.NOT_MET
-    elif (unclear or report.untried or report.unread) and colour is Verdict.MET:
+    elif (
+        unclear or report.skipped or report.unread or report.unread_stores
+    ) and colour is Verdict.MET:
         colour = Verdict.NO_VERDICT
     return {
         "result": result,
@@ -47,6 +50,9 @@ def _context(report: DisruptReport | None, result: RunResult) -> dict[str, Any]:
         "colour": colour,
         "causes": group_by_cause(report.findings),
         "unclear": unclear,
+        "interrupted": report.with_verdict(OrderVerdict.INTERRUPTED),
+        "interruptions": list(describe_interruptions(report)),
+        "stand_ins": [one for one in report.disruptions if one.stands_for],
         "rows": rows,
         "faults": [fault for fault in CallFault if any(fault in row for row in rows.values())],
         "recovery": describe_recovery(report),

@@ -1,39 +1,49 @@
 """Write a run of `straybit disrupt` to its journal as it goes.
 
-Each disruption with a clear verdict becomes a trial, and each finding a failed expectation.
+A verdict may change while late work comes, so a later record replaces an earlier one.
+At the end, each disruption with a clear verdict becomes a trial,
+and each new finding a failed expectation.
 """
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 
 import msgspec
 
 from straybit.application.folder import begin_journal
 from straybit.capture.unread import Unread
+from straybit.disrupt.choice import Choice
 from straybit.disrupt.files import DETAIL_OF
+from straybit.disrupt.gate import DisruptGate
+from straybit.disrupt.history import DisruptHistory
 from straybit.disrupt.judge import FaultResult
 from straybit.disrupt.model import PlannedFault
 from straybit.disrupt.options import DisruptOptions
+from straybit.disrupt.planner import join_names
 from straybit.disrupt.results import (
+    ENDED_EARLY,
+    OUT_OF_TIME,
     DisruptedCall,
     Disruption,
     DisruptReport,
     OrderVerdict,
     describe_plan,
 )
+from straybit.disrupt.rules.rulings import Ruling, find_unsteady, judge_history
+from straybit.disrupt.rules.usual import UsualRun
 from straybit.disrupt.text import describe_call
+from straybit.disrupt.timeline import timeline_of
 from straybit.journal.file import Journal
 from straybit.journal.records import Detail, Error, Expectation, RunEnded, Trial, TrialPhases
 from straybit.outcome import Outcome
-
-ENDED_EARLY = "the run ended early"
-OUT_OF_TIME = "the time limit was reached"
-NOT_CHOSEN = "--only or --repeat left it out"
+from straybit.targets.compose.traffic import TEST
+from straybit_faults.receipt import Receipt
 
 _OUTCOMES = {
     OrderVerdict.SURVIVED: Outcome.MASKED,
     OrderVerdict.FAILED: Outcome.DETECTED,
+    OrderVerdict.INTERRUPTED: Outcome.DETECTED,
     OrderVerdict.SLOW: Outcome.DEGRADED,
     OrderVerdict.STUCK: Outcome.HANG,
 }
@@ -48,10 +58,13 @@ class DisruptRecorder:
     ) -> None:
         self._journal = journal
         self._options = options
-        known = [] if baseline is None else baseline.findings
-        self._known = {(finding.id, finding.verdict) for finding in known}
-        self._waiting: list[PlannedFault] = []
-        self._has_verdict = False
+        self.baseline = baseline
+        self.exclusion_for: Callable[[str, str], str] = lambda _store, _table: ""
+        """Returns the option that leaves out a table."""
+        self._choice = Choice()
+        self._untried: dict[PlannedFault, str] = {}
+        self._receipts: dict[PlannedFault, tuple[Receipt, ...]] = {}
+        self._limits: list[str] = []
         begin_journal(
             journal,
             DETAIL_OF,
@@ -62,64 +75,110 @@ class DisruptRecorder:
 
     def begin(
         self,
-        plan: Sequence[PlannedFault],
-        chosen: Sequence[PlannedFault],
+        choice: Choice,
         limits: Sequence[str],
         unread: Sequence[Unread],
+        unread_stores: Iterable[str],
     ) -> None:
         """Record the plan. Until it has a result, each fault counts as not tried."""
-        self._waiting = list(chosen)
-        untried = [self._untried(one, ENDED_EARLY if one in chosen else NOT_CHOSEN) for one in plan]
+        self._choice = choice
+        self._limits = list(limits)
         self._write_detail(
             budget_s=self._options.budget_s,
-            untried=untried,
-            limits=list(limits),
+            limits=self._limits,
             unread=list(unread),
+            unread_stores=list(unread_stores),
+            shard=self._options.shard,
         )
+        self._write_untried(dict.fromkeys(choice.chosen, ENDED_EARLY) | choice.left_out)
 
-    def leave_out(self, reasons: Mapping[PlannedFault, str]) -> None:
-        """Record why these faults of the plan cannot be tried."""
-        if reasons:
-            untried = [self._untried(planned, reason) for planned, reason in reasons.items()]
-            self._write_detail(untried=untried)
-
-    def add(self, result: FaultResult) -> None:
-        """Record the result of a fault."""
-        self._waiting.remove(result.planned)
-        call = self._untried(result.planned, result.reason)
-        if result.verdict is None:
-            self._write_detail(untried=[call])
+    def add(self, result: FaultResult, history: DisruptHistory) -> None:
+        """Record what is known about a fault so far."""
+        if result.ruling is None:
+            self._write_untried({result.planned: result.miss})
             return
-        disruption = Disruption(
-            **msgspec.structs.asdict(call),
-            verdict=result.verdict,
-            recovered_s=result.recovered_s,
-            timeline=result.timeline,
-        )
-        self._write_detail(disruption=disruption)
-        if result.verdict is not OrderVerdict.UNCLEAR:
-            self._has_verdict = True
-            self._write_trial(disruption, result)
+        del self._untried[result.planned]
+        self._receipts[result.planned] = result.receipts
+        self._write_detail(disruption=self._describe(result.planned, result.ruling, history))
 
     def finish(self) -> None:
         """Record that the run has reached its end, or its time limit."""
-        untried = [self._untried(planned, OUT_OF_TIME) for planned in self._waiting]
-        self._write_detail(untried=untried, finished=not untried)
-        if not self._has_verdict:
+        waiting = [planned for planned, reason in self._untried.items() if reason == ENDED_EARLY]
+        self._write_untried(dict.fromkeys(waiting, OUT_OF_TIME))
+        self._write_detail(finished=not waiting)
+
+    def conclude(self, history: DisruptHistory, *, is_complete: bool) -> None:
+        """Record the final verdicts, and what decides the exit code."""
+        rulings = judge_history(history)
+        gate = DisruptGate(self.baseline, self._choice)
+        results = {one: self._describe(one, rulings[one.id], history) for one in self._receipts}
+        for planned, disruption in results.items():
+            self._write_detail(disruption=disruption)
+            if disruption.verdict.is_clear:
+                is_regression = gate.is_regression(planned, disruption)
+                self._write_trial(disruption, self._receipts[planned], is_regression=is_regression)
+
+        limits = [*self._limits, *_describe_uncompared(history)]
+        if gate.gone:
+            gone = join_names(list(map(describe_call, gate.gone)))
+            limits.append(f"In the baseline, but the test no longer causes them: {gone}.")
+        self._write_detail(limits=limits)
+        if not is_complete:
+            return
+        if unanswered := list(gate.unanswered(results, self._untried)):
+            what = f"No answer for what did no harm in the baseline: {join_names(unanswered)}."
+            self._journal.write(Error(what=what))
+        elif not self._choice.chosen:
+            self._journal.write(Expectation(text="this shard has no disruption to try", met=True))
+        elif not any(disruption.verdict.is_clear for disruption in results.values()):
             self._journal.write(Error(what="No disruption has a clear verdict. See the reasons."))
 
     def end(self) -> None:
         """Write the final record."""
         self._journal.write(RunEnded())
 
-    def _untried(self, planned: PlannedFault, reason: str) -> DisruptedCall:
-        repeat = self._options.command_for(planned.id)
-        return msgspec.structs.replace(describe_plan(planned, reason), repeat=repeat)
+    def _describe(
+        self, planned: PlannedFault, ruling: Ruling, history: DisruptHistory
+    ) -> Disruption:
+        trial = next(trial for trial in history.trials if trial.id == planned.id)
+        service = "the client" if trial.caller == TEST else trial.caller
+        exclusions = (
+            self.exclusion_for(one.store, one.table) for one in ruling.tables if one.table
+        )
+        return Disruption(
+            **msgspec.structs.asdict(self._call(planned, ruling.reason)),
+            verdict=ruling.verdict,
+            is_finding=ruling.verdict.is_finding,
+            step=ruling.step,
+            rule=ruling.rule.name,
+            evidence=ruling.evidence,
+            advice=ruling.rule.advice.format(service=service),
+            exclude=" ".join(exclusions),
+            retry=ruling.retry,
+            is_reproduced=ruling.is_reproduced,
+            stands_for=self._choice.describe_class(planned),
+            recovered_s=ruling.recovered_s,
+            timeline=timeline_of(trial),
+        )
+
+    def _call(self, planned: PlannedFault, reason: str) -> DisruptedCall:
+        stand_in = self._choice.stand_ins.get(planned)
+        return msgspec.structs.replace(
+            describe_plan(planned, reason),
+            repeat=self._options.command_for(planned.id),
+            stand_in="" if stand_in is None else stand_in.planned.id,
+        )
+
+    def _write_untried(self, reasons: Mapping[PlannedFault, str]) -> None:
+        self._untried |= reasons
+        self._write_detail(untried=[self._call(one, reason) for one, reason in reasons.items()])
 
     def _write_detail(self, **data: object) -> None:
         self._journal.write(Detail(of=DETAIL_OF, data=msgspec.to_builtins(data)))
 
-    def _write_trial(self, disruption: Disruption, result: FaultResult) -> None:
+    def _write_trial(
+        self, disruption: Disruption, receipts: Sequence[Receipt], *, is_regression: bool
+    ) -> None:
         title = describe_call(disruption)
         why = f"{disruption.verdict}: {disruption.reason}"
         start = self._journal.start
@@ -129,16 +188,24 @@ class DisruptRecorder:
             title=title,
             why=why,
             flips=(disruption.id,),
-            receipts=tuple(receipt.relative_to(start) for receipt in result.receipts),
+            receipts=tuple(receipt.relative_to(start) for receipt in receipts),
             phases=TrialPhases(recovered_s=disruption.recovered_s),
             budgets={"recovered": self._options.budget_s},
             replay=disruption.repeat,
         )
         self._journal.write(trial)
-        if disruption.verdict.is_finding:
-            is_known = any((id_, disruption.verdict) in self._known for id_ in result.planned.ids)
+        if disruption.is_finding or is_regression:
+            is_known = not is_regression
             text = f"{title} does no {'new ' if is_known else ''}harm"
             detail = f"{title}: {why}"
             self._journal.write(
                 Expectation(text=text, met=is_known, detail=detail, about=(trial.id,))
             )
+
+
+def _describe_uncompared(history: DisruptHistory) -> Iterator[str]:
+    usual = UsualRun(history)
+    if noise := sorted(map(str, usual.noise | find_unsteady(usual))):
+        yield f"Not compared, because runs without a fault differ in them: {join_names(noise)}."
+    for advice in history.unread.values():
+        yield f"Not compared: {advice}."

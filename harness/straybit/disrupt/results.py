@@ -13,9 +13,18 @@ from straybit.capture.unread import Unread
 from straybit.disrupt.faults import CallFault
 from straybit.disrupt.model import PlannedFault
 
+SCHEMA = 1
+
+# Why a fault was not tried. These are stored in reports, and read again when shards are joined.
+ENDED_EARLY = "the run ended early"
+OUT_OF_TIME = "the time limit was reached"
+NOT_CHOSEN = "--only or --repeat left it out"
+REPRESENTED = "a similar one stands for it"
+OTHER_SHARD = "it belongs to another shard"
+
 
 class OrderVerdict(StrEnum):
-    """What became of an order. The worst verdicts come first."""
+    """What became of a step. The worst verdicts come first."""
 
     DUPLICATED = "duplicated"
     LOST = "lost"
@@ -24,18 +33,50 @@ class OrderVerdict(StrEnum):
     STUCK = "stuck"
     SLOW = "slow"
     UNCLEAR = "unclear"
+    INTERRUPTED = "interrupted"
     FAILED = "failed"
     SURVIVED = "survived"
 
     @property
     def is_harmless(self) -> bool:
-        """Whether the order happened once, or failed with nothing done and nothing promised."""
+        """Whether the step happened once, or failed with nothing done and nothing promised."""
         return self in (self.FAILED, self.SURVIVED)
 
     @property
     def is_finding(self) -> bool:
         """Whether the application has a defect."""
-        return not self.is_harmless and self is not self.UNCLEAR
+        return not self.is_harmless and self not in (self.UNCLEAR, self.INTERRUPTED)
+
+    @property
+    def is_clear(self) -> bool:
+        """Whether straybit knows what has happened."""
+        return self is not self.UNCLEAR
+
+
+class RetryOutcome(StrEnum):
+    """What happens when an interrupted step is sent again. The best outcome comes first."""
+
+    HEALS = "heals"
+    REFUSED = "refused"
+    DOUBLES = "doubles"
+    INCOMPLETE = "incomplete"
+
+    @property
+    def rank(self) -> int:
+        """A number that is greater for a worse outcome."""
+        return [*RetryOutcome].index(self)
+
+    @property
+    def phrase(self) -> str:
+        """The words that follow "a retry"."""
+        return ("heals it", "is refused", "doubles it", "leaves it incomplete")[self.rank]
+
+
+class Shard(msgspec.Struct, frozen=True):
+    """One of `total` parts of a plan, counted from 1."""
+
+    number: int
+    total: int
 
 
 class TimelineEvent(msgspec.Struct, frozen=True):
@@ -46,7 +87,10 @@ class TimelineEvent(msgspec.Struct, frozen=True):
 
 
 class DisruptedCall(msgspec.Struct, frozen=True, kw_only=True):
-    """One fault on one kind of message. `after` is the last write before a COMMIT."""
+    """One fault on one kind of message.
+
+    `after` is the last write before a COMMIT. `stand_in` is the id of the fault tried instead.
+    """
 
     id: str
     caller: str
@@ -58,6 +102,7 @@ class DisruptedCall(msgspec.Struct, frozen=True, kw_only=True):
     fault: CallFault
     reason: str = ""
     repeat: str = ""
+    stand_in: str = ""
 
     @property
     def route(self) -> tuple[str, str]:
@@ -74,11 +119,23 @@ class DisruptedCall(msgspec.Struct, frozen=True, kw_only=True):
 class Disruption(DisruptedCall, frozen=True, kw_only=True):
     """A fault that was applied.
 
-    `recovered_s` is the time from its end until the test was seen to pass steadily, and the order
-    was done; None if the application did not recover.
+    `step` is the request of the test that the verdict is about, and `rule` the one that gave it.
+    `exclude` has the options that leave out the tables of a finding.
+    `is_reproduced` says whether a second trial gave a finding too; None if there was none.
+    `recovered_s` is the time from the fault's end until the application was seen to work again;
+    None if it did not recover.
     """
 
     verdict: OrderVerdict
+    is_finding: bool = False
+    step: str = ""
+    rule: str = ""
+    evidence: tuple[str, ...] = ()
+    advice: str = ""
+    exclude: str = ""
+    retry: RetryOutcome | None = None
+    is_reproduced: bool | None = None
+    stands_for: str = ""
     recovered_s: float | None = None
     timeline: tuple[TimelineEvent, ...] = ()
 
@@ -89,13 +146,24 @@ class DisruptReport(msgspec.Struct, frozen=True, kw_only=True):
     `unread` is traffic whose messages may be missing in both `disruptions` and `untried`.
     """
 
-    schema: int = 1
+    schema: int = SCHEMA
     budget_s: float
     finished: bool = False
     disruptions: tuple[Disruption, ...]
     untried: tuple[DisruptedCall, ...] = ()
     limits: tuple[str, ...] = ()
     unread: tuple[Unread, ...] = ()
+    unread_stores: tuple[str, ...] = ()
+    shard: Shard | None = None
+
+    @property
+    def skipped(self) -> list[DisruptedCall]:
+        """The faults that were not tried, and for which no other one stands."""
+        return [call for call in self.untried if not call.stand_in]
+
+    def with_verdict(self, verdict: OrderVerdict) -> list[Disruption]:
+        """Return the disruptions that have a verdict."""
+        return [one for one in self.disruptions if one.verdict is verdict]
 
     @property
     def findings(self) -> list[Disruption]:

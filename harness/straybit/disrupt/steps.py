@@ -1,257 +1,193 @@
-"""The steps of an order: the calls that a test has caused, and the jobs that consumers are given.
+"""Divide what a test has sent into steps.
+
+A step is a request that may write, together with the test's own retries.
+A command that talks to a store itself is one step, and so is a test whose requests overlap or
+come in no fixed order. Only its final clean-up is a second step.
 
 This module does no I/O.
 """
 
 from __future__ import annotations
 
-import re
-from collections import defaultdict
-from collections.abc import Iterable, Iterator, Sequence
-from dataclasses import dataclass, replace
-from itertools import groupby
-from typing import NamedTuple
+import json
+from collections.abc import Collection, Iterator, Sequence
+from contextlib import suppress
+from dataclasses import dataclass
+from itertools import pairwise, takewhile
 
-from straybit.capture.calls import CapturedCall, CapturedTransaction, ReplyStatus
+from straybit.capture.calls import without_optional
 from straybit.capture.message_names import general_name
-from straybit.capture.messages import CapturedMessage, is_setup
-from straybit.capture.run_index import ConnectionCalls, index_of
-from straybit.targets.compose.traffic import link_ends
-from straybit_faults.operation import OperationKind, ServerRole, WireOperation
-from straybit_faults.receipt import Receipt
-from straybit_faults.wire import Direction
-
-_WITHOUT_DATA = (OperationKind.SETUP, OperationKind.BEGIN, OperationKind.ROLLBACK)
-_HEALTH_CHECK = re.compile(r"/(?:health\w*|ready\w*|live(?:z|ness)|ping|metrics)\b|Health/")
-
-
-class CallKey(NamedTuple):
-    """What equal calls of two runs have in common.
-
-    `after` is the last write of a transaction, if the call commits one.
-    """
-
-    link: str
-    name: str
-    after: str = ""
-    is_delivery: bool = False
-
-    @property
-    def caller(self) -> str:
-        """The service that opened the connection."""
-        return link_ends(self.link)[0]
-
-    @property
-    def callee(self) -> str:
-        """The service that accepted the connection."""
-        return link_ends(self.link)[1]
+from straybit.capture.messages import CapturedMessage
+from straybit.capture.replies import error_in, refusal_in
+from straybit.disrupt.history import SUCCESS
+from straybit.disrupt.holds import HoldAim
+from straybit.disrupt.model import Observation
+from straybit.disrupt.sites import CallSite
+from straybit.state.effects import without_tokens
+from straybit.state.stores.cells import cells_of
+from straybit.targets.compose.traffic import TEST
+from straybit_faults.operation import OperationKind, ServerRole
 
 
 @dataclass(frozen=True)
-class OrderStep:
-    """A call that can be disrupted. A delivery has only `replies`, of at least `min_size` bytes.
+class Attempt:
+    """A call of the test, which the proxy passed on at `began`.
 
-    `aliases` are the keys that earlier versions may have given it.
+    `status` and `replies` are what the test got. `name` has `*` for the run's tokens.
     """
 
-    key: CallKey
-    operation: WireOperation
-    requests: tuple[CapturedMessage, ...]
-    replies: tuple[CapturedMessage, ...]
-    min_size: int = 0
-    aliases: frozenset[CallKey] = frozenset()
+    site: CallSite
+    name: str
+    began: float
+    ended: float
+    status: str
+    replies: Sequence[CapturedMessage]
 
     @property
-    def messages(self) -> tuple[CapturedMessage, ...]:
-        """All messages of the call."""
-        return self.requests + self.replies
+    def has_failed(self) -> bool:
+        """Whether the test got an error, or no reply."""
+        return not self.replies or any(map(refusal_in, self.replies))
 
     @property
-    def is_write(self) -> bool:
-        """Whether the call may change something. A delivery takes work out of a queue."""
-        return self.key.is_delivery or self.operation.kind.may_write
-
-    @property
-    def is_likely_write(self) -> bool:
-        """Whether the call may change something, and does not look like a read."""
-        return self.key.is_delivery or (self.is_write and not self.operation.looks_like_read)
-
-    def is_like(self, other: OrderStep) -> bool:
-        """Return whether both have the same key, and both or neither may write."""
-        return (self.key, self.is_write) == (other.key, other.is_write)
+    def content(self) -> list[str]:
+        """What is equal in a request and its retry."""
+        requests = self.site.requests
+        leaves = (leaf for request in requests for leaf in request.leaves)
+        values = [leaf.text for leaf in leaves if not leaf.field.startswith("header.")]
+        return [requests[0].identity, *values]
 
 
-class BackgroundTraffic:
-    """What services send while no test runs."""
+@dataclass(frozen=True)
+class StepLayout:
+    """The `names` of the steps of a test.
 
-    def __init__(self, idle: Sequence[CapturedMessage]) -> None:
-        self._sizes: dict[tuple[str, str, str], int] = defaultdict(int)
-        self._polls = {(message.link, general_name(message.identity)) for message in idle}
-        for message in idle:
-            key = (message.link, general_name(message.identity), message.kind)
-            self._sizes[key] = max(self._sizes[key], len(message.data))
-        steps = [step for calls in index_of(idle).connections() for step in _requests_on(calls)]
-        self.keys = frozenset(step.key for step in steps)
-        self._writes = frozenset(step.key for step in steps if step.is_write)
+    Without any, the whole command is a step, up to the call `clean_up` if there is one.
+    """
 
-    def largest_idle_reply(self, reply: CapturedMessage) -> int | None:
-        """Return the size of the reply to a poll that brings nothing; None if this is no poll."""
-        name = general_name(reply.identity)
-        if (reply.link, name) not in self._polls or _HEALTH_CHECK.search(name):
-            return None
-        return self._sizes[reply.link, name, reply.kind]
-
-    def has(self, step: OrderStep) -> bool:
-        """Return whether a request is a poll, a heartbeat or a health check."""
-        if step.operation.kind is OperationKind.FETCH:
-            return True
-        if step.is_write:  # `SELECT charge(1999)` has the same name as a pool's `SELECT 1`
-            return step.key in self._writes
-        return step.key in self.keys or _HEALTH_CHECK.search(step.key.name) is not None
+    names: tuple[str, ...] = ()
+    clean_up: str = ""
 
 
-def steps_in(run: Sequence[CapturedMessage], background: BackgroundTraffic) -> list[OrderStep]:
-    """Return the steps that a test has caused, in chronological order."""
-    steps: list[OrderStep] = []
-    for connection in index_of(run).connections():
-        steps += (step for step in _requests_on(connection) if not background.has(step))
-        steps += filter(None, (_delivery_in(call, background) for call in connection.calls))
-    return sorted(steps, key=lambda step: step.messages[0].at)
+def attempts_in(
+    run: Observation, sites: Sequence[CallSite], hit: CallSite | None, tokens: Collection[str]
+) -> list[Attempt]:
+    """Return the calls of the test. `hit` is the site of the fault, if any."""
+    holds = list(run.holds)
+    attempts = []
+    for site in sites:
+        if site.key.caller != TEST or not site.requests:
+            continue
+        if site.operation.kind is OperationKind.SETUP and site is not hit:
+            continue
+        request = site.requests[0]
+        began = request.at
+        distances = {one: abs(one.at - began) for one in holds if one.identity == request.identity}
+        if distances:
+            hold = min(distances, key=distances.__getitem__)
+            holds.remove(hold)
+            began = hold.released
+        replies, status = site.replies, _status_of(site.replies)
+        if site is hit and run.applied is not None and run.applied.status is not None:
+            replies, status = (), run.applied.status
+        name = general_name(without_tokens(request.identity, tokens, "0"))
+        ended = max(began, site.messages[-1].at)
+        attempts.append(Attempt(site, name, began, ended, status, replies))
+    return attempts
 
 
-def steps_with(key: CallKey, steps: Iterable[OrderStep]) -> list[OrderStep]:
-    """Return the steps that have a key. If some of them may write, return only those."""
-    matching = [step for step in steps if step.key == key]
-    return [step for step in matching if step.is_write] or matching
+def _status_of(replies: Sequence[CapturedMessage]) -> str:
+    if not replies:
+        return ""
+    if error := next(filter(None, map(error_in, replies)), ""):
+        return error
+    statuses = (reply.protocol.http_status(reply) for reply in reversed(replies))
+    status = next(filter(None, statuses), SUCCESS)
+    return f"{status} with an error" if any(map(refusal_in, replies)) else status
 
 
-def find_hit(calls: Sequence[OrderStep], receipt: Receipt, wire: str) -> OrderStep | None:
-    """Return the call with the message that a receipt is about. `wire` is that of its toxic."""
-    sent = receipt.sent or 0.0
-    place = (receipt.proxy, receipt.direction, receipt.message, receipt.offset)
-    name = general_name(receipt.identity or "")
-    distances = {}
-    for index, call in enumerate(calls):
-        for message in call.messages:
-            if (message.link, message.direction, message.kind, message.offset) == place:
-                distances[index] = abs(message.at - sent)
-        # A reply is not captured if the connection was closed before its end.
-        is_unanswered = receipt.direction is Direction.DOWN and not call.replies
-        if is_unanswered and call.key[:2] == (receipt.proxy, name):
-            distances[index] = abs(call.requests[-1].at - sent)
-    # Each new connection has a message at offset 0, so a retry may stand in the same place.
-    nearest = min(distances, key=distances.__getitem__, default=None)
-    if receipt.direction is Direction.UP and nearest is None:
-        return _incomplete_call(receipt, wire)
-    return None if nearest is None else calls[nearest]
-
-
-def _incomplete_call(receipt: Receipt, wire: str) -> OrderStep | None:
-    """Return an HTTP request whose connection was closed before its body came."""
-    if receipt.message != "request" or receipt.identity is None:
-        return None
-    request = CapturedMessage(
-        link=receipt.proxy,
-        wire=wire,
-        connection=receipt.connection,
-        direction=Direction.UP,
-        kind="request",
-        identity=receipt.identity,
-        data=b"",
-        fields=(),
-        at=receipt.sent or 0.0,
-    )
-    return OrderStep(_key_of(request), request.operation, (request,), ())
-
-
-def _key_of(message: CapturedMessage) -> CallKey:
-    return CallKey(message.link, general_name(message.identity))
-
-
-def _requests_on(connection: ConnectionCalls) -> Iterator[OrderStep]:
-    """Yield the requests on a connection. A pipeline to a store is one step."""
-    calls = (call for call in connection.calls if call.requests)
-    for _, pipeline in groupby(calls, lambda call: call.pipeline):
-        candidates = (_request_in(call, connection.transactions[call]) for call in pipeline)
-        steps = [step for step in candidates if step is not None]
-        if len(steps) > 1 and steps[0].requests[0].protocol.role is ServerRole.STORE:
-            yield _merge_pipeline(steps)
+def group_attempts(attempts: Sequence[Attempt], usual: Sequence[str] = ()) -> list[list[Attempt]]:
+    """Return the attempts of each step, given the `usual` names of the steps if they are known."""
+    steps: list[list[Attempt]] = []
+    for attempt in attempts:
+        if not _begins_step(attempt.site):
+            continue
+        is_next_step = attempt.name in usual[len(steps) : len(steps) + 1]
+        previous = steps[-1][-1] if steps else None
+        if previous is None or previous.name != attempt.name:
+            steps.append([attempt])
+        elif previous.content == attempt.content or (usual and not is_next_step):
+            steps[-1].append(attempt)
         else:
-            yield from steps
+            steps.append([attempt])
+    return steps
 
 
-def _merge_pipeline(steps: Sequence[OrderStep]) -> OrderStep:
-    """Return the first write of a pipeline, or else its first read."""
+def _begins_step(site: CallSite) -> bool:
+    return site.is_write and (_is_to_service(site) or site.operation.removes)
 
-    def rank(step: OrderStep) -> tuple[bool, ...]:
-        return step.is_write, step.operation.kind is not OperationKind.FETCH, step.is_likely_write
 
-    main = max(steps, key=rank)
-    equal = [step for step in steps if step.requests[0].identity == main.requests[0].identity]
-    return replace(
-        main,
-        requests=tuple(request for step in equal for request in step.requests),
-        replies=tuple(reply for step in equal for reply in step.replies),
-        aliases=main.aliases | {step.key for step in steps},
+def _is_to_service(site: CallSite) -> bool:
+    return site.requests[0].protocol.role is ServerRole.SERVICE
+
+
+def find_layout(runs: Sequence[Sequence[Attempt]], *, is_command_judged: bool) -> StepLayout:
+    """Return the steps that all baseline runs have."""
+    grouped = [group_attempts(attempts) for attempts in runs]
+    names = {tuple(step[0].name for step in steps) for steps in grouped}
+    overlaps = any(
+        later[0].site.requests[0].at < earlier[-1].ended
+        for steps in grouped
+        for earlier, later in pairwise(steps)
     )
+    to_service = [_is_to_service(one.site) for one in runs[-1] if one.site.is_write]
+    uses_stores = not any(to_service) or (is_command_judged and not all(to_service))
+    if len(names) == 1 and not overlaps and not uses_stores:
+        return StepLayout(names.pop())
+    clean_ups = {getattr(clean_up_in(attempts), "name", "") for attempts in runs}
+    return StepLayout(clean_up=clean_ups.pop() if len(clean_ups) == 1 else "")
 
 
-def _request_in(call: CapturedCall, transaction: CapturedTransaction) -> OrderStep | None:
-    """Return the step for a call with a request; None if no data depends on it."""
-    if call.operation.kind in _WITHOUT_DATA:
-        return None
-    replies = tuple(reply for reply in call.replies if not is_setup(reply))
-    step = OrderStep(_key_of(call.head), call.operation, tuple(call.requests), replies)
-    if call.operation.kind is OperationKind.COMMIT:
-        return _name_commit(step, transaction.calls[:-1])
-    return step
+def clean_up_in(attempts: Sequence[Attempt]) -> Attempt | None:
+    """Return the first of the removals with which a test's writes end."""
+    writes = [one for one in attempts if one.site.is_likely_write]
+    writes = [one for one in writes if one.site.operation.kind is not OperationKind.COMMIT]
+    removals = list(takewhile(lambda one: one.site.operation.removes, reversed(writes)))
+    return removals[-1] if 0 < len(removals) < len(writes) else None
 
 
-def _name_commit(commit: OrderStep, earlier: Sequence[CapturedCall]) -> OrderStep | None:
-    """Name a commit after the last write of its transaction; return None if that only read."""
-
-    def key_after(call: CapturedCall) -> CallKey:
-        return commit.key._replace(after=general_name(call.head.identity))
-
-    writes = [call for call in earlier if call.operation.kind.may_write]
-    if not writes:
-        return None
-    likely_writes = [call for call in writes if not call.operation.looks_like_read]
-    last_write = (likely_writes or writes)[-1]
-    return replace(
-        commit,
-        key=key_after(last_write),
-        operation=WireOperation(OperationKind.COMMIT, looks_like_read=not likely_writes),
-        aliases=frozenset({commit.key, *map(key_after, earlier[earlier.index(last_write) :])}),
-    )
+def hold_aims(sites: Sequence[CallSite], *, only_removals: bool = False) -> list[HoldAim]:
+    """Return the requests before which the stores are read."""
+    aims = []
+    for site in sites:
+        if site.key.caller != TEST or not site.requests or not _begins_step(site):
+            continue
+        if only_removals and not site.operation.removes:
+            continue
+        request = without_optional(site.requests)[0]
+        verb, space, _ = request.identity.partition(" ")
+        aims.append(
+            HoldAim(request.link, request.wire, request.kind, f"{verb} *" if space else verb)
+        )
+    return aims
 
 
-def _delivery_in(call: CapturedCall, background: BackgroundTraffic) -> OrderStep | None:
-    """Return the step for the job that a call brings to its caller, if it brings one."""
-    kind = call.operation.kind
-    if kind in (*_WITHOUT_DATA, OperationKind.COMMIT) or not call.replies:
-        return None
-    if kind is OperationKind.DELIVER:
-        return _delivery(call, call.replies)
-    if kind is OperationKind.FETCH:
-        return _delivery(call, call.replies) if call.status is ReplyStatus.SUCCESS else None
-    # An application may also poll a table or a URL. Only its idle traffic shows what is empty.
-    for reply in call.replies:
-        idle_size = None if is_setup(reply) else background.largest_idle_reply(reply)
-        if idle_size is not None and len(reply.data) > idle_size:
-            return _delivery(call, [reply], min_size=idle_size + 1)
-    return None
+def fields_of(replies: Sequence[CapturedMessage]) -> Iterator[tuple[str, str]]:
+    """Yield the names and values in a reply that may tell success from failure."""
+    for reply in replies:
+        for leaf in reply.leaves:
+            if not leaf.field.startswith(("header.", "trailer.")):
+                yield leaf.path, leaf.text
+        if location := reply.content_of("header.location"):
+            yield "location", general_name(f"to {location.decode('latin-1')}")
+        # `true`, `false` and empty lists are no leaves, because they cannot be flipped.
+        with suppress(ValueError, RecursionError):
+            yield from cells_of({"body": json.loads(reply.content_of("body"))}).items()
 
 
-def _delivery(
-    call: CapturedCall, replies: Sequence[CapturedMessage], *, min_size: int = 0
-) -> OrderStep:
-    key = _key_of(replies[0])
-    return OrderStep(
-        key._replace(is_delivery=True),
-        call.operation,
-        requests=(),
-        replies=tuple(replies),
-        min_size=min_size,
-        aliases=frozenset({key}),
-    )
+def has_idempotency_key(site: CallSite) -> bool:
+    """Return whether a request asks not to be executed twice, in a header or in its body."""
+    for request in site.requests:
+        names = [field.name for field in request.fields] + [leaf.name for leaf in request.leaves]
+        if any("idempotency" in name.lower() for name in names):
+            return True
+    return False

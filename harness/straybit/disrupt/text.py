@@ -5,29 +5,31 @@ This module does no I/O.
 
 from __future__ import annotations
 
-from collections import defaultdict
+from collections import Counter, defaultdict
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
-from straybit.disrupt.faults import CallFault
+from straybit.disrupt.history import WHOLE_COMMAND
 from straybit.disrupt.results import DisruptedCall, Disruption, DisruptReport, OrderVerdict
-from straybit.targets.compose.traffic import TEST
 from straybit.targets.compose.unread import describe_unread
 
 MAX_MESSAGE_LENGTH = 40
 MAX_UNCLEAR_SHOWN = 10
 
+MAX_STEPS_IN_HEADLINE = 3
+
 _PHRASES = {
     OrderVerdict.DUPLICATED: "happen twice",
     OrderVerdict.LOST: "get lost",
     OrderVerdict.PARTIAL: "stay half done",
-    OrderVerdict.WRONG: "be stored wrongly",
+    OrderVerdict.WRONG: "store wrong data",
 }
 
 
 class Cause(NamedTuple):
     """Findings that one change to the application may fix."""
 
+    title: str
     advice: str
     findings: list[Disruption]
 
@@ -43,26 +45,27 @@ def headline(report: DisruptReport) -> str:
     tried = report.disruptions
     if not tried:
         return "No verdict: no fault was applied."
-    verdicts = {one.verdict for one in tried}
-    sentences = []
-    if phrases := [phrase for verdict, phrase in _PHRASES.items() if verdict in verdicts]:
-        sentences.append(f"An order can {', or '.join(phrases)}.")
-    if OrderVerdict.STUCK in verdicts:
-        sentences.append("The application can get stuck.")
-    elif OrderVerdict.SLOW in verdicts:
-        sentences.append(f"Recovery can take more than {report.budget_s:g} s.")
+    titles = dict.fromkeys(cause.title for cause in group_by_cause(report.findings))
+    sentences = list(titles)[:MAX_STEPS_IN_HEADLINE]
+    is_complete = not (report.skipped or report.unread or report.unread_stores)
+    if is_complete and all(one.verdict.is_clear and not one.verdict.is_finding for one in tried):
+        sentences.append("No finding: each step that reported success happened exactly once.")
     harmless = sum(one.verdict.is_harmless for one in tried)
     noun = "disruption" if len(tried) == 1 else "disruptions"
     counts = [f"{harmless} of {len(tried)} {noun} did no harm"]
     if not harmless:
         counts = [f"{len(tried)} {noun} {'was' if len(tried) == 1 else 'were'} tried"]
+    if interrupted := len(report.with_verdict(OrderVerdict.INTERRUPTED)):
+        counts.append(f"{interrupted} interrupted a step")
     if unclear := sum(one.verdict is OrderVerdict.UNCLEAR for one in tried):
         counts.append(f"{unclear} {'is' if unclear == 1 else 'are'} unclear")
-    if untried := len(report.untried):
+    if untried := len(report.skipped):
         counts.append(f"{untried} more {'was' if untried == 1 else 'were'} not tried")
     sentences.append(f"{'; '.join(counts)}.")
     if report.unread:
         sentences.append("Some traffic was not read.")
+    if report.unread_stores:
+        sentences.append(f"The data of {', '.join(report.unread_stores)} was not read.")
     return " ".join(sentences)
 
 
@@ -70,31 +73,28 @@ def group_by_cause(findings: Sequence[Disruption]) -> list[Cause]:
     """Return the findings with the same advice together, the worst first."""
     groups = defaultdict(list)
     for finding in sorted(findings, key=lambda one: [*OrderVerdict].index(one.verdict)):
-        groups[_advice_for(finding)].append(finding)
-    return [Cause(advice, members) for advice, members in groups.items()]
+        groups[_title_of(finding), finding.advice].append(finding)
+    return [Cause(title, advice, members) for (title, advice), members in groups.items()]
 
 
-def _advice_for(finding: Disruption) -> str:
-    service = finding.route[1] if finding.fault is CallFault.KILLED else finding.caller
-    service = "the client" if service == TEST else service
-    match finding.verdict:
-        case OrderVerdict.DUPLICATED:
-            return (
-                f"Work that {service} repeats is done again. "
-                "Give each order an idempotency key, and store it together with the result."
-            )
-        case OrderVerdict.LOST:
-            return (
-                f"Accepted work is dropped after an error in {service}. "
-                "Acknowledge it only after it is stored, and retry until then."
-            )
-        case OrderVerdict.PARTIAL:
-            return f"The writes of {service} are not atomic. Put them into one transaction."
-        case OrderVerdict.WRONG:
-            return f"{service} goes on with incomplete data. Check each reply's length and status."
-        case OrderVerdict.STUCK:
-            return f"{service} does not recover. Reconnect after an error, and let locks expire."
-    return f"{service} recovers too slowly. Shorten its timeouts and its backoff."
+def _title_of(finding: Disruption) -> str:
+    if finding.verdict is OrderVerdict.STUCK:
+        return "The application can get stuck."
+    if finding.verdict is OrderVerdict.SLOW:
+        return "Recovery can exceed its budget."
+    step = "The command's work" if finding.step in ("", WHOLE_COMMAND) else finding.step
+    return f"{step} can {_PHRASES[finding.verdict]}."
+
+
+def describe_interruptions(report: DisruptReport) -> Iterator[str]:
+    """Yield a note for each step that can report an error after it has stored something."""
+    by_step: dict[str, Counter[str]] = defaultdict(Counter)
+    for one in report.with_verdict(OrderVerdict.INTERRUPTED):
+        by_step[one.step][one.retry.phrase if one.retry else "was not tried"] += 1
+    for step, counts in by_step.items():
+        outcomes = [f"{phrase} ({count} of {counts.total()})" for phrase, count in counts.items()]
+        retry = ", or ".join(outcomes if len(counts) > 1 else counts)
+        yield f"Note: {step} can fail and leave work behind. A retry {retry}."
 
 
 def describe_recovery(report: DisruptReport) -> str:
@@ -120,11 +120,13 @@ def describe_recovery(report: DisruptReport) -> str:
 def describe_untried(report: DisruptReport) -> Iterator[str]:
     """Yield a sentence for each reason why faults were not applied."""
     by_reason = defaultdict(list)
-    for call in report.untried:
+    for call in report.skipped:
         by_reason[call.reason].append(call)
     for reason, calls in by_reason.items():
         rest = f", and {len(calls) - 1} more" if len(calls) > 1 else ""
         yield f"Not tried, because {reason}: {describe_call(calls[0])}{rest}."
+    if similar := len(report.untried) - len(report.skipped):
+        yield f"The plan's disruptions stand for {similar} similar ones, which --all tries too."
     yield from describe_unread(report.unread)
     yield from report.limits
 
@@ -132,11 +134,19 @@ def describe_untried(report: DisruptReport) -> Iterator[str]:
 def format_report(report: DisruptReport) -> Iterator[str]:
     """Yield the lines for a terminal."""
     yield headline(report)
-    for advice, findings in group_by_cause(report.findings):
-        yield ""
-        yield from _table(findings)
-        yield f"  {advice}"
-        yield f"  Repeat: {findings[0].repeat}"
+    for title, advice, findings in group_by_cause(report.findings):
+        first = findings[0]
+        first_line, *other_lines = _table(findings)
+        yield from ("", title, first_line)
+        yield from (f"      {line}" for line in first.evidence if line not in first.reason)
+        yield from other_lines
+        if advice:
+            yield f"  Cause: {advice}"
+        if first.exclude:
+            yield f"  If that data does not matter: {first.exclude}"
+        yield f"  Repeat: {first.repeat}"
+    if interruptions := list(describe_interruptions(report)):
+        yield from ("", *interruptions)
     unclear = [one for one in report.disruptions if one.verdict is OrderVerdict.UNCLEAR]
     if unclear:
         yield ""
@@ -158,7 +168,7 @@ def _table(disruptions: Sequence[Disruption]) -> Iterator[str]:
     previous = None
     for row, one in zip(rows, disruptions, strict=True):
         sender, arrow, *cells = (cell.ljust(width) for cell, width in zip(row, widths, strict=True))
-        summary = (one.verdict, one.reason.rpartition(": ")[2])
+        summary = (one.verdict, one.reason)
         outcome = one.verdict.value if summary == previous else f"{one.verdict}: {one.reason}"
         previous = summary
         yield f"  {sender} {arrow} {'  '.join(cells)}  {outcome}"

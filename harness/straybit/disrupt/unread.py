@@ -9,11 +9,11 @@ from collections.abc import Iterable
 
 from straybit.capture.messages import Capture, CapturedMessage
 from straybit.capture.unread import UNKNOWN_WIRE, Unread, unread_in
-from straybit.disrupt.model import MoveResult
+from straybit.disrupt.model import Observation
 from straybit_faults.values import about_wire
 
 
-def unread_traffic(moves: Iterable[MoveResult]) -> tuple[Unread, ...]:
+def unread_traffic(moves: Iterable[Observation]) -> tuple[Unread, ...]:
     """Return the connections that were not read.
 
     Unreadable values in a known message are left out: that message can still be disrupted.

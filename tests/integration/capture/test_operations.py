@@ -10,7 +10,7 @@ import servers
 from straybit.capture.proxy_links import ProxyLinks, ProxyProcess
 from straybit.capture.run_index import index_of, is_rolled_back
 from straybit.disrupt.faults import CallFault, toxic_for
-from straybit.disrupt.steps import BackgroundTraffic, steps_in
+from straybit.disrupt.sites import BackgroundTraffic, sites_in
 
 pytestmark = [pytest.mark.fetched, pytest.mark.timeout(300)]
 
@@ -33,7 +33,7 @@ def calls_of(run):
 
 def undone_writes(run):
     """Return for each write whether it was rolled back."""
-    steps = steps_in(run, BackgroundTraffic(()))
+    steps = sites_in(run, BackgroundTraffic(()))
     writes = [step for step in steps if step.operation.kind == "write"]
     return [is_rolled_back(step.requests[0], run) for step in writes]
 
@@ -60,7 +60,7 @@ def test_postgres(links):
             db.execute("COMMIT")
             run = links.exchange(0).messages
 
-            charge = steps_in(run, BackgroundTraffic(()))[0]
+            charge = sites_in(run, BackgroundTraffic(()))[0]
             toxic = toxic_for(CallFault.REPLY_LOST, charge, run, ())
             links.server.add_toxic(
                 charge.key.link, toxic.kind, toxic.attributes, stream="downstream"
@@ -96,7 +96,7 @@ def test_mariadb(links):
             run = links.exchange(0).messages
 
     assert undone_writes(run) == [False, True, False]
-    assert steps_in(run, BackgroundTraffic(()))[-1].key.after == "INSERT INTO sale"
+    assert sites_in(run, BackgroundTraffic(()))[-1].key.after == "INSERT INTO sale"
 
 
 def test_mongodb(links):
@@ -166,5 +166,5 @@ def test_memcached(links):
         run = links.exchange(0).messages
 
     assert calls_of(run) == ["write missing", "read success"]
-    (step,) = steps_in(run[1:], BackgroundTraffic(()))
+    (step,) = sites_in(run[1:], BackgroundTraffic(()))
     assert [reply.identity for reply in step.replies] == ["get b", "get a"]

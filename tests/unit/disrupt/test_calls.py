@@ -1,12 +1,9 @@
 """Which calls a run has, and the message at which each fault is aimed."""
 
-from types import SimpleNamespace
-
 from straybit.capture.messages import CapturedMessage
-from straybit.disrupt.faults import CallFault, faults_for, toxic_for
-from straybit.disrupt.orders import answers_in, until_done
+from straybit.disrupt.faults import CallFault, toxic_for
 from straybit.disrupt.planner import describe_gaps
-from straybit.disrupt.steps import BackgroundTraffic, find_hit, steps_in
+from straybit.disrupt.sites import BackgroundTraffic, find_hit, sites_in
 from straybit_faults.receipt import Receipt
 from straybit_faults.wire import Direction
 
@@ -40,7 +37,7 @@ def query(text):
 
 
 def names(run, idle=()):
-    return [call.key[1:] for call in steps_in(run, BackgroundTraffic(idle))]
+    return [call.key[1:] for call in sites_in(run, BackgroundTraffic(idle))]
 
 
 def test_a_commit_is_named_after_its_write_and_that_of_a_read_is_left_out():
@@ -52,8 +49,9 @@ def test_a_commit_is_named_after_its_write_and_that_of_a_read_is_left_out():
         ("UPDATE stock", "", False),
         ("COMMIT", "UPDATE stock", False),
     ]
-    [*_, commit] = steps_in(run, BackgroundTraffic(()))
-    assert toxic_for(CallFault.REPLY_LOST, commit, run, ()).attributes["ordinal"] == 1
+    [*_, commit] = sites_in(run, BackgroundTraffic(()))
+    aim = toxic_for(CallFault.REPLY_LOST, commit, run, ()).attributes
+    assert (aim["after"], aim["ordinal"]) == ("UPDATE stock", 0)
 
 
 def test_the_reply_that_is_lost_is_that_to_the_execution_of_a_prepared_statement():
@@ -64,7 +62,7 @@ def test_the_reply_that_is_lost_is_that_to_the_execution_of_a_prepared_statement
         "> bind execute sync: INSERT INTO invoice",
         "< bind_complete command_complete ready_for_query: INSERT INTO invoice",
     )
-    [call] = steps_in(run, BackgroundTraffic(()))
+    [call] = sites_in(run, BackgroundTraffic(()))
 
     toxic = toxic_for(CallFault.REPLY_LOST, call, run, ())
     assert (toxic.direction, toxic.attributes["message"]) == (Direction.DOWN, "command_complete")
@@ -73,11 +71,11 @@ def test_the_reply_that_is_lost_is_that_to_the_execution_of_a_prepared_statement
 def test_only_the_poll_that_brings_a_job_is_disrupted():
     empty = ("> command: BRPOP jobs", "< reply: BRPOP jobs = *-1")
     run = conversation("resp", *empty, empty[0], "< reply: BRPOP jobs = a job for 19.99", *empty)
-    [call] = steps_in(run, BackgroundTraffic(()))
+    [call] = sites_in(run, BackgroundTraffic(()))
 
     aim = toxic_for(CallFault.REPLY_LOST, call, run, ()).attributes
     assert (aim["ordinal"], aim["skip_empty"]) == (0, True)
-    assert CallFault.REQUEST_LOST not in faults_for(call, may_kill=True)
+    assert CallFault.REQUEST_LOST.spec.target(call) is None
 
 
 def test_a_poll_that_is_disrupted_is_not_listed_as_left_out():
@@ -85,10 +83,9 @@ def test_a_poll_that_is_disrupted_is_not_listed_as_left_out():
     idle = BackgroundTraffic(
         conversation("resp", poll, "< reply: BRPOP jobs = *-1", "> command: INCR beats")
     )
-    calls = steps_in(conversation("resp", poll, "< reply: BRPOP jobs = a job for 19.99"), idle)
-    effects = SimpleNamespace(logs=[], uncompared=[])
+    calls = sites_in(conversation("resp", poll, "< reply: BRPOP jobs = a job for 19.99"), idle)
 
-    [gap] = describe_gaps(SimpleNamespace(calls=[calls], background=idle, effects=effects))
+    [gap] = describe_gaps([calls], idle)
     assert gap.endswith("while no test runs: INCR beats from app.")
 
 
@@ -96,7 +93,7 @@ def test_health_checks_and_heartbeats_are_left_out():
     def request(name):
         return f"> request: {name}", f"< reply: {name}"
 
-    idle = conversation("http1", *request("POST /beat"))
+    idle = conversation("http1", *request("POST /beat"), *request("GET /healthz"))
     lines = [*request("GET /healthz"), *request("POST /beat"), *request("POST /orders")]
 
     assert names(conversation("http1", *lines), idle) == [("POST /orders", "", False)]
@@ -117,26 +114,10 @@ def test_a_publication_is_one_call_with_its_confirmation():
         "< ack: ack",
         "< deliver header body: deliver shop orders",
     )
-    publication, delivery = steps_in(run, BackgroundTraffic(()))
+    publication, delivery = sites_in(run, BackgroundTraffic(()))
 
     assert [reply.kind for reply in publication.replies] == ["ack"]
     assert toxic_for(CallFault.KILLED, delivery, run, ()).attributes["message"] == "body"
-
-
-def test_an_order_is_accepted_before_the_test_cleans_up():
-    def post(path, at):
-        lines = (f"> request: POST {path}", f"< reply: POST {path}")
-        return conversation("http1", *lines, link=f"test:web..{at}", at=at)
-
-    run = [
-        *post("/orders", 0),
-        *conversation("postgres", *query("INSERT INTO invoice"), at=10),
-        *post("/leave", 20),
-        *conversation("postgres", *query("UPDATE visitor"), link="web:db", at=30),
-    ]
-    calls = until_done(steps_in(run, BackgroundTraffic(())), "select * from invoice")
-
-    assert [name for name, _ in answers_in(calls)] == ["POST /orders"]
 
 
 def test_a_request_that_was_cut_off_before_its_body_is_known_by_its_receipt():

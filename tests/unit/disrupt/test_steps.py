@@ -7,15 +7,16 @@ import pytest
 from straybit.capture.calls import ReplyStatus
 from straybit.capture.messages import Capture, TrafficReader
 from straybit.capture.run_index import index_of, is_rolled_back, replies_to
-from straybit.disrupt.explorer import _choose
+from straybit.disrupt.choice import Choice, choose, select
+from straybit.disrupt.executed import ExecutedWrites
 from straybit.disrupt.faults import CallFault, toxic_for
-from straybit.disrupt.judge import FaultResult
+from straybit.disrupt.gate import DisruptGate
 from straybit.disrupt.model import PlannedFault
 from straybit.disrupt.options import DisruptOptions
 from straybit.disrupt.planner import plan_faults
-from straybit.disrupt.recorder import DisruptRecorder
 from straybit.disrupt.results import OrderVerdict
-from straybit.disrupt.steps import BackgroundTraffic, CallKey, steps_in
+from straybit.disrupt.short_plan import find_stand_ins
+from straybit.disrupt.sites import BackgroundTraffic, CallKey, all_sites_in, sites_in
 from straybit.follow.route.choice import values_of
 from straybit_faults.traffic import TrafficEvent
 from straybit_faults.wire import Direction
@@ -54,11 +55,11 @@ def transaction(*statements, end=b"COMMIT", tag=b"COMMIT"):
 
 
 def steps_of(run, idle=()):
-    return steps_in(run, BackgroundTraffic(idle))
+    return sites_in(run, BackgroundTraffic(idle))
 
 
 def plan_of(run):
-    return plan_faults(SimpleNamespace(calls=[steps_of(run)]), "", has_containers=False)
+    return plan_faults([steps_of(run)], has_containers=False)
 
 
 @pytest.mark.parametrize(
@@ -150,15 +151,63 @@ def test_a_renamed_call_answers_to_its_former_name(run, former, present):
     """`--repeat`, `--only` and baselines from version 0.5 still find it."""
     former_id = PlannedFault(CallKey(LINK, former), CallFault.REPLY_LOST).id
     options = DisruptOptions(test=["true"], repeat=former_id, only=[former])
-    (planned,) = _choose(plan_of(run), options)
+    (planned,) = select(plan_of(run), options)
     assert planned.key == CallKey(LINK, *present)
 
-    records = []
-    baseline = SimpleNamespace(findings=[SimpleNamespace(id=former_id, verdict="lost")])
-    recorder = DisruptRecorder(SimpleNamespace(write=records.append, start=0), options, baseline)
-    recorder.begin([planned], [planned], (), ())
-    recorder.add(FaultResult(planned=planned, verdict=OrderVerdict.LOST, reason=""))
-    assert records[-1].met
+    lost = SimpleNamespace(id=former_id, verdict=OrderVerdict.LOST, step="")
+    gate = DisruptGate(SimpleNamespace(disruptions=[lost]), Choice([planned]))
+    assert not gate.is_regression(planned, lost)
+
+
+@pytest.mark.parametrize(
+    ("run", "name"),
+    [
+        (capture("postgres", *query(b"BEGIN;"), *query(b"UPDATE stock")), "BEGIN;"),
+        (capture("resp", b"ZPOPMIN jobs\r\n", b"*1\r\n$1\r\n7\r\n"), "ZPOPMIN jobs"),
+    ],
+)
+def test_a_request_without_data_can_still_be_repeated(run, name):
+    """Version 0.4 took these for writes, and gave them ids."""
+    former = PlannedFault(CallKey(LINK, name), CallFault.REQUEST_LOST)
+    unplanned = plan_faults([all_sites_in(run, BackgroundTraffic(()))], has_containers=False)
+    options = DisruptOptions(test=["true"], repeat=former.id)
+    assert choose(list(plan_of(run)), {}, options, unplanned=unplanned).chosen == [former]
+
+
+def short_plan(run, **arguments):
+    plan = plan_of(run)
+    stand_ins = find_stand_ins(plan, steps_of(run), is_command_judged=True)
+    return choose(list(plan), stand_ins, DisruptOptions(test=["true"]), **arguments)
+
+
+def test_the_short_plan_tries_the_commit_and_one_statement_of_a_transaction():
+    """The lost reply to the commit comes first, and its lost request stands for the others."""
+    choice = short_plan(transaction(b"UPDATE a", b"UPDATE b", b"UPDATE c"))
+    losses = [one for one in choice.chosen if "lost" in one.fault]
+    assert [(one.key.name, one.fault) for one in losses] == [
+        ("COMMIT", "reply lost"),
+        ("COMMIT", "request lost"),
+        ("UPDATE c", "request lost"),
+    ]
+    assert choice.describe_class(losses[1]) == "5 more that roll back the same transaction"
+
+
+def test_an_entry_of_the_baseline_joins_the_plan_unless_its_class_is_proven():
+    """A lost statement ends like a lost commit, but a late one need not end like a late commit."""
+    lost = PlannedFault(CallKey(LINK, "UPDATE a"), CallFault.REQUEST_LOST)
+    late = PlannedFault(CallKey(LINK, "UPDATE a"), CallFault.REPLY_LATE)
+    choice = short_plan(transaction(b"UPDATE a", b"UPDATE b"), baseline_ids={lost.id, late.id})
+    assert late in choice.chosen
+    assert lost not in choice.chosen
+
+
+@pytest.mark.parametrize(("end", "count"), [(b"COMMIT", 1), (b"ROLLBACK", 0)])
+def test_a_write_is_executed_once_its_transaction_commits(end, count):
+    """The transaction may end in a later capture."""
+    run = transaction(b"UPDATE stock", end=end, tag=end)
+    executed = ExecutedWrites()
+    assert executed.add(run[:6]) == []
+    assert len(executed.add(run[6:])) == count
 
 
 def test_a_passengers_fare_is_no_password():

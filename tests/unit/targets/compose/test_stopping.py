@@ -81,7 +81,9 @@ def test_disrupt_leaves_out_kills_that_destroy_or_hit_nothing():
         for callee in ("web", "cache", "started-by-the-test")
         for fault in (CallFault.KILLED, CallFault.DOWN)
     ]
-    assert list(refused_kills(plan, services)) == [plan[2], plan[4]]
+    victims = {planned: planned.key.callee for planned in plan}
+    assert list(refused_kills(victims, services)) == [plan[2], plan[4]]
+    assert "data in memory" in refused_kills(victims, services, keepers={"web"})[plan[0]]
 
 
 def test_the_guardian_starts_owners_first_and_names_new_ports(capfd):

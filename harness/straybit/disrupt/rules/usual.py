@@ -1,0 +1,138 @@
+"""What the test does without a fault, step by step.
+
+Stage `k` of a run lasts until step `k + 1` begins, so its effect is that of the first `k` steps.
+Sums are compared, rather than single steps, because a worker's writes cross these boundaries.
+"""
+
+from __future__ import annotations
+
+import math
+import operator
+from collections import Counter
+from collections.abc import Iterable, Iterator, Sequence
+from functools import reduce
+
+from straybit.disrupt.history import DisruptHistory, RunRecord, StepRecord, WriteKind
+from straybit.state.effects import Effect, Quantity, RowId, net_changes, row_id
+from straybit.state.rows import RowChange
+from straybit.state.usual import IdleNoise, UsualEffect
+
+PROMPT_S = 0.5
+"""Work that comes within this time of the test's end is always awaited."""
+
+
+def end_of_stage(run: RunRecord, stage: int) -> float:
+    """Return when a stage ended. The last one never does."""
+    return run.steps[stage].began if stage < len(run.steps) else math.inf
+
+
+def count_writes(run: RunRecord, until: float = math.inf) -> Counter[WriteKind]:
+    """Count the writes of a run before a time."""
+    return Counter(write.kind for write in run.writes if write.at < until)
+
+
+class UsualRun:
+    """What the baseline runs of a history have in common."""
+
+    def __init__(self, history: DisruptHistory) -> None:
+        self.history = history
+        self.runs = history.baseline
+        self.steps = self.runs[-1].steps
+        self.idle = IdleNoise(history.idle)
+        self._regular_rows = set.intersection(*map(self._updated_rows, self.runs))
+
+        numbers = range(len(self.steps) + 1)
+        self.stages = [UsualEffect([self.effect(run, k) for run in self.runs]) for k in numbers]
+        self.single_steps = [
+            UsualEffect([self.effect_of_step(run, k) for run in self.runs]) for k in numbers
+        ]
+        steady = (quantity for stage in self.stages for quantity in stage.quantities)
+        self.quantities = list(dict.fromkeys(steady))
+        """Everything that can be predicted at some stage."""
+        self.noise = self.stages[-1].noise() | self.idle.columns
+        self.least_writes = reduce(operator.and_, map(count_writes, self.runs))
+        self.most_writes = reduce(operator.or_, map(count_writes, self.runs))
+        self.untraceable = {quantity for quantity in self.quantities if not self._traces(quantity)}
+        self.deferred = set(self._deferred())
+        """What a timer flushes long after the test. It is judged, but no run waits for it."""
+
+    def changes(
+        self, run: RunRecord, *, since: float = -math.inf, until: float = math.inf
+    ) -> Iterator[RowChange]:
+        """Yield the changes that were seen between two times, without the idle noise."""
+        for reading in run.readings:
+            if since <= reading.at < until:
+                quiet = (self.idle.remove_from(change, run.tokens) for change in reading.changes)
+                yield from filter(None, quiet)
+
+    def measure(self, run: RunRecord, changes: Iterable[RowChange]) -> Effect:
+        """Return the effect of some changes that belong to a run."""
+        return Effect(changes, run.tokens, sent=run.sent, regular_rows=self._regular_rows)
+
+    def effect(self, run: RunRecord, stage: int) -> Effect:
+        """Return what a run had done by the end of a stage."""
+        return self.measure(run, self.changes(run, until=end_of_stage(run, stage)))
+
+    def effect_of_step(self, run: RunRecord, stage: int) -> Effect:
+        """Return what a run did during one stage."""
+        since = end_of_stage(run, stage - 1) if stage else -math.inf
+        return self.measure(run, self.changes(run, since=since, until=end_of_stage(run, stage)))
+
+    def count_successes(self, run: RunRecord) -> int:
+        """Return how many steps in a row have reported success."""
+        for index, step in enumerate(run.steps[: len(self.steps)]):
+            if not self.is_success(index, step):
+                return index
+        return min(len(run.steps), len(self.steps))
+
+    def is_success(self, index: int, step: StepRecord) -> bool:
+        """Return whether a step got the status and the stable fields of the baseline runs."""
+        return self.has_usual_status(index, step) and not self.unusual_fields(index, step)
+
+    def has_usual_status(self, index: int, step: StepRecord) -> bool:
+        """Return whether a step is the usual request at its place, with a usual status."""
+        statuses = {run.steps[index].status for run in self.runs}
+        return step.name == self.steps[index].name and step.status in statuses
+
+    def unusual_fields(self, index: int, step: StepRecord) -> list[str]:
+        """Return the fields of a reply that are missing, or that differ although they never do."""
+        replies = self._replies_without_fault(index)
+        unusual = []
+        for name in replies[0]:
+            values = {reply.get(name) for reply in replies}
+            if None in values:
+                continue
+            if name not in step.fields or (len(values) == 1 and step.fields[name] not in values):
+                unusual.append(name)
+        return unusual
+
+    def _replies_without_fault(self, index: int) -> Sequence[dict[str, str]]:
+        # A field may be equal in a few runs by chance, so later runs count as well.
+        later = (run for trial in self.history.trials for run in trial.follow_ups)
+        complete = [run for run in later if self.has_usual_calls(run)]
+        return [run.steps[index].fields for run in (*self.runs, *complete)]
+
+    def has_usual_calls(self, run: RunRecord) -> bool:
+        """Return whether a run passed, with the usual steps and at least the usual writes."""
+        if run.failure or len(run.steps) != len(self.steps):
+            return False
+        if not all(self.has_usual_status(index, step) for index, step in enumerate(run.steps)):
+            return False
+        return count_writes(run).keys() >= self.least_writes.keys()
+
+    def _updated_rows(self, run: RunRecord) -> set[RowId]:
+        changes = net_changes(self.changes(run))
+        return {row_id(change) for change in changes if change.before and change.after}
+
+    def _traces(self, quantity: Quantity) -> bool:
+        effects = (effect for stage in self.stages for effect in stage.effects)
+        return all(effect.is_traceable(quantity) for effect in effects)
+
+    def _deferred(self) -> Iterator[Quantity]:
+        if self.history.has_workers:
+            return
+        for run, final in zip(self.runs, self.stages[-1].effects, strict=True):
+            prompt = self.measure(run, self.changes(run, until=run.ended + PROMPT_S))
+            for quantity in self.quantities:
+                if prompt[quantity] != final[quantity] and quantity not in self.untraceable:
+                    yield quantity

@@ -1,0 +1,114 @@
+"""Divide the whole plan into classes of equivalent faults. The default plan tries one of each.
+
+This module does no I/O.
+"""
+
+from __future__ import annotations
+
+from bisect import bisect_right
+from collections.abc import Hashable, Mapping, Sequence
+from typing import NamedTuple
+
+from straybit.capture.message_names import is_page_asset
+from straybit.disrupt.faults import CallFault
+from straybit.disrupt.model import PlannedFault
+from straybit.disrupt.sites import CallSite
+from straybit.targets.compose.traffic import TEST
+from straybit_faults.operation import ServerRole
+
+_LOSSES = (CallFault.REPLY_LOST, CallFault.REQUEST_LOST)
+
+
+class FaultClass(NamedTuple):
+    """Faults with the same `key` are expected to end alike.
+
+    That `is_proven` if the protocol guarantees it. `members` names them for a report.
+    """
+
+    key: Hashable
+    members: str
+    is_proven: bool = False
+
+
+class StandIn(NamedTuple):
+    """The fault that is tried instead of another one."""
+
+    planned: PlannedFault
+    fault_class: FaultClass
+
+
+def find_stand_ins(
+    plan: Mapping[PlannedFault, CallSite], calls: Sequence[CallSite], *, is_command_judged: bool
+) -> dict[PlannedFault, StandIn]:
+    """Return the faults that the default plan leaves out. `calls` are those of the last run."""
+    boundaries = [call.messages[0].at for call in calls if call.is_write and not call.commit]
+    # A client that reconnects by itself may go on outside its transaction. So one statement
+    # on each link is tried anyway: the last one, which has the most to lose before it.
+    inside = {
+        planned.key.link: planned
+        for planned, site in plan.items()
+        if site.commit and site.is_write and planned.fault is CallFault.REQUEST_LOST
+    }
+
+    first_of_class: dict[Hashable, PlannedFault] = {}
+    stand_ins = {}
+    for planned, site in sorted(plan.items(), key=lambda entry: _rank(*entry)):
+        if planned in inside.values():
+            continue
+        position = bisect_right(boundaries, site.messages[0].at)
+        if planned.key.caller == TEST and not is_command_judged:
+            fault_class = _class_for_test(planned, site)
+        else:
+            fault_class = _class_of(planned, site, position)
+        first = first_of_class.setdefault(fault_class.key, planned)
+        if first != planned:
+            stand_ins[planned] = StandIn(first, fault_class)
+    return stand_ins
+
+
+def _rank(planned: PlannedFault, site: CallSite) -> tuple[bool, bool, bool, int, float]:
+    """Let a call that ends work stand for its class, whatever the order of the plan."""
+    is_inside = site.commit is not None
+    fault_rank = [*CallFault].index(planned.fault)
+    return not site.is_likely_write, is_inside, not site.key.is_delivery, fault_rank, -site.at
+
+
+def _class_of(planned: PlannedFault, site: CallSite, position: int) -> FaultClass:
+    fault = planned.fault
+    if fault in _LOSSES:
+        return _class_of_loss(planned, site, position)
+    if fault is CallFault.KILLED:
+        return FaultClass((fault, site.victim, site.operation.kind), f"kills of {site.victim}")
+    if fault is CallFault.ERROR_AFTER or (fault is CallFault.REPLY_CUT and _is_download(site)):
+        return FaultClass(planned, "")
+    return FaultClass((fault, planned.key.link), "of the same fault on its link")
+
+
+def _is_download(site: CallSite) -> bool:
+    """Return whether a call reads from a service. Each such read has its own code."""
+    message = site.messages[0]
+    is_from_service = message.protocol.role is ServerRole.SERVICE
+    return is_from_service and not site.is_write and not is_page_asset(message)
+
+
+def _class_of_loss(planned: PlannedFault, site: CallSite, position: int) -> FaultClass:
+    fault, key = planned.fault, planned.key
+    is_commit_request = bool(key.after) and fault is CallFault.REQUEST_LOST
+    if site.commit or is_commit_request:
+        commit = site.commit or site.requests[0]
+        members = "that roll back the same transaction"
+        return FaultClass((commit.link, commit.connection, commit.turn), members, is_proven=True)
+    if site.is_write:
+        return FaultClass(planned, "")
+    if _is_download(site):
+        return FaultClass(key, "that fail the same read")
+    return FaultClass((key.link, position), "on reads between the same two writes")
+
+
+def _class_for_test(planned: PlannedFault, site: CallSite) -> FaultClass:
+    """On the test's own requests, a fault mostly shows what the test does."""
+    if planned.fault is CallFault.KILLED:
+        return FaultClass((planned.fault, site.victim, TEST), f"kills of {site.victim}")
+    if site.is_write:
+        return FaultClass((planned.key, planned.is_last), "on the same request of the test")
+    return FaultClass(planned.key.link, "on the test's reads")

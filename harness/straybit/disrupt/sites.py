@@ -1,0 +1,301 @@
+"""The sites of faults: the calls that a test has caused, and the jobs that consumers are given.
+
+This module does no I/O.
+"""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import dataclass, replace
+from itertools import groupby
+from typing import NamedTuple
+
+from straybit.capture.calls import CapturedCall, CapturedTransaction, ReplyStatus
+from straybit.capture.message_names import general_name
+from straybit.capture.messages import CapturedMessage, is_setup
+from straybit.capture.run_index import ConnectionCalls, index_of
+from straybit.targets.compose.traffic import TEST, link_ends
+from straybit_faults.operation import OperationKind, ServerRole, TransactionStatus, WireOperation
+from straybit_faults.receipt import Receipt
+from straybit_faults.wire import Direction
+
+_WITHOUT_DATA = (OperationKind.SETUP, OperationKind.BEGIN, OperationKind.ROLLBACK)
+
+
+class CallKey(NamedTuple):
+    """What equal calls of two runs have in common.
+
+    `after` is the last write of a transaction, if the call commits one.
+    """
+
+    link: str
+    name: str
+    after: str = ""
+    is_delivery: bool = False
+
+    @property
+    def caller(self) -> str:
+        """The service that opened the connection."""
+        return link_ends(self.link)[0]
+
+    @property
+    def callee(self) -> str:
+        """The service that accepted the connection."""
+        return link_ends(self.link)[1]
+
+
+@dataclass(frozen=True)
+class CallSite:
+    """A call that can be disrupted. A delivery has only `replies`, of at least `min_size` bytes.
+
+    `aliases` are the keys that earlier versions may have given it.
+    `commit` is the request that commits the call's transaction, if that comes later.
+    """
+
+    key: CallKey
+    operation: WireOperation
+    requests: tuple[CapturedMessage, ...]
+    replies: tuple[CapturedMessage, ...]
+    min_size: int = 0
+    aliases: frozenset[CallKey] = frozenset()
+    commit: CapturedMessage | None = None
+
+    @property
+    def at(self) -> float:
+        """When the call began."""
+        return self.messages[0].at
+
+    @property
+    def victim(self) -> str:
+        """The service that is in the middle of its work after this call, or an empty string.
+
+        It is never a database or a broker: whether these keep their data is another question.
+        """
+        if self.key.is_delivery or self.operation.kind is OperationKind.ACKNOWLEDGE:
+            return "" if self.key.caller == TEST else self.key.caller
+        is_service = self.requests[0].protocol.role is ServerRole.SERVICE
+        is_queue = self.operation.kind in (OperationKind.PUBLISH, OperationKind.FETCH)
+        return self.key.callee if is_service and not is_queue else ""
+
+    @property
+    def messages(self) -> tuple[CapturedMessage, ...]:
+        """All messages of the call."""
+        return self.requests + self.replies
+
+    @property
+    def is_write(self) -> bool:
+        """Whether the call may change something. A delivery takes work out of a queue."""
+        return self.key.is_delivery or self.operation.kind.may_write
+
+    @property
+    def is_likely_write(self) -> bool:
+        """Whether the call may change something, and does not look like a read."""
+        return self.key.is_delivery or (self.is_write and not self.operation.looks_like_read)
+
+    def is_like(self, other: CallSite) -> bool:
+        """Return whether both have the same key, and both or neither may write."""
+        return (self.key, self.is_write) == (other.key, other.is_write)
+
+
+class BackgroundTraffic:
+    """What services send while no test runs."""
+
+    def __init__(self, idle: Sequence[CapturedMessage]) -> None:
+        self._sizes: dict[tuple[str, str, str], int] = defaultdict(int)
+        self._polls = {(message.link, general_name(message.identity)) for message in idle}
+        for message in idle:
+            key = (message.link, general_name(message.identity), message.kind)
+            self._sizes[key] = max(self._sizes[key], len(message.data))
+        sites = [site for calls in index_of(idle).connections() for site in _requests_on(calls)]
+        self.keys = frozenset(site.key for site in sites)
+        self.writes = frozenset(site.key for site in sites if site.is_write)
+
+    def largest_idle_reply(self, reply: CapturedMessage) -> int | None:
+        """Return the size of the reply to a poll that brings nothing; None if this is no poll."""
+        name = general_name(reply.identity)
+        if (reply.link, name) not in self._polls:
+            return None
+        return self._sizes[reply.link, name, reply.kind]
+
+    def has(self, site: CallSite) -> bool:
+        """Return whether a request is a poll, a heartbeat or a health check."""
+        if site.operation.kind is OperationKind.FETCH:
+            return True
+        if site.is_write:  # `SELECT charge(1999)` has the same name as a pool's `SELECT 1`
+            return site.key in self.writes
+        return site.key in self.keys
+
+
+def sites_in(run: Sequence[CapturedMessage], background: BackgroundTraffic) -> list[CallSite]:
+    """Return the sites that a test has caused, in chronological order."""
+    sites: list[CallSite] = []
+    for connection in index_of(run).connections():
+        sites += (site for site in _requests_on(connection) if not background.has(site))
+        sites += filter(None, (_delivery_in(call, background) for call in connection.calls))
+    return sorted(sites, key=lambda site: site.messages[0].at)
+
+
+def all_sites_in(run: Sequence[CapturedMessage], background: BackgroundTraffic) -> list[CallSite]:
+    """Like `sites_in`, but also return the requests on which no data depends, such as BEGIN."""
+    sites = sites_in(run, background)
+    keys = {key for site in sites if site.requests for key in (site.key, *site.aliases)}
+    for connection in index_of(run).connections():
+        for call in connection.calls:
+            key, kind = _key_of(call.head), call.operation.kind
+            if not call.requests or is_setup(call.head) or call.head.part.is_optional:
+                continue
+            if key not in keys and kind in (*_WITHOUT_DATA, OperationKind.FETCH):
+                replies = () if kind is OperationKind.FETCH else tuple(call.replies)
+                operation = WireOperation(OperationKind.SETUP)
+                sites.append(CallSite(key, operation, tuple(call.requests), replies))
+    return sorted(sites, key=lambda site: site.at)
+
+
+def sites_with(key: CallKey, sites: Iterable[CallSite]) -> list[CallSite]:
+    """Return the sites that have a key. If some of them may write, return only those."""
+    matching = [site for site in sites if site.key == key]
+    return [site for site in matching if site.is_write] or matching
+
+
+def find_hit(calls: Sequence[CallSite], receipt: Receipt, wire: str) -> CallSite | None:
+    """Return the call with the message that a receipt is about. `wire` is that of its toxic."""
+    sent = receipt.sent or 0.0
+    place = (receipt.proxy, receipt.direction, receipt.message, receipt.offset)
+    name = general_name(receipt.identity or "")
+    distances = {}
+    for index, call in enumerate(calls):
+        for message in call.messages:
+            if (message.link, message.direction, message.kind, message.offset) == place:
+                distances[index] = abs(message.at - sent)
+        # A reply is not captured if the connection was closed before its end.
+        is_unanswered = receipt.direction is Direction.DOWN and not call.replies
+        is_unanswered &= call.operation.kind is not OperationKind.SETUP
+        if is_unanswered and call.key[:2] == (receipt.proxy, name):
+            distances[index] = abs(call.requests[-1].at - sent)
+    # Each new connection has a message at offset 0, so a retry may stand in the same place.
+    nearest = min(distances, key=distances.__getitem__, default=None)
+    if receipt.direction is Direction.UP and nearest is None:
+        return _incomplete_call(receipt, wire)
+    return None if nearest is None else calls[nearest]
+
+
+def _incomplete_call(receipt: Receipt, wire: str) -> CallSite | None:
+    """Return an HTTP request whose connection was closed before its body came."""
+    if receipt.message != "request" or receipt.identity is None:
+        return None
+    request = CapturedMessage(
+        link=receipt.proxy,
+        wire=wire,
+        connection=receipt.connection,
+        direction=Direction.UP,
+        kind="request",
+        identity=receipt.identity,
+        data=b"",
+        fields=(),
+        at=receipt.sent or 0.0,
+    )
+    return CallSite(_key_of(request), request.operation, (request,), ())
+
+
+def _key_of(message: CapturedMessage) -> CallKey:
+    return CallKey(message.link, general_name(message.identity))
+
+
+def _requests_on(connection: ConnectionCalls) -> Iterator[CallSite]:
+    """Yield the requests on a connection. A pipeline to a store is one site."""
+    calls = (call for call in connection.calls if call.requests)
+    for _, pipeline in groupby(calls, lambda call: call.pipeline):
+        candidates = (_request_in(call, connection.transactions[call]) for call in pipeline)
+        sites = [site for site in candidates if site is not None]
+        if len(sites) > 1 and sites[0].requests[0].protocol.role is ServerRole.STORE:
+            yield _merge_pipeline(sites)
+        else:
+            yield from sites
+
+
+def _merge_pipeline(sites: Sequence[CallSite]) -> CallSite:
+    """Return the first write of a pipeline, or else its first read."""
+
+    def rank(site: CallSite) -> tuple[bool, ...]:
+        return site.is_write, site.operation.kind is not OperationKind.FETCH, site.is_likely_write
+
+    main = max(sites, key=rank)
+    equal = [site for site in sites if site.requests[0].identity == main.requests[0].identity]
+    return replace(
+        main,
+        requests=tuple(request for site in equal for request in site.requests),
+        replies=tuple(reply for site in equal for reply in site.replies),
+        aliases=main.aliases | {site.key for site in sites},
+    )
+
+
+def _request_in(call: CapturedCall, transaction: CapturedTransaction) -> CallSite | None:
+    """Return the site for a call with a request; None if no data depends on it."""
+    if call.operation.kind in _WITHOUT_DATA or call.head.kind in call.head.protocol.opaque:
+        return None
+    replies = tuple(reply for reply in call.replies if not is_setup(reply))
+    site = CallSite(_key_of(call.head), call.operation, tuple(call.requests), replies)
+    if call.operation.kind is OperationKind.COMMIT:
+        return _name_commit(site, transaction.calls[:-1])
+    first, last = transaction.calls[0], transaction.calls[-1]
+    statuses = (reply.protocol.transaction(reply) for reply in call.replies)
+    is_inside = first.operation.kind is OperationKind.BEGIN or TransactionStatus.OPEN in statuses
+    has_write = any(other.operation.kind.may_write for other in transaction.calls[:-1])
+    # In a pipeline, the commit is on its way before the reply is lost.
+    is_separate = last.operation.kind is OperationKind.COMMIT and last.pipeline != call.pipeline
+    return (
+        replace(site, commit=last.requests[0]) if is_inside and has_write and is_separate else site
+    )
+
+
+def _name_commit(commit: CallSite, earlier: Sequence[CapturedCall]) -> CallSite | None:
+    """Name a commit after the last write of its transaction; return None if that only read."""
+
+    def key_after(call: CapturedCall) -> CallKey:
+        return commit.key._replace(after=general_name(call.head.identity))
+
+    writes = [call for call in earlier if call.operation.kind.may_write]
+    if not writes:
+        return None
+    likely_writes = [call for call in writes if not call.operation.looks_like_read]
+    last_write = (likely_writes or writes)[-1]
+    return replace(
+        commit,
+        key=key_after(last_write),
+        operation=WireOperation(OperationKind.COMMIT, looks_like_read=not likely_writes),
+        aliases=frozenset({commit.key, *map(key_after, earlier[earlier.index(last_write) :])}),
+    )
+
+
+def _delivery_in(call: CapturedCall, background: BackgroundTraffic) -> CallSite | None:
+    """Return the site for the job that a call brings to its caller, if it brings one."""
+    kind = call.operation.kind
+    if kind in (*_WITHOUT_DATA, OperationKind.COMMIT) or not call.replies:
+        return None
+    if call.head.kind in call.head.protocol.opaque:
+        return None
+    if kind is OperationKind.DELIVER:
+        return _delivery(call, call.replies)
+    if kind is OperationKind.FETCH:
+        return _delivery(call, call.replies) if call.status is ReplyStatus.SUCCESS else None
+    # An application may also poll a table or a URL. Only its idle traffic shows what is empty.
+    for reply in call.replies:
+        idle_size = None if is_setup(reply) else background.largest_idle_reply(reply)
+        if idle_size is not None and len(reply.data) > idle_size:
+            return _delivery(call, [reply], min_size=idle_size + 1)
+    return None
+
+
+def _delivery(
+    call: CapturedCall, replies: Sequence[CapturedMessage], *, min_size: int = 0
+) -> CallSite:
+    key = _key_of(replies[0])
+    return CallSite(
+        key._replace(is_delivery=True),
+        call.operation,
+        requests=(),
+        replies=tuple(replies),
+        min_size=min_size,
+        aliases=frozenset({key}),
+    )
