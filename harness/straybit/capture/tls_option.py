@@ -11,7 +11,8 @@ MAX_PEM_SIZE = 1_048_576
 
 ENDING_TLS = (
     "The proxy ends TLS to servers on this machine. "
-    "A value that is found open there is protected in transit, and open where TLS ends."
+    "A value that is found open there is protected in transit, and open where TLS ends. "
+    "Only a checksum protects it there."
 )
 
 

@@ -81,14 +81,20 @@ class TlsNegotiation:
             return
         reason = f"the handshake with the {self._peer or 'client'} failed ({_describe(error)})"
         connection.proxy.event("refused", connection=connection.number, reason=f"tls: {reason}")
-        # Some clients refuse a certificate by closing. Once one has taken it, a fault is likelier.
-        may_be_refusal = self._peer == "client" and not self._status.ended
-        if may_be_refusal or (self._peer and isinstance(error, ssl.SSLError)):
+        if self._is_refusal(error):
             self._status.refusal = reason
         if isinstance(error, ConnectionError):
             connection.reset()
         else:
             connection.close()
+
+    def _is_refusal(self, error: Exception) -> bool:
+        """Return whether the next handshake would fail too, unlike after a kill or a restart."""
+        is_explicit = isinstance(error, ssl.SSLError)
+        has_worked = self._status.ended > 0
+        if self._peer == "client":  # some refuse a certificate by closing the connection
+            return is_explicit or not has_worked
+        return is_explicit and not has_worked
 
     # -- steps -------------------------------------------------------------------------------------
 

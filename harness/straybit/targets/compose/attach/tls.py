@@ -145,7 +145,7 @@ class TlsEnding:
         reasons = {link: status.refusal for link, status in statuses.items() if status.refusal}
         if self._mode is TlsMode.ALL:  # in a cluster, a link may be idle until a trial
             ended = {link for link, status in statuses.items() if status.ended}
-            for link in self._use.find_unused(ended - reasons.keys()):
+            for link in self._use.find_unused((ended | self._tried) - reasons.keys()):
                 reasons[link] = _NO_REQUESTS
         links = sorted(reasons.keys() - self._refused)
         for link in links:
