@@ -108,7 +108,7 @@ class TlsSocket:
         """Decrypt at most one record, and return the number of plain bytes."""
         room = len(buffer)
         try:
-            count: int = self.session.read(room, buffer)  # type: ignore[arg-type, assignment]  # with a buffer, it returns a count
+            count: int = self.session.read(room, buffer)  # type: ignore[assignment]  # with a buffer, it returns a count
         except ssl.SSLWantReadError:
             self._may_have_more = False
             return 0
