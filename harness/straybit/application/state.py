@@ -11,10 +11,10 @@ from dataclasses import replace
 from fnmatch import fnmatchcase
 from functools import partial
 from pkgutil import resolve_name
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
-from straybit.application.commands import LocalStores as LocalStores  # noqa: PLC0414
 from straybit.application.commands import Stores as Stores  # noqa: PLC0414
+from straybit.application.session import ApplicationSession
 from straybit.application.store_places import ContainerPlaces, LocalPlaces, StorePlaces
 from straybit.backends import clean_up_on_error
 from straybit.capture.messages import CapturedMessage
@@ -25,16 +25,18 @@ from straybit.targets.compose.hints import Hints
 from straybit.targets.compose.traffic import link_ends
 from straybit_faults.names import suggest_alternatives
 from straybit_faults.operation import ServerRole
-from straybit_faults.values import about_wire
+from straybit_faults.server_errors.s3 import is_s3_request
 from straybit_faults.wire import Direction
 
-ApplicationSession = Any
+_S3_READER = "straybit.state.stores.s3:S3Reader"
+"""S3 has no wire of its own that could name it."""
 
 
 class _Server(NamedTuple):
     name: str
     port: int
-    wire: str
+    kind: str
+    reader: str
 
 
 class ApplicationState:
@@ -95,7 +97,7 @@ def open_state(
     if services is None:
         _check_exclusions(hints, [server.name for server in session.servers])
 
-    sources = [f"{name} ({wire})" for name, _, wire in servers if about_wire(wire).row_reader]
+    sources = [f"{server.name} ({server.kind})" for server in servers if server.reader]
     sources += [f"{name} ({path})" for name, path in files.items()]
     sources += [f"{name} (its `state` command)" for name in hints.state]
     if sources:
@@ -125,11 +127,18 @@ def _find_servers(
     servers: dict[_Server, list[CapturedMessage]] = defaultdict(list)
     for message in messages:
         _, name = link_ends(message.link)
-        if message.protocol.role is ServerRole.STORE and name not in session.hints.state:
-            port = int(proxies[message.link].upstream.rpartition(":")[2])
-            requests = servers[_Server(name, port, message.wire)]
-            if message.direction is Direction.UP:
-                requests.append(message)
+        if name in session.hints.state:
+            continue
+        if message.protocol.role is ServerRole.STORE:
+            kind, reader = message.wire, message.protocol.row_reader
+        elif is_s3_request(message):
+            kind, reader = "s3", _S3_READER
+        else:
+            continue
+        port = int(proxies[message.link].upstream.rpartition(":")[2])
+        requests = servers[_Server(name, port, kind, reader)]
+        if message.direction is Direction.UP:
+            requests.append(message)
     return dict(sorted(servers.items()))
 
 
@@ -156,12 +165,12 @@ def _open_server(
     places: StorePlaces,
     state: ApplicationState,
 ) -> RowReader:
-    name, port, wire = server
+    name, port, kind, reader = server
     advice = f"Print its data with --state {name}=COMMAND."
-    if not about_wire(wire).row_reader:
-        raise StoreError(f"{name} is not read: straybit has no reader for {wire}. {advice}")
+    if not reader:
+        raise StoreError(f"{name} is not read: straybit has no reader for {kind}. {advice}")
     try:
-        open_reader: Callable[..., RowReader] = resolve_name(about_wire(wire).row_reader)
+        open_reader: Callable[..., RowReader] = resolve_name(reader)
     except ImportError as error:
         raise StoreError(f"{name} is not read: {error}. {advice}") from None
     is_excluded = partial(state.is_excluded, name)
