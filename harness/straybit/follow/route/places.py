@@ -40,6 +40,7 @@ from straybit.follow.route.value import (
 from straybit.targets.compose.traffic import TEST, ends_of
 from straybit_faults.aim import places_of
 from straybit_faults.identity import matches
+from straybit_faults.operation import OperationKind
 from straybit_faults.values import about_wire, ranked_flips
 from straybit_faults.values.flips import to_decimal
 from straybit_faults.values.places import Match
@@ -350,6 +351,8 @@ def place_of_change(
     # The bytes around those that changed only help to find the place.
     changed = [at - start for at in range(first, start + len(data)) if was[at:][:1] != now[at:][:1]]
     for sent in messages:
+        if sent.direction is Direction.DOWN and sent.operation.kind is OperationKind.PUBLISH:
+            continue  # a broker's receipt has at most a checksum of the job
         at = sent.data.find(data) if kind_of(sent) == kind else -1
         if at >= 0 and len(data) > 2:
             bits = [8 * byte + bit for bit in (0, 2, 1) for byte in changed]
