@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import hashlib
 import json
+import re
 from collections.abc import Iterator, Mapping, Sequence
 from decimal import Decimal
 
@@ -17,6 +18,8 @@ MASK_MARGIN = 2_000
 """Number of characters that are searched for a secret which begins in the part that remains."""
 MAX_DEPTH = 8
 """Objects that are nested more deeply stay in one cell."""
+
+_LAST_WORD = re.compile(r"[\w+/.-]+$")
 
 
 def cells_of(values: Mapping[str, object]) -> dict[str, str]:
@@ -78,8 +81,8 @@ def shorten(text: str) -> str:
     if len(text) <= MAX_CELL_LENGTH:
         return text
     digest = hashlib.sha256(text.encode(errors="backslashreplace")).hexdigest()[:16]
-    # Mask before cutting, since half a secret is not recognised.
-    start = gate.mask(text[:MASK_MARGIN])[:SHOWN_LENGTH]
+    # Half a secret is not recognised, so mask before cutting, and keep no half of a word.
+    start = _LAST_WORD.sub("", gate.mask(text[:MASK_MARGIN])[:SHOWN_LENGTH])
     return f"{start}... (digest {digest})"
 
 
