@@ -1,0 +1,1 @@
+production: {adapter: postgresql, host: db, database: postgres, username: postgres, encoding: utf8}
