@@ -7,12 +7,16 @@ import threading
 import xml.etree.ElementTree as ET
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
+import msgspec
 import pytest
 from click.testing import CliRunner
 
 from straybit.cli.disrupt import command
+from straybit.cli.report import command as report_command
 from straybit.disrupt.explorer import describe_progress
 from straybit.disrupt.files import ALL_FILES, rewrite
+from straybit.disrupt.history import DisruptHistory
+from straybit.disrupt.rules.rulings import judge_history
 
 from ..faults.conftest import LocalProxy
 
@@ -42,13 +46,18 @@ for path in os.environ.get("PATHS", "/charges").split():
 
 
 class Bank(BaseHTTPRequestHandler):
-    """Writes a line for each charge; `/once` only if it does not have that line."""
+    """Writes a line for each charge; `/once` only if it does not have that line.
+
+    `/forget` removes all lines.
+    """
 
     def do_POST(self):
         order = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
         line = f"{self.path[1:]} {order['id']} {order['cents']}\n"
         ledger = self.server.ledger
-        if self.path != "/once" or line not in ledger.read_text():
+        if self.path == "/forget":
+            ledger.write_text("")
+        elif self.path != "/once" or line not in ledger.read_text():
             with ledger.open("a") as file:
                 file.write(line)
         self.send_response(200)
@@ -107,13 +116,16 @@ def test_a_retry_without_a_key_is_a_finding_with_all_its_files(disrupt, tmp_path
 
     assert done.exit_code == 1
     assert verdicts(done) == {"reply lost": "duplicated", "request lost": "survived"}
-    assert done.stdout.startswith("An order can happen twice. 1 of 2 disruptions did no harm;")
-    assert "2 new lines instead of 1" in done.stdout
-    assert "idempotency key" in done.stdout
+    assert done.stdout.startswith("POST /charges can happen twice. 1 of 2 disruptions did no harm;")
+    assert "charges: 2 new rows instead of 1" in done.stdout
+    assert "unique key" in done.stdout
+    assert "--exclude bank=charges" in done.stdout
     assert done.report["unread"] == []
     finding = done.report["disruptions"][0]
     assert (finding["caller"], finding["callee"]) == ("test", "bank")
     assert finding["message"] == "POST /charges"
+    assert (finding["step"], finding["is_finding"]) == ("POST /charges", True)
+    assert "executed again: test -> bank POST /charges" in finding["evidence"]
     assert finding["recovered_s"] >= 0
     assert "fault: reply lost" in [event["what"] for event in finding["timeline"]]
     assert {one["reason"] for one in done.report["untried"]} == {"--only or --repeat left it out"}
@@ -126,6 +138,8 @@ def test_a_retry_without_a_key_is_a_finding_with_all_its_files(disrupt, tmp_path
     rewrite(out)
     assert {name: (out / name).read_bytes() for name in ALL_FILES} == files
     assert b"Messages and faults" in files["report.html"]
+    history = msgspec.json.decode(files["history.json"], type=DisruptHistory)
+    assert judge_history(history)[finding["id"]].reason == finding["reason"]
 
 
 class Echo(socketserver.BaseRequestHandler):
@@ -203,15 +217,14 @@ def test_a_finding_can_be_repeated_and_only_fails_if_the_baseline_lacks_it(disru
     [
         ({"TRIES": "2", "PATHS": "/once"}, "reply lost", "survived"),
         ({"IGNORES": "yes"}, "503 before", "lost"),
-        ({"IGNORES": "yes", "PATHS": "/debit /credit"}, "debit 429", "partial"),
+        ({"IGNORES": "yes", "PATHS": "/debit /credit"}, "debit 429", "lost"),
         ({"IGNORES": "yes", "PATHS": "/charges /charges"}, "last 429", "partial"),
         ({"TRIES": "2"}, "reply cut", "survived"),
         ({}, "request lost", "failed"),
         ({}, "down", "failed"),
         ({}, "reply late", "survived"),
-        ({"PATHS": "/once"}, "reply lost", "survived"),
-        ({}, "reply lost", "unclear"),
-        ({"ID": "PID"}, "reply lost", "unclear"),
+        ({"PATHS": "/debit /credit"}, "credit request lost", "failed"),
+        ({"TRIES": "2", "PATHS": "/charges /forget"}, "charges reply lost", "duplicated"),
     ],
     ids=[
         "a retry with a key",
@@ -222,16 +235,87 @@ def test_a_finding_can_be_repeated_and_only_fails_if_the_baseline_lacks_it(disru
         "an error and no work",
         "an outage",
         "a late reply",
-        "safe to repeat",
-        "unsafe to repeat",
-        "cannot be repeated",
+        "the second step fails",
+        "a clean-up",
     ],
 )
 def test_the_verdict_comes_from_the_state(disrupt, environment, fault, verdict):
     done = disrupt("--only", fault, **environment)
 
     assert list(verdicts(done).values()) == [verdict]
-    assert done.exit_code == {"lost": 1, "partial": 1, "unclear": 2}.get(verdict, 0)
+    assert done.exit_code == {"lost": 1, "partial": 1, "duplicated": 1}.get(verdict, 0)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("path", "options", "retry"),
+    [("/once", [], "heals"), ("/charges", [], "doubles"), ("/charges", ["--no-resend"], None)],
+)
+def test_an_interrupted_step_is_sent_again(disrupt, path, options, retry):
+    """The test generates its own id, so straybit repeats the request that it has captured."""
+    done = disrupt("--only", "reply lost", *options, PATHS=path, ID="PID")
+
+    (disruption,) = done.report["disruptions"]
+    assert (disruption["verdict"], disruption["retry"]) == ("interrupted", retry)
+    assert disruption["evidence"][0] == f"{path[1:]}: 1 new row"
+    assert ("is sent again" in done.stderr) == (retry is not None)
+    assert f"Note: POST {path} can fail and leave work behind." in done.stdout
+    assert done.exit_code == 0
+
+
+@pytest.mark.slow
+def test_the_gate_needs_an_answer_that_is_no_worse(disrupt, tmp_path, monkeypatch):
+    """In the baseline, a retry healed the step, and one message was sent that is now gone."""
+    known = disrupt("--only", "reply lost").report
+    known["disruptions"][0]["retry"] = "heals"
+    known["disruptions"].append(known["disruptions"][0] | {"id": "x", "message": "POST /old"})
+    (tmp_path / "known.json").write_text(json.dumps(known))
+    options = ["--only", "reply lost", "--baseline", "known.json"]
+
+    worse = disrupt(*options)
+    unknown = disrupt(*options, "--no-resend")
+    monkeypatch.setattr("straybit.experiment.allowance.TimeAllowance.left_s", lambda _: 0.0)
+    untried = disrupt(*options)
+
+    assert (worse.exit_code, unknown.exit_code, untried.exit_code) == (1, 2, 2)
+    assert "no longer causes them: test -> bank POST /old" in worse.stdout
+    assert "was not tried, because the time limit was reached" in untried.stderr
+
+
+def test_a_baseline_in_a_newer_format_is_refused(disrupt, tmp_path):
+    """Its entries may mean something else."""
+    (tmp_path / "new.json").write_text('{"schema": 2, "budget_s": 5, "disruptions": []}')
+    done = disrupt("--baseline", "new.json")
+    assert done.exit_code == 2
+    assert "has format 2" in done.stderr
+
+
+@pytest.mark.slow
+def test_shards_are_joined_and_a_missing_one_is_noticed(disrupt, tmp_path):
+    """Together, the shards try each fault once."""
+    for number in "12":
+        options = ["--only=lost", "--only=503", f"--shard={number}/2", f"--out={number}"]
+        assert disrupt(*options, TRIES="2", PATHS="/once").exit_code == 0
+
+    part = CliRunner().invoke(report_command, ["1", "--out", "part"])
+    whole = CliRunner().invoke(report_command, ["1", "2", "--out", "whole"])
+
+    assert (part.exit_code, whole.exit_code) == (2, 0)
+    assert "Shard 2/2 is missing" in part.stderr
+    assert whole.stdout.startswith("4 of 4 disruptions did no harm")
+    assert len(json.loads((tmp_path / "whole/result.json").read_text())["trials"]) == 4
+
+
+@pytest.mark.slow
+def test_a_key_in_a_row_reaches_no_file(disrupt, tmp_path):
+    """The `state` has no names of columns."""
+    key = "Kp27wXe90bNvq4Hd68RtUz13"
+    (tmp_path / "state.sh").write_text(f"sed 's/$/ {key}/' ledger")
+    done = disrupt("--only", "reply lost", state="sh state.sh", TRIES="2")
+
+    assert "row of charges" in done.stdout
+    outputs = [done.output, *(file.read_text() for file in (tmp_path / "out").iterdir())]
+    assert not any(key in output for output in outputs)
 
 
 @pytest.mark.slow
@@ -265,9 +349,9 @@ def test_the_time_limit_names_what_was_not_tried(disrupt, monkeypatch):
 @pytest.mark.parametrize(
     ("state", "message"),
     [
-        ("", "There is no `state`. Add a command"),
-        ("echo the same", "The test changes nothing that `state` prints."),
-        ("echo x >>ticks; wc -l <ticks", "The state of bank never settles"),
+        ("", "There is no store that straybit can read. Add a command"),
+        ("echo the same", "The test changes nothing in bank."),
+        ("echo x >>ticks; wc -l <ticks", "The data changes differently in each run"),
         ("cat nowhere", "--state bank exited with 1: cat: nowhere"),
     ],
 )
