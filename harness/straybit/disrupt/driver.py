@@ -17,6 +17,7 @@ from straybit.disrupt.runs import ApplicationRuns
 from straybit.disrupt.sites import CallSite, all_sites_in, sites_with
 from straybit.disrupt.steps import group_attempts
 from straybit.disrupt.timeline import calls_around
+from straybit.disrupt.topology import redelivery_times
 from straybit.experiment.model import Probe
 from straybit.targets.compose.traffic import TEST, link_ends
 
@@ -32,6 +33,7 @@ class DisruptDriver:
         self._options = options
         self._observer = baseline.observer
         self._history = baseline.usual.history
+        self._redelivery_s = dict(baseline.redelivery_s)
         self._latest: list[CapturedMessage] = []
         """The messages of the latest run that passed without a fault."""
         self._latest_until = 0.0
@@ -63,13 +65,22 @@ class DisruptDriver:
     def _look(self, *, pauses: bool) -> None:
         look = self._runs.look(pauses=pauses)
         self._observer.add_look(look)
-        self._history.until = look.at
+        self._note(look)
         self._latest += (message for message in look.messages if message.at < self._latest_until)
 
     def _add(self, run: Observation, *, retry_of: RunRecord | None = None) -> ObservedRun:
-        self._history.until = run.at
+        self._note(run)
         self._latest_until = 0.0
         return self._observer.add_run(run, retry_of=retry_of)
+
+    def _note(self, seen: Observation) -> None:
+        """Keep the time. A consumer may only name its broker's timeout when it connects again."""
+        self._history.until = seen.at
+        self._redelivery_s |= redelivery_times(seen.messages)
+        for trial in self._history.trials[-1:]:
+            longer_s = max(0.0, self._redelivery_s.get(trial.caller, 0.0) - trial.redelivery_s)
+            trial.redelivery_s += longer_s
+            trial.patience_s += longer_s
 
     def _run_without_fault(self) -> MoveResult:
         run = self._runs.run()
@@ -95,7 +106,7 @@ class DisruptDriver:
         self._disrupted, self._disrupted_id = observed, run.order_id
         was_retried = len(sites_with(planned.key, observed.sites)) > len(targets)
         caller = fault.victim or planned.key.caller
-        redelivery_s = self._baseline.redelivery_s.get(caller, 0.0)
+        redelivery_s = self._redelivery_s.get(caller, 0.0)
         trial = TrialRecord(
             id=planned.id,
             fault=planned.fault,

@@ -19,7 +19,7 @@ MAX_HOLD_S = 60.0
 
 @dataclass(frozen=True)
 class HoldAim:
-    """The requests on a link that have this kind, and an identity that matches the pattern."""
+    """The requests on a link of this kind whose identity matches the pattern, if there is one."""
 
     link: str
     wire: str
@@ -69,7 +69,7 @@ def _holding_at(
             attributes = {
                 "wire": aim.wire,
                 "message": aim.kind,
-                "identity": aim.identity_pattern,
+                "identity": aim.identity_pattern or None,
                 "every": 1,
                 "timeout": round(limit_s * 1000),
             }

@@ -120,7 +120,7 @@ class DisruptionJudge:
             yield from self._retry(trial)
 
         self._suspects.append(trial)
-        if not (yield from self._recover(trial.follow_ups, trial.patience_s)):
+        if not (yield from self._recover(trial)):
             trial.needed_restart = True
             yield from self._restore()
             return
@@ -180,14 +180,16 @@ class DisruptionJudge:
 
     # -- recovery ----------------------------------------------------------------------------------
 
-    def _recover(self, runs: list[RunRecord], patience_s: float) -> Turns[bool]:
-        """Add runs without a fault until they work, or until patience runs out."""
-        deadline = self._history.until + patience_s
+    def _recover(self, trial: TrialRecord | None) -> Turns[bool]:
+        """Run the test without a fault until it works, or until patience runs out."""
+        began = self._history.until
+        runs = [] if trial is None else trial.follow_ups
         while True:
             runs.append((yield from self._run()))
             worked = [has_worked(self._usual, run) for run in runs[-STEADY_RUNS:]]
             if all(worked):
                 return True
+            deadline = began + (self._patience_s if trial is None else trial.patience_s)
             is_overdue = self._history.until > deadline and len(runs) >= MIN_RECOVERY_RUNS
             if is_overdue and not worked[-1]:
                 return False
@@ -210,7 +212,7 @@ class DisruptionJudge:
         return run
 
     def _make_work(self) -> Turns[None]:
-        if not (yield from self._recover([], self._patience_s)):
+        if not (yield from self._recover(None)):
             yield from self._restore()
 
     def _restore(self) -> Turns[None]:

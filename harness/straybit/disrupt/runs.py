@@ -74,7 +74,11 @@ class ApplicationRuns:
 
         def read_stores(receipt: Receipt) -> None:
             readings.append(self._read())
-            held.append(HeldRequest(receipt.identity or "", receipt.sent or 0.0, time.monotonic()))
+            held.append(
+                HeldRequest(
+                    receipt.identity or receipt.message or "", receipt.sent or 0.0, time.monotonic()
+                )
+            )
 
         with holding(self.session.traffic.server, self.holds, read_stores):
             began = time.monotonic()

@@ -66,11 +66,17 @@ def find_stand_ins(
     return stand_ins
 
 
-def _rank(planned: PlannedFault, site: CallSite) -> tuple[bool, bool, bool, int, float]:
+def _rank(planned: PlannedFault, site: CallSite) -> tuple[float, ...]:
     """Let a call that ends work stand for its class, whatever the order of the plan."""
-    is_inside = site.commit is not None
-    fault_rank = [*CallFault].index(planned.fault)
-    return not site.is_likely_write, is_inside, not site.key.is_delivery, fault_rank, -site.at
+    return (
+        not site.is_likely_write,
+        site.commit is not None,
+        not site.key.is_delivery,
+        not site.key.after,
+        site.operation.replaces,
+        [*CallFault].index(planned.fault),
+        site.at,
+    )
 
 
 def _class_of(planned: PlannedFault, site: CallSite, position: int) -> FaultClass:

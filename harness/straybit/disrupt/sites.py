@@ -12,7 +12,7 @@ from itertools import groupby
 from typing import NamedTuple
 
 from straybit.capture.calls import CapturedCall, CapturedTransaction, ReplyStatus
-from straybit.capture.message_names import general_name
+from straybit.capture.message_names import former_name, general_name
 from straybit.capture.messages import CapturedMessage, is_setup
 from straybit.capture.run_index import ConnectionCalls, index_of
 from straybit.targets.compose.traffic import TEST, link_ends
@@ -108,6 +108,8 @@ class BackgroundTraffic:
             key = (message.link, general_name(message.identity), message.kind)
             self._sizes[key] = max(self._sizes[key], len(message.data))
         sites = [site for calls in index_of(idle).connections() for site in _requests_on(calls)]
+        # An acknowledgement may come seconds after its job, and still belongs to it.
+        sites = [site for site in sites if site.operation.kind is not OperationKind.ACKNOWLEDGE]
         self.keys = frozenset(site.key for site in sites)
         self.writes = frozenset(site.key for site in sites if site.is_write)
 
@@ -166,18 +168,26 @@ def find_hit(calls: Sequence[CallSite], receipt: Receipt, wire: str) -> CallSite
     distances = {}
     for index, call in enumerate(calls):
         for message in call.messages:
+            if receipt.direction is Direction.UP and name not in ("", _key_of(message).name):
+                continue
             if (message.link, message.direction, message.kind, message.offset) == place:
-                distances[index] = abs(message.at - sent)
+                distances[index] = _distance(message, sent)
         # A reply is not captured if the connection was closed before its end.
         is_unanswered = receipt.direction is Direction.DOWN and not call.replies
         is_unanswered &= call.operation.kind is not OperationKind.SETUP
         if is_unanswered and call.key[:2] == (receipt.proxy, name):
-            distances[index] = abs(call.requests[-1].at - sent)
+            distances[index] = _distance(call.requests[-1], sent)
     # Each new connection has a message at offset 0, so a retry may stand in the same place.
     nearest = min(distances, key=distances.__getitem__, default=None)
     if receipt.direction is Direction.UP and nearest is None:
         return _incomplete_call(receipt, wire)
     return None if nearest is None else calls[nearest]
+
+
+def _distance(message: CapturedMessage, acted_at: float) -> tuple[bool, float]:
+    """Prefer an earlier request: it may have been held for long, and its retry comes at once."""
+    is_retry = message.direction is Direction.UP and message.at > acted_at
+    return is_retry, abs(message.at - acted_at)
 
 
 def _incomplete_call(receipt: Receipt, wire: str) -> CallSite | None:
@@ -235,7 +245,10 @@ def _request_in(call: CapturedCall, transaction: CapturedTransaction) -> CallSit
     if call.operation.kind in _WITHOUT_DATA or call.head.kind in call.head.protocol.opaque:
         return None
     replies = tuple(reply for reply in call.replies if not is_setup(reply))
-    site = CallSite(_key_of(call.head), call.operation, tuple(call.requests), replies)
+    aliases = frozenset({CallKey(call.head.link, former_name(call.head))})
+    site = CallSite(
+        _key_of(call.head), call.operation, tuple(call.requests), replies, aliases=aliases
+    )
     if call.operation.kind is OperationKind.COMMIT:
         return _name_commit(site, transaction.calls[:-1])
     first, last = transaction.calls[0], transaction.calls[-1]
@@ -291,11 +304,12 @@ def _delivery(
     call: CapturedCall, replies: Sequence[CapturedMessage], *, min_size: int = 0
 ) -> CallSite:
     key = _key_of(replies[0])
+    former = key._replace(name=former_name(replies[0]))
     return CallSite(
         key._replace(is_delivery=True),
         call.operation,
         requests=(),
         replies=tuple(replies),
         min_size=min_size,
-        aliases=frozenset({key}),
+        aliases=frozenset({key, former, former._replace(is_delivery=True)}),
     )

@@ -165,9 +165,9 @@ def hold_aims(sites: Sequence[CallSite], *, only_removals: bool = False) -> list
             continue
         request = without_optional(site.requests)[0]
         verb, space, _ = request.identity.partition(" ")
-        aims.append(
-            HoldAim(request.link, request.wire, request.kind, f"{verb} *" if space else verb)
-        )
+        pattern = f"{verb} *" if space else verb
+        has_name = request.identity != request.kind
+        aims.append(HoldAim(request.link, request.wire, request.kind, pattern if has_name else ""))
     return aims
 
 

@@ -56,6 +56,10 @@ class Column(NamedTuple):
         """The whole table."""
         return Column(self.store, self.table)
 
+    def is_in(self, table: str) -> bool:
+        """Return whether the table has this name, which lacks its schema as in many statements."""
+        return self.table.rpartition(".")[2].casefold() == table.casefold()
+
     def __str__(self) -> str:
         table = self.table or self.store
         if self.name.isdigit():

@@ -96,6 +96,7 @@ def disrupt(tmp_path, monkeypatch):
         )
         file = tmp_path / "out" / "disruptions.json"
         done.report = json.loads(file.read_text()) if file.exists() else None
+        print(done.output)
         return done
 
     with ThreadingHTTPServer(("127.0.0.1", 0), Bank) as server:

@@ -251,8 +251,6 @@ class StepEvidence:
 
     def _belongs_to_step(self, quantity: Quantity) -> bool:
         """Return False for what a timer has happened to write meanwhile."""
-        if quantity in self.usual.deferred:
-            return False
         if self.failed_effect.is_traceable(quantity):
             return True
         baselines = self.usual.single_steps[self.tried].effects

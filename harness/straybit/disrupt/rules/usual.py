@@ -131,8 +131,10 @@ class UsualRun:
     def _deferred(self) -> Iterator[Quantity]:
         if self.history.has_workers:
             return
-        for run, final in zip(self.runs, self.stages[-1].effects, strict=True):
-            prompt = self.measure(run, self.changes(run, until=run.ended + PROMPT_S))
-            for quantity in self.quantities:
-                if prompt[quantity] != final[quantity] and quantity not in self.untraceable:
-                    yield quantity
+        late = (
+            write for run in self.runs for write in run.writes if write.at > run.ended + PROMPT_S
+        )
+        tables = {write.kind.table for write in late if write.kind.table}
+        for quantity in set(self.quantities) - self.untraceable:
+            if any(quantity.column.is_in(table) for table in tables):
+                yield quantity

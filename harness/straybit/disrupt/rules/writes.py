@@ -46,7 +46,7 @@ def why_uncompared(usual: UsualRun, write: WriteKind, noise: Collection[Column])
     # A `state` for --through may have any name.
     columns = [column for column in noise if store == column.store or store not in history.stores]
     if write.table and _is_known_table(usual, store, write.table, noise):
-        columns = [column for column in columns if _is_table(column, write.table)]
+        columns = [column for column in columns if column.is_in(write.table)]
     elif write.table:
         columns = [column for column in columns if not column.table]
     if columns:
@@ -64,9 +64,4 @@ def _is_final(usual: UsualRun, write: WriteKind) -> bool:
 
 def _is_known_table(usual: UsualRun, store: str, table: str, noise: Collection[Column]) -> bool:
     columns = {*noise, *(quantity.column for quantity in usual.quantities)}
-    return any(column.store == store and _is_table(column, table) for column in columns)
-
-
-def _is_table(column: Column, table: str) -> bool:
-    """Compare without the schema, which statements often leave out."""
-    return column.table.rpartition(".")[2].casefold() == table.casefold()
+    return any(column.store == store and column.is_in(table) for column in columns)
