@@ -10,6 +10,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 
 import msgspec
 
+from straybit.capture.long_bodies import unrecorded_bytes
 from straybit.capture.messages import CapturedMessage
 from straybit_faults.flip import FieldAim, Flip, Link, ToxicAim
 from straybit_faults.identity import split_action
@@ -205,6 +206,8 @@ def _planned_in(flip: Flip, targets: Sequence[Candidate]) -> Iterator[PlannedFli
         if bit < 8 * candidate.sent.size_of(field):
             value = value_at(candidate.sent, field_name, bit)
             yield msgspec.structs.replace(planned, value=value)
+        elif bit // 8 in unrecorded_bytes(candidate.sent, field_name):
+            yield msgspec.structs.replace(planned, value=field_name)
 
 
 def _planned_by_path(

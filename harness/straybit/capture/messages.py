@@ -228,7 +228,8 @@ class _Connection(msgspec.Struct):
         """Start over if the client's first bytes show the protocol, as they do for the proxy."""
         greeting, self.greeting = self.greeting, []
         name = recognise_wire(opening, b"".join(event.data for event in greeting))
-        if name is not None and getattr(find_wire(name), "greeting", b""):
+        expects_greeting = name is not None and bool(getattr(find_wire(name), "greeting", b""))
+        if expects_greeting:
             self.wire, self.turns, self.streams = name, 0, {}
             for event in greeting:
                 self.feed(event, focus)

@@ -28,8 +28,8 @@ from straybit_faults.wires.kafka.parsers import (
     reseal_batches,
 )
 
-BROKER_SESSION_S = 45.0
-"""The default of `group.consumer.session.timeout.ms`, which no message shows (KIP-848)."""
+DEFAULT_SESSION_S = 45.0
+"""The default session timeout of Java's client and librdkafka, and of brokers (KIP-848)."""
 
 _OFFSET = ("offsetN", FieldClass.ADDRESS, 64)
 _ERROR = ("errorN", FieldClass.TYPE, 16)
@@ -99,7 +99,9 @@ def _redelivery_s(message: WholeMessage) -> float | None:
     """Return how long a group waits for a silent member before others get its partitions."""
     if timeout_ms := message.content_of("session_timeout"):
         return int.from_bytes(timeout_ms) / 1000
-    return BROKER_SESSION_S if message.identity == "ConsumerGroupHeartbeat" else None
+    # A consumer may have joined before straybit attached.
+    is_member = message.identity in ("Heartbeat", "ConsumerGroupHeartbeat")
+    return DEFAULT_SESSION_S if is_member else None
 
 
 def _advertised(message: WholeMessage) -> Iterator[tuple[str, int]]:

@@ -108,6 +108,7 @@ def test_only_new_offsets_acknowledge_work():
         (CONFLUENT["JoinGroup"], 45),
         (AIOKAFKA["JoinGroup"], 10),
         (CONFLUENT["ConsumerGroupHeartbeat"], 45),
+        ([b">" + sized(b"\0\x0c\0\0\0\0\0\1\0\1c")], 45),  # a heartbeat
         (CONFLUENT["Fetch"], None),
     ],
 )
