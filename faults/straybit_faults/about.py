@@ -163,8 +163,6 @@ class ProtocolInfo(msgspec.Struct, frozen=True, kw_only=True):
     `reset_command` is a shell command that removes the data of the resource `{}`.
     `row_reader` is `package.module:callable`, which takes a `StoreAccess`,
     and returns a `RowReader` for the server's data; see `straybit.state.stores`.
-    `state_command` is `package.module:function`, which takes the captured requests to a server,
-    and returns a shell command that prints what they wrote.
     `redelivery_s` returns the time after which a broker delivers an unfinished job again,
     if a message tells. That may be any message, also one of the set-up.
     `effects` returns a reader for a new connection, if only the traffic shows what a server did.
@@ -191,7 +189,6 @@ class ProtocolInfo(msgspec.Struct, frozen=True, kw_only=True):
     has_tables: bool = False
     member_names: frozenset[str] = frozenset()
     reset_command: str = ""
-    state_command: str = ""
     row_reader: str = ""
     redelivery_s: Callable[[WholeMessage], float | None] = lambda _: None
     effects: Callable[[], EffectReader] | None = None

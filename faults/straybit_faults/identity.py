@@ -25,7 +25,7 @@ def matches(pattern: str, identity: str) -> bool:
 
 
 def split_action(identity: str) -> tuple[str, str]:
-    """Return an identity without its action, as version 0.5 had it, and that action, if any."""
+    """Return an identity without its action, as version 0.4 had it, and that action, if any."""
     parts = _WITH_ACTION.fullmatch(identity)
     return (parts[1], parts[2]) if parts else (identity, "")
 

@@ -66,6 +66,8 @@ def kafka_python_consume(bill):
             record = next(consumer)
         except KafkaError as error:
             print(repr(error), flush=True)
+            consumer.close()  # after a wrong CRC, it delivers nothing more
+            consumer = KafkaConsumer(TOPIC, **GROUP)
             continue
         bill(record.offset, record.value)
 

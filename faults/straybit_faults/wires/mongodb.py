@@ -213,6 +213,5 @@ WIRE = Framed(
         part=_part,
         has_tables=True,
         row_reader="straybit.state.stores.mongodb:MongodbReader",
-        state_command="straybit.targets.compose.state_commands:for_mongodb",
     ),
 )

@@ -171,6 +171,5 @@ WIRE = Framed(
         has_tables=True,
         reset_command="mysql -e 'delete from {}'",
         row_reader="straybit.state.stores.mysql:MysqlReader",
-        state_command="straybit.targets.compose.state_commands:for_mysql",
     ),
 )

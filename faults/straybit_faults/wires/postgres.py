@@ -302,6 +302,5 @@ WIRE = PostgresWire(
         has_tables=True,
         reset_command="psql -U postgres -c 'delete from {}'",
         row_reader="straybit.state.stores.postgres:PostgresReader",
-        state_command="straybit.targets.compose.state_commands:for_postgres",
     ),
 )

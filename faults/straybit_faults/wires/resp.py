@@ -461,7 +461,6 @@ _ABOUT = ProtocolInfo(
     member_names=frozenset({"name"}),
     reset_command="redis-cli flushdb",
     row_reader="straybit.state.stores.redis:RedisReader",
-    state_command="straybit.targets.compose.state_commands:for_redis",
 )
 
 

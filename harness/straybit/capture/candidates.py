@@ -177,7 +177,7 @@ def planned_flips_of(flip: Flip, targets: Sequence[Candidate]) -> Iterator[Plann
 
 
 def _without_actions(targets: Sequence[Candidate]) -> Iterator[Candidate]:
-    """Yield the calls that have an action, named and counted as in flip ids of version 0.5."""
+    """Yield the calls that have an action, named and counted as in flip ids of version 0.4."""
     groups: dict[tuple[str, ...], list[Candidate]] = defaultdict(list)
     for target in targets:
         kind, action = split_action(target.kind)

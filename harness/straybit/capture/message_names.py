@@ -30,7 +30,7 @@ def general_name(identity: str) -> str:
 
 
 def former_name(message: CapturedMessage) -> str:
-    """Return the general name that a message had in version 0.5."""
+    """Return the general name that a message had in version 0.4."""
     if message.wire in _FORMERLY_UNKNOWN_WIRES:
         return UNKNOWN_NAME
     return general_name(split_action(message.identity)[0])
