@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
+from functools import partial
 
 from straybit.application.state import ApplicationState
 from straybit.capture.messages import CapturedMessage, is_setup
@@ -114,7 +115,7 @@ class BaselineRuns:
             messages=[run.messages for run in runs],
             calls=calls,
             max_took_s=max(run.ended - run.began for run in runs),
-            settle_s=DELAY_FACTOR * max(_lag_of(usual, run) for run in history.baseline),
+            settle_s=DELAY_FACTOR * max(map(partial(_lag_of, usual), history.baseline, runs)),
             late_s=self._late_s,
             accumulates=accumulates,
             is_repeatable=_is_repeatable(runs[-1].order_id, observed),
@@ -209,13 +210,16 @@ def _writes_in(seen: Observation) -> set[tuple[str, str]]:
     return {(site.key.link, site.key.name) for site in sites if site.is_likely_write}
 
 
-def _lag_of(usual: UsualRun, run: RunRecord) -> float:
-    """Return how long after the test's end the last of its usual rows was seen."""
+def _lag_of(usual: UsualRun, run: RunRecord, seen: Observation) -> float:
+    """Return how long after the test's end its usual rows were complete."""
     tables = {one.column.rows for one in usual.quantities if one not in usual.deferred}
-    for reading in reversed(run.readings):
-        if any(one.column.rows in tables for one in usual.measure(run, reading.changes)):
-            return max(0.0, reading.at - run.ended)
-    return 0.0
+    first_look = min(reading.at for reading in seen.readings if reading.at >= run.ended)
+    lags = [SPARE_S if usual.history.has_workers else 0.0]
+    for reading in run.readings:
+        is_usual = any(one.column.rows in tables for one in usual.measure(run, reading.changes))
+        if is_usual and reading.at > first_look:
+            lags.append(reading.at - run.ended)
+    return max(lags)
 
 
 def _is_repeatable(order_id: str, runs: Sequence[ObservedRun]) -> bool:

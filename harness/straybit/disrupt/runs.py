@@ -40,6 +40,8 @@ class ApplicationRuns:
         """How often the test has run."""
         # The services are handled here, because most runs must keep the data of earlier ones.
         self._rerun = RerunDriver(self.runner, network)
+        self._has_exits = False
+        """Whether a service has exited since the latest run began."""
         self._accepted = AcceptedEffects()
         self._known_exits = 0 if session.services is None else len(session.services.exits())
 
@@ -66,6 +68,7 @@ class ApplicationRuns:
     def run(self, *, order_id: str = "", fault: ArmedFault | None = None) -> Observation:
         """Run the test once, and read the stores before each of its steps."""
         self.count += 1
+        self._has_exits = False
         self._revive()
         order_id = order_id or _new_id()
         self.runner.environment = {**self.runner.environment, ID_VARIABLE: order_id}
@@ -100,7 +103,8 @@ class ApplicationRuns:
 
     def look(self, *, pauses: bool = True) -> Observation:
         """Start the services that have exited, and read the stores."""
-        self._revive()
+        if self._has_exits:
+            self._revive()
         if pauses:
             time.sleep(LOOK_PAUSE_S)
         return self._observe(self.network.exchange())
@@ -147,6 +151,7 @@ class ApplicationRuns:
             return ()
         exits = services.exits()[self._known_exits :]
         self._known_exits += len(exits)
+        self._has_exits |= bool(exits)
         return tuple(services.complaint_for(exit).service for exit in exits)
 
 
