@@ -16,7 +16,7 @@ from straybit.disrupt.observer import ObservedRun, RunObserver
 from straybit.disrupt.rules.usual import UsualRun
 from straybit.disrupt.runs import ApplicationRuns
 from straybit.disrupt.sites import BackgroundTraffic, CallSite, sites_in
-from straybit.disrupt.steps import StepLayout, find_layout, hold_aims
+from straybit.disrupt.steps import StepLayout, find_layout, hold_aim, hold_aims, writing_reads_in
 from straybit.disrupt.topology import (
     find_queues,
     has_workers,
@@ -82,7 +82,7 @@ class BaselineRuns:
         """Return what the runs have in common. Raises FailingTestError and DisruptError."""
         session = self._runs.session
         warm_up, state = self._warm_up()
-        self._runs.holds = hold_aims(sites_in(warm_up.messages, BackgroundTraffic(())))
+        self._hold_candidates(warm_up)
         first = _passing(self._settled_run(resets=True))
         # The pause also makes numbers that follow the clock move differently in each run.
         idle = self._watch(self._runs.look(), until=first.at + IDLE_S)
@@ -108,7 +108,8 @@ class BaselineRuns:
         usual = UsualRun(history)
         if not usual.quantities:
             raise _no_effect(usual, unread)
-        self._runs.holds = hold_aims(calls[-1], only_removals=not observer.layout.names)
+        self._runs.holds = hold_aims(observed[-1].attempts, observer.layout)
+        self._runs.long_holds = []
         return DisruptBaseline(
             usual=usual,
             observer=observer,
@@ -147,6 +148,13 @@ class BaselineRuns:
             state = self._runs.open_stores([*self._logins, *run.messages], self._say)
         return run, state
 
+    def _hold_candidates(self, warm_up: Observation) -> None:
+        """Hold each request that may turn out to be a step."""
+        observer = RunObserver(self._masker, BackgroundTraffic(self._idle_messages), StepLayout())
+        run = observer.add_run(warm_up)
+        self._runs.long_holds = list(map(hold_aim, writing_reads_in(run.record, run.attempts)))
+        self._runs.holds = [*hold_aims(run.attempts), *self._runs.long_holds]
+
     def _later_runs(self, first: Observation) -> tuple[list[Observation], bool]:
         """Return the remaining runs, and whether they work without a reset."""
         second = self._settled_run(resets=False)
@@ -165,7 +173,11 @@ class BaselineRuns:
         first_pass = RunObserver(self._masker, background, StepLayout())
         _, *observed = (first_pass.add_run(replace(run, readings=())) for run in runs)
         attempts = [run.attempts for run in observed]
-        layout = find_layout(attempts, is_command_judged=history.is_command_judged)
+        reads = (writing_reads_in(run.record, run.attempts) for run in observed)
+        names = (frozenset(read.name for read in of_run if read.was_held) for of_run in reads)
+        layout = find_layout(
+            attempts, frozenset.intersection(*names), is_command_judged=history.is_command_judged
+        )
         return RunObserver(self._masker, background, layout, find_queues(runs[-1].messages))
 
     def _run(self, *, resets: bool) -> Observation:

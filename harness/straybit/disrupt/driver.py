@@ -143,7 +143,7 @@ class DisruptDriver:
         if not self._options.resends:
             return MoveResult(miss="of --no-resend")
         if layout.names:
-            requests = group_attempts(self._disrupted.attempts, layout.names)[-1][-1].site.requests
+            requests = group_attempts(self._disrupted.attempts, layout)[-1][-1].site.requests
             if can_resend(requests):
                 return self._retry(self._runs.resend(requests, self._options.patience_s))
         if len(self._baseline.usual.steps) > 1:

@@ -41,6 +41,7 @@ from straybit.quoting.patterns import is_secret_name
 from straybit.state.effects import TOKEN, as_number, without_tokens, words_in
 from straybit.state.masking import RowMasker
 from straybit.state.rows import RowChange
+from straybit.state.usual import IdleNoise
 from straybit.targets.compose.traffic import TEST, link_ends
 from straybit_faults.operation import OperationKind
 from straybit_faults.wire import Direction
@@ -77,6 +78,7 @@ class RunObserver:
         self._queues = queues
         self._owners = TokenOwners()
         self._executed = ExecutedWrites()
+        self._noise = IdleNoise(())
         self._runs: list[RunRecord] = []
 
     def add_run(self, run: Observation, *, retry_of: RunRecord | None = None) -> ObservedRun:
@@ -119,6 +121,7 @@ class RunObserver:
                 is_owned = self._owners.owner_of(words_in(change)) is not None
                 (late if is_owned else noise).append(change)
             self._add_changes(reading.at, late)
+        self._noise = IdleNoise(noise)
         return noise
 
     def is_from_earlier_run(self, site: CallSite) -> bool:
@@ -164,7 +167,7 @@ class RunObserver:
         is_accepted: bool,
     ) -> list[StepRecord]:
         if self.layout.names:
-            return [self._step(one, tokens) for one in group_attempts(attempts, self.layout.names)]
+            return [self._step(one, tokens) for one in group_attempts(attempts, self.layout)]
         status = SUCCESS if is_accepted or not run.failure else ""
         steps = [StepRecord(name=WHOLE_COMMAND, began=run.began, status=status)]
         clean_up = clean_up_in(attempts)
@@ -209,7 +212,10 @@ class RunObserver:
 
     def _add_changes(self, at: float, changes: Sequence[RowChange]) -> None:
         for owner, owned in self._owners.divide(changes).items():
-            self._runs[owner].readings.append(Reading(at, tuple(owned)))
+            run = self._runs[owner]
+            quiet = (self._noise.remove_from(change, run.tokens) for change in owned)
+            if kept := tuple(filter(None, quiet)):  # so the history does not grow during a wait
+                run.readings.append(Reading(at, kept))
 
     def _masked(self, changes: Iterable[RowChange]) -> list[RowChange]:
         kept = (change for change in changes if (change.store, change.table) not in self._queues)

@@ -19,10 +19,13 @@ from straybit.experiment.rerun import RerunDriver
 from straybit.quoting import gate
 from straybit.state.stores.accepted import AcceptedEffects
 from straybit.targets.compose.traffic import TEST
+from straybit_faults.identity import matches
 from straybit_faults.receipt import Receipt
 
 LOOK_PAUSE_S = 0.2
 """Pause before the stores are read again. No event tells when they have changed."""
+LONG_HOLD_S = 0.3
+"""Lets background work end, so that any write during a request is caused by that request."""
 FIRST_ID = 100_000_000
 """Ids have nine digits, so they fit into any column for integers."""
 
@@ -36,6 +39,7 @@ class ApplicationRuns:
         self.runner = session.new_runner()
         self.state: ApplicationState | None = None
         self.holds: Sequence[HoldAim] = ()
+        self.long_holds: Sequence[HoldAim] = ()
         self.count = 0
         """How often the test has run."""
         # The services are handled here, because most runs must keep the data of earlier ones.
@@ -76,6 +80,10 @@ class ApplicationRuns:
         held: list[HeldRequest] = []
 
         def read_stores(receipt: Receipt) -> None:
+            if any(
+                matches(aim.identity_pattern, receipt.identity or "") for aim in self.long_holds
+            ):
+                time.sleep(LONG_HOLD_S)
             readings.append(self._read())
             held.append(
                 HeldRequest(

@@ -19,11 +19,11 @@ from straybit.capture.calls import without_optional
 from straybit.capture.message_names import general_name
 from straybit.capture.messages import CapturedMessage
 from straybit.capture.replies import error_in, refusal_in
-from straybit.disrupt.history import SUCCESS
+from straybit.disrupt.history import SUCCESS, RunRecord
 from straybit.disrupt.holds import HoldAim
 from straybit.disrupt.model import Observation
 from straybit.disrupt.sites import CallSite
-from straybit.state.effects import without_tokens
+from straybit.state.effects import TOKEN, without_tokens
 from straybit.state.stores.cells import cells_of
 from straybit.targets.compose.traffic import TEST
 from straybit_faults.operation import OperationKind, ServerRole
@@ -44,6 +44,11 @@ class Attempt:
     replies: Sequence[CapturedMessage]
 
     @property
+    def was_held(self) -> bool:
+        """Whether the stores were read before it."""
+        return self.began != self.site.at
+
+    @property
     def has_failed(self) -> bool:
         """Whether the test got an error, or no reply."""
         return not self.replies or any(map(refusal_in, self.replies))
@@ -62,10 +67,12 @@ class StepLayout:
     """The `names` of the steps of a test.
 
     Without any, the whole command is a step, up to the call `clean_up` if there is one.
+    `writing_reads` are steps because their service writes while it answers them.
     """
 
     names: tuple[str, ...] = ()
     clean_up: str = ""
+    writing_reads: frozenset[str] = frozenset()
 
 
 def attempts_in(
@@ -105,11 +112,12 @@ def _status_of(replies: Sequence[CapturedMessage]) -> str:
     return f"{status} with an error" if any(map(refusal_in, replies)) else status
 
 
-def group_attempts(attempts: Sequence[Attempt], usual: Sequence[str] = ()) -> list[list[Attempt]]:
-    """Return the attempts of each step, given the `usual` names of the steps if they are known."""
+def group_attempts(attempts: Sequence[Attempt], layout: StepLayout) -> list[list[Attempt]]:
+    """Return the attempts of each step."""
+    usual = layout.names
     steps: list[list[Attempt]] = []
     for attempt in attempts:
-        if not _begins_step(attempt.site):
+        if not _begins_step(attempt.site) and attempt.name not in layout.writing_reads:
             continue
         is_next_step = attempt.name in usual[len(steps) : len(steps) + 1]
         previous = steps[-1][-1] if steps else None
@@ -130,19 +138,34 @@ def _is_to_service(site: CallSite) -> bool:
     return site.requests[0].protocol.role is ServerRole.SERVICE
 
 
-def find_layout(runs: Sequence[Sequence[Attempt]], *, is_command_judged: bool) -> StepLayout:
-    """Return the steps that all baseline runs have."""
-    grouped = [group_attempts(attempts) for attempts in runs]
+def writing_reads_in(run: RunRecord, attempts: Sequence[Attempt]) -> list[Attempt]:
+    """Return the reads during which their service has written something, such as a view count."""
+
+    def has_write(read: Attempt) -> bool:
+        own = (write for write in run.writes if write.kind.caller == read.site.key.callee)
+        return any(read.began < write.at < read.ended for write in own)
+
+    return [attempt for attempt in attempts if not attempt.site.is_write and has_write(attempt)]
+
+
+def _common_names(runs: Sequence[Sequence[Attempt]], layout: StepLayout) -> tuple[str, ...]:
+    """Return the steps that each run has sent one after another; none if the runs differ."""
+    grouped = [group_attempts(attempts, layout) for attempts in runs]
     names = {tuple(step[0].name for step in steps) for steps in grouped}
-    overlaps = any(
-        later[0].site.requests[0].at < earlier[-1].ended
-        for steps in grouped
-        for earlier, later in pairwise(steps)
-    )
+    neighbours = (pair for steps in grouped for pair in pairwise(steps))
+    overlaps = any(later[0].site.at < earlier[-1].ended for earlier, later in neighbours)
+    return names.pop() if len(names) == 1 and not overlaps else ()
+
+
+def find_layout(
+    runs: Sequence[Sequence[Attempt]], writing_reads: frozenset[str], *, is_command_judged: bool
+) -> StepLayout:
+    """Return the steps that all baseline runs have."""
     to_service = [_is_to_service(one.site) for one in runs[-1] if one.site.is_write]
-    uses_stores = not any(to_service) or (is_command_judged and not all(to_service))
-    if len(names) == 1 and not overlaps and not uses_stores:
-        return StepLayout(names.pop())
+    uses_stores = not all(to_service) and (is_command_judged or not any(to_service))
+    for reads in () if uses_stores else (writing_reads, frozenset()):
+        if names := _common_names(runs, StepLayout(writing_reads=reads)):
+            return StepLayout(names, writing_reads=reads)
     clean_ups = {getattr(clean_up_in(attempts), "name", "") for attempts in runs}
     return StepLayout(clean_up=clean_ups.pop() if len(clean_ups) == 1 else "")
 
@@ -155,20 +178,21 @@ def clean_up_in(attempts: Sequence[Attempt]) -> Attempt | None:
     return removals[-1] if 0 < len(removals) < len(writes) else None
 
 
-def hold_aims(sites: Sequence[CallSite], *, only_removals: bool = False) -> list[HoldAim]:
-    """Return the requests before which the stores are read."""
-    aims = []
-    for site in sites:
-        if site.key.caller != TEST or not site.requests or not _begins_step(site):
-            continue
-        if only_removals and not site.operation.removes:
-            continue
-        request = without_optional(site.requests)[0]
-        verb, space, _ = request.identity.partition(" ")
-        pattern = f"{verb} *" if space else verb
-        has_name = request.identity != request.kind
-        aims.append(HoldAim(request.link, request.wire, request.kind, pattern if has_name else ""))
-    return aims
+def hold_aims(attempts: Sequence[Attempt], layout: StepLayout | None = None) -> list[HoldAim]:
+    """Return the requests before which the stores are read; without a layout, all candidates."""
+    if layout is None:
+        return [hold_aim(attempt) for attempt in attempts if _begins_step(attempt.site)]
+    names = {*layout.names, layout.clean_up}
+    return [hold_aim(attempt) for attempt in attempts if attempt.name in names]
+
+
+def hold_aim(attempt: Attempt) -> HoldAim:
+    """Return an aim that also matches the same request with other ids."""
+    request = without_optional(attempt.site.requests)[0]
+    verb, space, target = general_name(request.identity).partition(" ")
+    pattern = verb + space + ("*" if attempt.site.is_write else TOKEN.sub("*", target))
+    has_name = request.identity != request.kind
+    return HoldAim(request.link, request.wire, request.kind, pattern if has_name else "")
 
 
 def fields_of(replies: Sequence[CapturedMessage]) -> Iterator[tuple[str, str]]:

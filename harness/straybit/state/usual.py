@@ -24,6 +24,7 @@ from straybit.state.effects import (
     Quantity,
     changed_columns,
     has_token,
+    row_id,
 )
 from straybit.state.rows import RowChange
 
@@ -176,7 +177,7 @@ class IdleNoise:
             if (table._replace(name=name), change.key) in self._cells:
                 before.pop(name, None)
                 after.pop(name, None)
-        return RowChange(change.store, change.table, change.key, before, after)
+        return None if before == after else RowChange(*row_id(change), before, after)
 
 
 def _columns_pointed_at(amount: Quantity, effect: Effect) -> set[Column]:

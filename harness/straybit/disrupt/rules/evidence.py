@@ -259,12 +259,13 @@ class StepEvidence:
 
     @property
     def unread_work(self) -> list[WriteKind]:
-        """The writes of the failed step to services whose data is not read."""
+        """The writes of the failed step whose result the rows cannot show."""
         if self.failed_step is None:
             return []
         until = end_of_stage(self.run, self.tried)
         writes = count_writes(self.run, until) - count_writes(self.run, self.failed_step.began)
-        return [write for write in writes if write.callee in self.usual.history.unread]
+        noise = self.usual.idle.columns
+        return [write for write in writes if why_uncompared(self.usual, write, noise)]
 
     @cached_property
     def undone_work(self) -> list[Deviation]:
