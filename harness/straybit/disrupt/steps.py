@@ -93,11 +93,12 @@ def attempts_in(
             hold = min(distances, key=distances.__getitem__)
             holds.remove(hold)
             began = hold.released
+        ended = max(began, site.messages[-1].at)
         replies, status = site.replies, _status_of(site.replies)
         if site is hit and run.applied is not None and run.applied.status is not None:
             replies, status = (), run.applied.status
+            ended = max(ended, run.applied.began)
         name = general_name(without_tokens(request.identity, tokens, "0"))
-        ended = max(began, site.messages[-1].at)
         attempts.append(Attempt(site, name, began, ended, status, replies))
     return attempts
 

@@ -77,7 +77,10 @@ class RowMasker:
         return masked
 
     def _without_secrets(self, text: str) -> str:
-        return _KEY.sub(lambda key: self._pseudonym(key[0]), gate.mask(text))
+        masked = gate.mask(text)
+        if masked != text:  # two different secrets must not look like one constant
+            masked = masked.replace("***", self._pseudonym(text))
+        return _KEY.sub(lambda key: self._pseudonym(key[0]), masked)
 
     def _pseudonym(self, secret: str) -> str:
         return f"***{self.digest(secret)}"
