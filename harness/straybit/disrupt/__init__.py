@@ -1,6 +1,7 @@
 """`straybit disrupt`: check that each step of a test happens exactly once, despite faults.
 
     planner, short_plan     which faults to try, on the `sites` that baseline runs show
+    link_plan, link_driver  the faults on a whole link, which come last
     judge                   which runs a trial needs
     driver                  runs the test, and reads the stores between its `steps`
     observer                turns messages and rows into the `history`

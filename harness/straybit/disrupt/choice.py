@@ -94,7 +94,13 @@ def _no_match(plan: Sequence[PlannedFault], options: DisruptOptions) -> DisruptE
 
 
 def _named_by(text: str, plan: Sequence[PlannedFault]) -> list[PlannedFault]:
-    """Return the faults whose lines have these words, or else those whose aliases have them."""
+    """Return the faults whose lines have these words, or else those whose aliases have them.
+
+    Words that named faults of version 0.4 still name only those.
+    """
+    released = [planned for planned in plan if planned.fault.is_in_0_4]
+    if len(released) < len(plan) and (named := _named_by(text, released)):
+        return named
     if named := [planned for planned in plan if _has_words(planned, text)]:
         return named
     return [

@@ -113,7 +113,7 @@ class DisruptDriver:
             caller=caller,
             began=applied.began,
             ended=applied.ended,
-            patience_s=self._options.patience_s + redelivery_s,
+            patience_s=self._patience_for(planned) + redelivery_s,
             run=observed.record,
             is_delivery=planned.key.is_delivery,
             is_in_doubt=planned.fault.spec.is_executed and hit.is_write and not was_retried,
@@ -121,6 +121,9 @@ class DisruptDriver:
             calls=calls_around(hit, observed.sites),
         )
         return MoveResult(trial=trial, receipt=applied.receipt)
+
+    def _patience_for(self, planned: PlannedFault) -> float:
+        return max(self._options.patience_s, planned.fault.spec.wait_s)
 
     def _aim(self, planned: PlannedFault) -> tuple[ArmedFault, Sequence[CallSite]]:
         """Aim by the latest run that had the call: a service may have prepared or cached since."""

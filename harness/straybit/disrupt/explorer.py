@@ -11,11 +11,12 @@ from straybit.disrupt.baseline import (
     no_messages,
 )
 from straybit.disrupt.choice import choose
-from straybit.disrupt.driver import DisruptDriver
 from straybit.disrupt.errors import DisruptError
 from straybit.disrupt.faults import LATE_S
 from straybit.disrupt.judge import DisruptionJudge, FaultResult
 from straybit.disrupt.kills import refused_kills
+from straybit.disrupt.link_driver import LinkDriver
+from straybit.disrupt.link_plan import plan_link_faults
 from straybit.disrupt.model import PlannedFault, Turn
 from straybit.disrupt.options import DisruptOptions
 from straybit.disrupt.planner import describe_gaps, plan_faults
@@ -69,7 +70,7 @@ def explore(
                 f"{result.breakdown}. Add a `reset` that repairs it."
             )
 
-    driver = DisruptDriver(runs, baseline, options)
+    driver = LinkDriver(runs, baseline, options)
     judge = DisruptionJudge(
         baseline.usual,
         settle_s=baseline.settle_s,
@@ -103,6 +104,8 @@ def _plan(
     if not plan:
         raise no_messages("No readable message is sent in every run.", baseline.unread)
     all_calls = [all_sites_in(messages, background) for messages in baseline.messages]
+    if not options.control:
+        plan |= plan_link_faults(all_calls, resends=options.resends)
     earlier = () if recorder.baseline is None else recorder.baseline.disruptions
     choice = choose(
         list(plan),

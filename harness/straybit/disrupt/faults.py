@@ -6,22 +6,30 @@ This module does no I/O.
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from enum import StrEnum
 from typing import Any
 
 from straybit.capture.calls import without_optional
+from straybit.capture.long_bodies import body_size
 from straybit.capture.message_names import general_name
 from straybit.capture.messages import CapturedMessage
 from straybit.disrupt.sites import CallSite
 from straybit_faults.identity import matches
 from straybit_faults.operation import OperationKind
+from straybit_faults.server_errors import errors_of
 from straybit_faults.toxics.error_reply import can_reply_with_error
 from straybit_faults.wire import Direction
 
 DOWN_S = 2.0
 LATE_S = 6.0
 """How late a late reply is: later than the timeout of 5 s that many clients have."""
+TIMEOUT_WAIT_S = 35.0
+"""How long a service gets to replace its connections: enough for a usual timeout of 30 s."""
+MAX_REPEATS = 16
+"""More than the connections in a usual pool, which has 10, or 5 and 10 in reserve."""
+MIN_UPLOAD_BYTES = 1_024
+"""A shorter body fits into one packet, so it is not cut."""
 MAX_KILL_S = 60.0
 """How long a service that is to be killed stays cut off, unless straybit ends that earlier."""
 
@@ -38,6 +46,20 @@ class CallFault(StrEnum):
     ERROR_BEFORE = "503 before"
     THROTTLED = "429 before"
     REPLY_LATE = "reply late"
+    REQUEST_CUT = "upload cut"
+    DEADLOCK = "deadlock"
+    ERROR_IN_200 = "error in 200"
+    SLOW_DOWN = "slow down"
+    IDLE_CLOSED = "idle closed"
+    OVERTAKEN = "overtaken"
+    READ_ONLY = "read-only"
+    REPEATED = "repeated"
+    SILENT = "silent"
+
+    @property
+    def is_in_0_4(self) -> bool:
+        """Whether version 0.4 had the fault. The others are tried later."""
+        return [*CallFault].index(self) <= [*CallFault].index(CallFault.REPLY_LATE)
 
     @property
     def spec(self) -> FaultSpec:
@@ -58,6 +80,7 @@ class FaultSpec:
     cannot happen to that call. `attributes` returns those of the toxic, given that message.
     `is_executed` means that the callee gets the request.
     `status` is what the caller gets: an empty string for no reply, and None for the real one.
+    For `is_on_link`, see `link_plan`. With `wait_s`, recovery may take that long, and is not slow.
     """
 
     toxic: str
@@ -67,6 +90,8 @@ class FaultSpec:
     status: str | None = ""
     duration_s: float = 0.0
     label: str = ""
+    is_on_link: bool = False
+    wait_s: float = 0.0
 
 
 @dataclass(frozen=True)
@@ -95,6 +120,9 @@ def toxic_for(
     attributes = fault.spec.attributes(message) | _aim_at(message, run, call)
     if fault is CallFault.KILLED:
         attributes["links"] = [link for link in victim_links if link != call.key.link]
+    if fault is CallFault.REPLY_CUT and not message.is_complete and body_size(message):
+        # `truncate` would have to hold back all of it.
+        return AimedToxic("disconnect", message.direction, attributes | _cut_in_body(message))
     return AimedToxic(fault.spec.toxic, message.direction, attributes)
 
 
@@ -128,6 +156,27 @@ def _error_before(status: int) -> FaultSpec:
         lambda _: {"status": status},
         status=str(status),
     )
+
+
+def _upload(call: CallSite) -> CapturedMessage | None:
+    return next((one for one in call.requests if body_size(one) >= MIN_UPLOAD_BYTES), None)
+
+
+def _cut_in_body(message: CapturedMessage) -> dict[str, Any]:
+    body = message.field("body")
+    assert body is not None
+    return {"bytes": body.at + body_size(message) // 2}
+
+
+def _server_error(error: str, *, status: str | None, needs_transaction: bool = False) -> FaultSpec:
+    def target(call: CallSite) -> CapturedMessage | None:
+        recipe = errors_of(call.messages[0].wire).get(error)
+        if recipe is None or (needs_transaction and call.commit is None):
+            return None
+        requests = (request for request in call.requests if request.kind in recipe.kinds)
+        return next(filter(recipe.applies, requests), None)
+
+    return FaultSpec("server_error", target, lambda _: {"error": error}, status=status)
 
 
 _SPECS = {
@@ -170,6 +219,42 @@ _SPECS = {
         status=None,
         duration_s=LATE_S,
         label=f"reply {LATE_S:g} s late",
+    ),
+    CallFault.REQUEST_CUT: FaultSpec("disconnect", _upload, _cut_in_body),
+    CallFault.DEADLOCK: _server_error("deadlock", status=None, needs_transaction=True),
+    CallFault.ERROR_IN_200: _server_error("error_in_200", status="200 with an error"),
+    CallFault.SLOW_DOWN: _server_error("slow_down", status="503"),
+    CallFault.IDLE_CLOSED: FaultSpec(
+        "close_idle",
+        lambda call: call.messages[0],
+        label="idle connections closed",
+        is_on_link=True,
+    ),
+    CallFault.OVERTAKEN: FaultSpec(
+        "stall",
+        _reply,
+        lambda _: {"delay": round(LATE_S * 1000)},
+        is_executed=True,
+        status=None,
+        label="late, and overtaken",
+        is_on_link=True,
+    ),
+    CallFault.READ_ONLY: replace(
+        _server_error("read_only", status=None), label="read-only after failover", is_on_link=True
+    ),
+    CallFault.REPEATED: FaultSpec(
+        "disconnect",
+        lambda call: _request(call) or _reply(call),
+        label="fails repeatedly",
+        is_on_link=True,
+        wait_s=TIMEOUT_WAIT_S,
+    ),
+    CallFault.SILENT: FaultSpec(
+        "silence",
+        lambda call: call.messages[0],
+        label="open connections silent",
+        is_on_link=True,
+        wait_s=TIMEOUT_WAIT_S,
     ),
 }
 

@@ -18,6 +18,7 @@ from straybit.disrupt.results import (
     RetryOutcome,
 )
 from straybit.disrupt.text import describe_call
+from straybit.targets.compose.traffic import link_ends
 
 
 class DisruptGate:
@@ -25,6 +26,7 @@ class DisruptGate:
 
     def __init__(self, baseline: DisruptReport | None, choice: Choice) -> None:
         self._choice = choice
+        self._baseline = baseline
         known = {} if baseline is None else {one.id: one for one in baseline.disruptions}
         self._earlier: dict[PlannedFault, list[Disruption]] = {}
         found: set[str] = set()
@@ -42,12 +44,27 @@ class DisruptGate:
     def is_regression(self, planned: PlannedFault, now: Disruption) -> bool:
         """Return whether a disruption is a new finding, or its retry ends worse than before."""
         earlier = self._earlier.get(planned, [])
+        if self.is_only_warning(planned, now):
+            return False
         if now.verdict.is_finding:
             return not any(_is_same_finding(then, now) for then in earlier)
         outcomes = [outcome for outcome in map(_retry_of, earlier) if outcome is not None]
         if now.retry is None or not outcomes:
             return False
         return now.retry.rank > max(outcome.rank for outcome in outcomes)
+
+    def is_only_warning(self, planned: PlannedFault, now: Disruption) -> bool:
+        """Return whether the baseline is of version 0.4, which could not have made this finding."""
+        baseline = self._baseline
+        if baseline is None or not baseline.disruptions or not now.verdict.is_finding:
+            return False
+        if any(then.step for then in baseline.disruptions):
+            return False
+        was_unread = any(
+            link_ends(part.link) == (now.caller, now.callee) for part in baseline.unread
+        )
+        is_newly_readable = was_unread and planned not in self._earlier
+        return is_newly_readable or not now.fault.is_in_0_4 or now.verdict is OrderVerdict.CRASHED
 
     def unanswered(
         self, results: Mapping[PlannedFault, Disruption], untried: Mapping[PlannedFault, str]

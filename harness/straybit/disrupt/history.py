@@ -11,6 +11,7 @@ from decimal import Decimal
 import msgspec
 
 from straybit.disrupt.faults import CallFault
+from straybit.experiment.failure_kinds import FailureKind
 from straybit.state.rows import RowChange
 
 HISTORY_FILE = "history.json"
@@ -71,6 +72,14 @@ class Reading(msgspec.Struct, frozen=True, array_like=True):
     changes: tuple[RowChange, ...]
 
 
+class ServiceCrash(msgspec.Struct, frozen=True):
+    """An exit, the service's last line, and whether its own restart policy starts it again."""
+
+    service: str
+    words: str
+    is_restarted: bool
+
+
 class RunRecord(msgspec.Struct, kw_only=True, omit_defaults=True):
     """One run of the test, or one request that straybit has sent again.
 
@@ -88,6 +97,8 @@ class RunRecord(msgspec.Struct, kw_only=True, omit_defaults=True):
     writes: list[WriteRecord] = []
     readings: list[Reading] = []
     exits: list[str] = []
+    crashes: list[ServiceCrash] = []
+    failure_kind: FailureKind | None = None
 
 
 class TrialRecord(msgspec.Struct, kw_only=True, omit_defaults=True):
@@ -100,6 +111,9 @@ class TrialRecord(msgspec.Struct, kw_only=True, omit_defaults=True):
     `follow_ups` are runs without a fault. `retry` is the failed step, sent again by straybit;
     otherwise `why_no_retry` may have the reason.
     Missing work is given `patience_s` from the end of the fault.
+    `hits` counts the runs or the connections that a fault on a whole link has hit.
+    `drops_packets` means that TCP's own timeouts could notice a silent connection.
+    `mix_up` says which request has got the reply to another one.
     """
 
     id: str
@@ -117,6 +131,9 @@ class TrialRecord(msgspec.Struct, kw_only=True, omit_defaults=True):
     needed_restart: bool = False
     retry: RunRecord | None = None
     why_no_retry: str = ""
+    hits: int = 1
+    drops_packets: bool = False
+    mix_up: str = ""
 
 
 class DisruptHistory(msgspec.Struct, kw_only=True):

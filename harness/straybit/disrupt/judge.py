@@ -18,9 +18,9 @@ from dataclasses import dataclass
 from typing import TypeVar
 
 from straybit.disrupt.faults import CallFault
-from straybit.disrupt.history import RunRecord, TrialRecord
+from straybit.disrupt.history import RunRecord, ServiceCrash, TrialRecord
 from straybit.disrupt.model import Move, MoveResult, PlannedFault, Turn
-from straybit.disrupt.results import RetryOutcome
+from straybit.disrupt.results import OrderVerdict, RetryOutcome
 from straybit.disrupt.rules.evidence import StepEvidence, has_worked, outstanding
 from straybit.disrupt.rules.rulings import Ruling, combine, rule_on
 from straybit.disrupt.rules.usual import UsualRun
@@ -36,6 +36,8 @@ STEADY_RUNS = 2
 MIN_RECOVERY_RUNS = 4
 """An application is only stuck after this many runs of the test, however long they take."""
 RUNS_AFTER_RESTART = 3
+MAX_PATIENCES = 2
+"""A large pool of silent connections gets this many times the usual wait."""
 
 T = TypeVar("T")
 Turns = Attempts[Turn, MoveResult, T]
@@ -74,6 +76,7 @@ class DisruptionJudge:
         self._unsteady: set[Column] = set()
         self._suspects: list[TrialRecord] = []
         self._known_damage: set[frozenset[tuple[Column, bool]]] = set()
+        self._known_crashes: set[ServiceCrash] = set()
         self._result: FaultResult
 
     def __call__(self, probe: Probe[Turn]) -> Turns[FaultResult]:
@@ -96,7 +99,8 @@ class DisruptionJudge:
     def _trial(self) -> Turns[TrialRecord | None]:
         result = self._result
         for _ in range(ATTEMPTS_PER_FAULT):
-            if result.planned.fault is CallFault.KILLED:  # that would end retries in memory
+            fault = result.planned.fault
+            if fault is CallFault.KILLED or fault.spec.is_on_link:  # these may end earlier retries
                 yield from self.await_suspects()
             if not self._has_suspects():
                 yield from self._move(Move.RESET)
@@ -104,7 +108,8 @@ class DisruptionJudge:
             if disrupted.trial is not None and disrupted.receipt is not None:
                 result.receipts += (disrupted.receipt,)
                 self._history.trials.append(disrupted.trial)
-                yield from self._see_through(disrupted.trial)
+                see_through = self._outlast if fault.spec.is_on_link else self._see_through
+                yield from see_through(disrupted.trial)
                 return disrupted.trial
             result.miss = disrupted.miss
             yield from self._make_work()
@@ -128,8 +133,33 @@ class DisruptionJudge:
         if self._accumulates and (yield from self._retry(trial)):
             yield from self._make_work()  # a retry is a fault of its own
 
+    def _outlast(self, trial: TrialRecord) -> Turns[None]:
+        """Run the test until it works in spite of a fault on a whole link, and then end that."""
+        trial.why_no_retry = "the fault was on a whole link"
+        self._suspects.append(trial)
+        runs = trial.follow_ups
+        while not trial.needed_restart:
+            runs.append((yield from self._run()))
+            worked = [has_worked(self._usual, run) for run in runs[-STEADY_RUNS:]]
+            if all(worked):
+                break
+            is_overdue = runs[-1].began > trial.ended + MAX_PATIENCES * trial.patience_s
+            has_had_time = runs[-1].began > trial.ended + trial.patience_s
+            is_proven = has_had_time and not self._facts(trial).may_drain_pool
+            trial.needed_restart = not worked[-1] and (is_proven or is_overdue)
+            yield from self._move(Move.LOOK)
+        yield from self._move(Move.END_FAULT)
+        if trial.needed_restart:
+            yield from self._restore()
+        elif trial.fault is CallFault.SILENT:  # the remaining connections have just been reset
+            yield from self._make_work()
+
     def _needs_confirmation(self, facts: StepEvidence) -> bool:
         damage = frozenset((one.column.rows, one.is_excess) for one in facts.prompt_deviations)
+        if not damage and rule_on(facts).verdict is OrderVerdict.CRASHED:
+            is_new = not self._known_crashes.issuperset(facts.crashes)
+            self._known_crashes.update(facts.crashes)
+            return is_new
         if not damage:
             return rule_on(facts).verdict.is_finding
         is_new = damage not in self._known_damage

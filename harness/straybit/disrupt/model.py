@@ -9,8 +9,9 @@ from typing import NamedTuple
 
 from straybit.capture.messages import CapturedMessage
 from straybit.disrupt.faults import CallFault
-from straybit.disrupt.history import Reading, RunRecord, TrialRecord
+from straybit.disrupt.history import Reading, RunRecord, ServiceCrash, TrialRecord
 from straybit.disrupt.sites import CallKey
+from straybit.experiment.failure_kinds import FailureKind
 from straybit.state.rows import RowChange
 from straybit_faults.receipt import Receipt
 
@@ -62,6 +63,8 @@ class Move(Enum):
     """Wait a moment, and read the stores."""
     RESET = auto()
     """Run the user's `reset`, if there is one."""
+    END_FAULT = auto()
+    """Remove a fault on a whole link."""
     RESTART_CALLER = auto()
     RESTART_ALL = auto()
 
@@ -121,6 +124,8 @@ class Observation:
     holds: tuple[HeldRequest, ...] = ()
     readings: tuple[Reading, ...] = ()
     exits: tuple[str, ...] = ()
+    crashes: tuple[ServiceCrash, ...] = ()
+    failure_kind: FailureKind | None = None
     applied: AppliedFault | None = None
 
     @property
@@ -137,4 +142,5 @@ class Observation:
             unreadable=self.unreadable + look.unreadable,
             readings=self.readings + look.readings,
             exits=self.exits + look.exits,
+            crashes=self.crashes + look.crashes,
         )

@@ -96,6 +96,7 @@ class RunObserver:
             began=run.began,
             ended=run.ended,
             failure=run.failure,
+            failure_kind=run.failure_kind,
             tokens=tokens,
             sent=dict(self._sent_numbers(attempts)),
             steps=self._steps_of(run, attempts, tokens, is_accepted=_has_handed_over(sites, hit)),
@@ -207,6 +208,7 @@ class RunObserver:
 
     def _add_rest(self, observation: Observation) -> None:
         self._runs[-1].exits += observation.exits
+        self._runs[-1].crashes += observation.crashes
         for reading in observation.readings:
             self._add_changes(reading.at, self._masked(reading.changes))
 
@@ -252,6 +254,8 @@ def _arrived(run: Observation, hit: CallSite | None) -> Sequence[CapturedMessage
     """Return the messages without a request that the fault has dropped, and those behind it."""
     receipt = None if run.applied is None else run.applied.receipt
     if hit is None or receipt is None or not receipt.dropped or receipt.direction is Direction.DOWN:
+        return run.messages
+    if run.applied is not None and run.applied.status is None:  # it got its server's error
         return run.messages
     first = hit.requests[0]
     if not first.data:  # it was not captured

@@ -39,6 +39,8 @@ def plan_faults(runs: Runs, *, has_containers: bool, seed: int = 0) -> dict[Plan
         group = (not call.is_write, not call.is_likely_write, key.caller == TEST)
         aliases = call.aliases.difference(regular)
         for index, fault in enumerate(CallFault):
+            if fault.spec.is_on_link:
+                continue
             if fault is CallFault.KILLED and not (has_containers and call.victim):
                 continue
             possible = sites_open_to(fault, regular[key])
@@ -46,7 +48,7 @@ def plan_faults(runs: Runs, *, has_containers: bool, seed: int = 0) -> dict[Plan
                 continue
             priority = random.random() if seed else index
             planned = PlannedFault(key, fault, is_last, aliases)
-            ranks[planned] = (group, priority, not _ends_work(call))
+            ranks[planned] = (not fault.is_in_0_4, group, priority, not _ends_work(call))
             sites[planned] = possible[-1 if is_last else 0]
     return {planned: sites[planned] for planned in sorted(ranks, key=ranks.__getitem__)}
 

@@ -44,6 +44,7 @@ _OUTCOMES = {
     OrderVerdict.SURVIVED: Outcome.MASKED,
     OrderVerdict.FAILED: Outcome.DETECTED,
     OrderVerdict.INTERRUPTED: Outcome.DETECTED,
+    OrderVerdict.CRASHED: Outcome.CRASH,
     OrderVerdict.SLOW: Outcome.DEGRADED,
     OrderVerdict.STUCK: Outcome.HANG,
 }
@@ -119,6 +120,9 @@ class DisruptRecorder:
                 self._write_trial(disruption, self._receipts[planned], is_regression=is_regression)
 
         limits = [*self._limits, *_describe_uncompared(history)]
+        if news := [now for one, now in results.items() if gate.is_only_warning(one, now)]:
+            names = join_names(list(map(describe_call, news)))
+            limits.append(f"Only a warning until you regenerate the baseline of 0.4: {names}.")
         if gate.gone:
             gone = join_names(list(map(describe_call, gate.gone)))
             limits.append(f"In the baseline, but the test no longer causes them: {gone}.")

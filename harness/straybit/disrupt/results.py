@@ -31,6 +31,7 @@ class OrderVerdict(StrEnum):
     PARTIAL = "partial"
     WRONG = "wrong"
     STUCK = "stuck"
+    CRASHED = "crashed"
     SLOW = "slow"
     UNCLEAR = "unclear"
     INTERRUPTED = "interrupted"

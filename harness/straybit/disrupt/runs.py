@@ -10,7 +10,7 @@ from dataclasses import replace
 from straybit.application.session import ApplicationSession
 from straybit.application.state import ApplicationState, open_state
 from straybit.capture.messages import Capture, CapturedMessage
-from straybit.disrupt.history import Reading
+from straybit.disrupt.history import Reading, ServiceCrash
 from straybit.disrupt.holds import HoldAim, holding
 from straybit.disrupt.model import ID_VARIABLE, HeldRequest, Observation
 from straybit.disrupt.network import ArmedFault, DisruptNetwork
@@ -103,11 +103,17 @@ class ApplicationRuns:
             began=began,
             ended=began + run.took_s,
             failure=gate.quote(run.trouble),
+            failure_kind=self.runner.failure_kind,
             order_id=order_id,
             holds=tuple(held),
             readings=(*readings, *seen.readings),
             applied=None if fault is None else fault.applied,
         )
+
+    def note_fault(self) -> None:
+        """Record a fault that began outside a run, and give the services a moment to meet it."""
+        self._rerun.has_run_faults = True
+        time.sleep(LOOK_PAUSE_S)
 
     def look(self, *, pauses: bool = True) -> Observation:
         """Start the services that have exited, and read the stores."""
@@ -127,12 +133,14 @@ class ApplicationRuns:
 
     def _observe(self, capture: Capture) -> Observation:
         reading = self._read()
+        crashes = tuple(self._new_crashes())
         return Observation(
             at=reading.at,
             messages=capture.messages,
             unreadable=capture.unreadable,
             readings=(*self._accepted_in(capture), reading),
-            exits=self._new_exits(),
+            exits=tuple(crash.service for crash in crashes),
+            crashes=crashes,
         )
 
     def _accepted_in(self, capture: Capture) -> Iterator[Reading]:
@@ -153,14 +161,18 @@ class ApplicationRuns:
         if self.session.services is not None and self._rerun.has_run_faults:
             self.session.services.revive()
 
-    def _new_exits(self) -> tuple[str, ...]:
+    def _new_crashes(self) -> Iterator[ServiceCrash]:
         services = self.session.services
         if services is None:
-            return ()
+            return
         exits = services.exits()[self._known_exits :]
         self._known_exits += len(exits)
         self._has_exits |= bool(exits)
-        return tuple(services.complaint_for(exit).service for exit in exits)
+        for exit in exits:
+            complaint = services.complaint_for(exit)
+            policy = services.inspect(exit.service)["HostConfig"].get("RestartPolicy") or {}
+            restarting = {"always", "unless-stopped", *(["on-failure"] if exit.status else [])}
+            yield ServiceCrash(complaint.service, complaint.words, policy.get("Name") in restarting)
 
 
 def _new_id() -> str:

@@ -80,6 +80,10 @@ def group_by_cause(findings: Sequence[Disruption]) -> list[Cause]:
 def _title_of(finding: Disruption) -> str:
     if finding.verdict is OrderVerdict.STUCK:
         return "The application can get stuck."
+    if finding.verdict is OrderVerdict.CRASHED:
+        return "A service can crash."
+    if finding.rule == "mixed-up reply":
+        return "A request can get another one's data."
     if finding.verdict is OrderVerdict.SLOW:
         return "Recovery can exceed its budget."
     step = "The command's work" if finding.step in ("", WHOLE_COMMAND) else finding.step

@@ -16,6 +16,7 @@ from pathlib import Path
 from tempfile import TemporaryFile
 
 from straybit.experiment.command_output import BaselineOutput, Output, compare
+from straybit.experiment.failure_kinds import FailureKind, classify_failure
 from straybit.experiment.process_guard import guarded_process
 from straybit.experiment.runner import BASELINE_RUNS, Failure
 from straybit.quoting import gate
@@ -82,6 +83,8 @@ class CommandRunner:
         self._baseline: BaselineOutput | None = None
         self.wrong_output: list[Difference] = []
         """How the output of the last run differs, if its exit code is the usual one."""
+        self.failure_kind: FailureKind | None = None
+        """Why the last run of a test ended with an error code, if it did."""
 
     @property
     def is_impartial(self) -> bool:
@@ -115,10 +118,13 @@ class CommandRunner:
             limit_s = self.limit_s or SLOWDOWN_FACTOR * self._baseline_s + self.spare_s
 
         self.wrong_output = []
+        self.failure_kind = None
         began = time.monotonic()
         output = self._run(limit_s, cut)
         if output is None:
             return Failure(what="did not exit", notices=True)
+        if self.is_test and output.code:
+            self.failure_kind = classify_failure([*output.text.split("\n"), *output.errors])
         if is_baseline:
             return self._add_baseline_run(output, took_s=time.monotonic() - began)
         assert self._baseline is not None

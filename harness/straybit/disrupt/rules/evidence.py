@@ -2,15 +2,19 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Collection, Iterable, Iterator
 from functools import cached_property
 
-from straybit.disrupt.history import RunRecord, StepRecord, TrialRecord, WriteKind
+from straybit.disrupt.faults import CallFault
+from straybit.disrupt.history import RunRecord, ServiceCrash, StepRecord, TrialRecord, WriteKind
 from straybit.disrupt.results import RetryOutcome
+from straybit.disrupt.rules.clients import has_overlooked_error, kind_of_failure
 from straybit.disrupt.rules.differences import Deviation, compare, deviations_in, essential
 from straybit.disrupt.rules.recovery import RecoveryBounds, measure_recovery
 from straybit.disrupt.rules.usual import UsualRun, count_writes, end_of_stage
 from straybit.disrupt.rules.writes import omitted_writes, repeated_writes, why_uncompared
+from straybit.experiment.failure_kinds import FailureKind
 from straybit.state.effects import Column, Effect, Measure, Quantity
 from straybit.targets.compose.traffic import TEST
 
@@ -45,6 +49,10 @@ class StepEvidence:
         self.run = trial.run
         self.unsteady = frozenset(unsteady)
         self.budget_s = usual.history.budget_s + trial.redelivery_s
+        if trial.fault.spec.wait_s:
+            self.budget_s = math.inf
+        if trial.fault.spec.is_on_link:  # the work of several runs may overlap
+            self.unsteady |= {quantity.column for quantity in usual.untraceable}
         self.waited_s = usual.history.until - trial.ended
 
         self.done = self._count_successes()
@@ -66,6 +74,9 @@ class StepEvidence:
         done = usual.count_successes(run)
         if done == min(len(run.steps), len(usual.steps)):
             return done
+        is_asserted = kind_of_failure(usual, self.trial) is FailureKind.ASSERTION
+        if is_asserted or has_overlooked_error(usual, self.trial):
+            return done + 1
         # A reply that shows a doubled result is unusual, and still reports success.
         has_usual_status = usual.has_usual_status(done, run.steps[done])
         if has_usual_status and repeated_writes(usual, self.trial, done + 1):
@@ -319,6 +330,17 @@ class StepEvidence:
         """The later runs in which the application did not work."""
         return [run for run in self.trial.follow_ups if not has_worked(self.usual, run)]
 
+    @property
+    def crashes(self) -> list[ServiceCrash]:
+        """The exits of services, from the fault until the application worked again."""
+        return [crash for run in (self.run, *self.trial.follow_ups) for crash in run.crashes]
+
+    @property
+    def may_drain_pool(self) -> bool:
+        """Whether each failed run may only have used up one more of the silent connections."""
+        is_silent = self.trial.fault is CallFault.SILENT
+        return is_silent and len(self.failed_follow_ups) < self.trial.hits
+
     @cached_property
     def recovery(self) -> RecoveryBounds:
         """How long the application took to work again."""
@@ -326,7 +348,7 @@ class StepEvidence:
 
     def unsteady_columns(self) -> Iterator[Column]:
         """Yield the columns that differ in a follow-up run, but not because of the fault."""
-        if self.failed_follow_ups:
+        if self.failed_follow_ups or self.trial.fault.spec.is_on_link:
             return
         damaged = {one.column.rows for one in (*self.own_deviations, *self.deviations)}
         for run, deviation in self.later_deviations:

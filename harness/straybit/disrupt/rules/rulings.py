@@ -6,6 +6,7 @@ from collections import defaultdict
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 
+from straybit.disrupt.faults import CallFault
 from straybit.disrupt.history import DisruptHistory
 from straybit.disrupt.results import OrderVerdict, RetryOutcome
 from straybit.disrupt.rules.evidence import StepEvidence
@@ -56,6 +57,7 @@ def rule_on(facts: StepEvidence) -> Ruling:
     differences = [*map(describe_deviation, grounds.deviations), *grounds.details]
     reason = f"{grounds.summary}: {differences[0]}" if grounds.deviations else grounds.summary
     has_recovered = bool(facts.trial.follow_ups) and not facts.trial.needed_restart
+    has_recovered &= not facts.trial.fault.spec.wait_s  # that time is not held to the budget
     return Ruling(
         rule=rule,
         verdict=rule.verdict,
@@ -94,6 +96,8 @@ def _first_lines(lines: Sequence[str]) -> Sequence[str]:
 def _context(facts: StepEvidence, grounds: Grounds) -> list[str]:
     """Return the rows and the calls behind a verdict."""
     lines: list[str] = []
+    if facts.trial.fault is CallFault.REPEATED:
+        lines.append(f"requests lost in a row: {facts.trial.hits}")
     for deviation in grounds.deviations[:1]:
         if deviation.is_excess and deviation.quantity.measure is Measure.ROWS:
             lines += describe_rows(deviation.rows)

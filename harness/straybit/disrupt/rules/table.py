@@ -10,11 +10,14 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from typing import NamedTuple
 
+from straybit.disrupt.faults import CallFault
 from straybit.disrupt.history import WHOLE_COMMAND
 from straybit.disrupt.results import OrderVerdict, RetryOutcome
+from straybit.disrupt.rules.clients import kind_of_failure
 from straybit.disrupt.rules.differences import Deviation
 from straybit.disrupt.rules.evidence import StepEvidence
 from straybit.disrupt.rules.wording import describe_deviation, describe_quantity
+from straybit.experiment.failure_kinds import FailureKind
 
 
 @dataclass(frozen=True)
@@ -46,6 +49,57 @@ def _stuck(facts: StepEvidence) -> Grounds | None:
     if failure := facts.trial.follow_ups[-1].failure:
         return Grounds(f"the test kept failing until a restart: {failure}")
     return Grounds("the test passed, but its work was not done until a restart")
+
+
+def _mixed_up(facts: StepEvidence) -> Grounds | None:
+    return Grounds(facts.trial.mix_up) if facts.trial.mix_up else None
+
+
+def _unproven_silence(facts: StepEvidence) -> Grounds | None:
+    trial = facts.trial
+    if trial.fault is not CallFault.SILENT or not trial.needed_restart:
+        return None
+    if not trial.drops_packets:
+        return Grounds(
+            "the test kept failing, but this kernel let the proxy drop no packets. "
+            f"Check that {trial.caller} has a timeout, or TCP_USER_TIMEOUT"
+        )
+    if facts.may_drain_pool:
+        return Grounds(
+            f"the test kept failing, but may not have used up all {trial.hits} silent connections. "
+            "Repeat this one with a longer --wait"
+        )
+    return None
+
+
+def _stuck_after(fault: CallFault) -> Callable[[StepEvidence], Grounds | None]:
+    def applies(facts: StepEvidence) -> Grounds | None:
+        trial = facts.trial
+        if trial.fault is not fault or not trial.needed_restart:
+            return None
+        sign = trial.follow_ups[-1].failure or "its work was not done"
+        return Grounds(f"a new run of the test still failed {trial.patience_s:g} s later: {sign}")
+
+    return applies
+
+
+def _crashed(facts: StepEvidence) -> Grounds | None:
+    for crash in facts.crashes:
+        if not crash.is_restarted:
+            return Grounds(f"{crash.service} has no restart policy for this, and {crash.words}")
+    if facts.crashes and (slow := _slow(facts)):
+        return Grounds(f"{facts.crashes[0].service} exited, and {slow.summary}")
+    return None
+
+
+def _unknown_report(facts: StepEvidence) -> Grounds | None:
+    is_unknown = kind_of_failure(facts.usual, facts.trial) is FailureKind.UNKNOWN
+    if not (is_unknown and facts.failed_step and facts.undone_work):
+        return None
+    return Grounds(
+        "the data is incomplete, and the test does not show whether the client reported an error. "
+        "Run the program without its test"
+    )
 
 
 def _cut_short(facts: StepEvidence) -> Grounds | None:
@@ -196,6 +250,33 @@ RULES = (
         "Give the work a unique key, and store that key together with the result.",
     ),
     DisruptRule(
+        "mixed-up reply",
+        _mixed_up,
+        OrderVerdict.WRONG,
+        "{service} uses a connection again while a reply is still on its way. "
+        "Close the connection after a timeout or a cancellation.",
+    ),
+    DisruptRule("unproven silence", _unproven_silence, OrderVerdict.UNCLEAR),
+    DisruptRule(
+        "no timeout",
+        _stuck_after(CallFault.SILENT),
+        OrderVerdict.STUCK,
+        "{service} keeps waiting on a dead connection. Set a timeout that closes the connection.",
+    ),
+    DisruptRule(
+        "no failover",
+        _stuck_after(CallFault.READ_ONLY),
+        OrderVerdict.STUCK,
+        "{service} keeps writing to the former primary. Reconnect after a read-only error.",
+    ),
+    DisruptRule(
+        "worn out",
+        _stuck_after(CallFault.REPEATED),
+        OrderVerdict.STUCK,
+        "{service} stops working after repeated errors. "
+        "Return each connection to its pool, also if BEGIN fails, and always reconnect.",
+    ),
+    DisruptRule(
         "stuck",
         _stuck,
         OrderVerdict.STUCK,
@@ -262,12 +343,20 @@ RULES = (
         "Store it in the same transaction as the result.",
     ),
     DisruptRule(
+        "crashed",
+        _crashed,
+        OrderVerdict.CRASHED,
+        "A broken connection of {service} ends a process. Handle the error, "
+        "also on idle connections, or add a restart policy that meets the budget.",
+    ),
+    DisruptRule(
         "slow",
         _slow,
         OrderVerdict.SLOW,
         "{service} recovers too slowly. Shorten its timeouts and its backoff.",
     ),
     DisruptRule("recovery unknown", _recovery_unknown, OrderVerdict.UNCLEAR),
+    DisruptRule("unknown report", _unknown_report, OrderVerdict.UNCLEAR),
     DisruptRule("interrupted", _interrupted, OrderVerdict.INTERRUPTED),
     DisruptRule("uncompared write", _uncompared, OrderVerdict.UNCLEAR),
     DisruptRule("failed step", _failed, OrderVerdict.FAILED),
