@@ -20,6 +20,24 @@ def connect():
     return psycopg.connect(os.environ["DATABASE_URL"], autocommit=True)
 
 
+class FailoverRedis(redis.Redis):
+    """Reconnects when its server has become a replica."""
+
+    def execute_command(self, *args, **options):
+        try:
+            return super().execute_command(*args, **options)
+        except redis.ReadOnlyError:
+            self.connection_pool.disconnect()
+            raise
+
+
+def open_queue():
+    """Return a client of Redis. With ACK, it replaces connections that no longer work."""
+    if os.environ.get("ACK") == "yes":
+        return FailoverRedis.from_url(os.environ["REDIS_URL"], socket_timeout=10)
+    return redis.Redis.from_url(os.environ["REDIS_URL"])
+
+
 def seal(text):
     """Return the checksum of a text."""
     return f"{zlib.crc32(text.encode()):08x}" if os.environ["SEAL"] != "no" else ""
@@ -62,7 +80,7 @@ def serve():
     with connect() as db:
         db.execute("CREATE TABLE IF NOT EXISTS invoice (id int PRIMARY KEY, price numeric)")
     server = ThreadingHTTPServer(("", 8000), Web)
-    server.queue = redis.Redis.from_url(os.environ["REDIS_URL"])
+    server.queue = open_queue()
     server.serve_forever()
 
 
@@ -79,7 +97,7 @@ def bill(db, message, insert):
 
 def work():
     """Bill each order. The defect: BRPOP removes the order before it is billed."""
-    queue = redis.Redis.from_url(os.environ["REDIS_URL"])
+    queue = open_queue()
     db = connect()
     while True:
         if waiting := queue.brpop("orders", timeout=1):
@@ -88,7 +106,7 @@ def work():
 
 def work_and_acknowledge():
     """Keep each order in the list `billing` until it is billed. Billing it again does nothing."""
-    queue = redis.Redis.from_url(os.environ["REDIS_URL"])
+    queue = open_queue()
     while True:
         try:
             unfinished = queue.lindex("billing", 0)

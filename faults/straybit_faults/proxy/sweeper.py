@@ -2,9 +2,7 @@
 
 from __future__ import annotations
 
-import ctypes
 import socket
-import struct
 import sys
 import time
 from contextlib import suppress
@@ -17,8 +15,8 @@ from straybit_faults.proxy.tcp import TcpProxy
 from straybit_faults.toxics import Armed
 from straybit_faults.toxics.silence import Silence
 
-_SO_ATTACH_FILTER = 26  # see socket(7)
-_RETURN_NOTHING = struct.pack("HBBI", 0x06, 0, 0, 0)  # BPF_RET: keep 0 bytes of the packet
+_IP_MINTTL, _IPV6_MINHOPCOUNT = 21, 73  # socket options of Linux, for RFC 5082
+_MAX_TTL = 255  # packets start with 64 or 128, so none has that many hops left
 
 
 def sweep(proxy: TcpProxy, armed: Armed[Any]) -> None:
@@ -54,10 +52,10 @@ def _drop_packets(sock: socket.SocketType) -> bool:
     """Make the kernel discard all packets for a socket. Return False if it cannot."""
     if sys.platform != "linux":
         return False
-    program = ctypes.create_string_buffer(_RETURN_NOTHING)
     try:
-        description = struct.pack("HP", 1, ctypes.addressof(program))
-        sock.setsockopt(socket.SOL_SOCKET, _SO_ATTACH_FILTER, description)
+        sock.setsockopt(socket.IPPROTO_IP, _IP_MINTTL, _MAX_TTL)
+        if sock.family == socket.AF_INET6:
+            sock.setsockopt(socket.IPPROTO_IPV6, _IPV6_MINHOPCOUNT, _MAX_TTL)
     except OSError:
         return False
     return True

@@ -135,7 +135,7 @@ class DisruptionJudge:
 
     def _outlast(self, trial: TrialRecord) -> Turns[None]:
         """Run the test until it works in spite of a fault on a whole link, and then end that."""
-        trial.why_no_retry = "the fault was on a whole link"
+        trial.why_no_retry = "later runs have reset the data"
         self._suspects.append(trial)
         runs = trial.follow_ups
         while not trial.needed_restart:
@@ -151,10 +151,15 @@ class DisruptionJudge:
         yield from self._move(Move.END_FAULT)
         if trial.needed_restart:
             yield from self._restore()
-        elif trial.fault is CallFault.SILENT:  # the remaining connections have just been reset
+            return
+        if trial.fault is CallFault.SILENT:  # the remaining connections have just been reset
+            yield from self._make_work()
+        if self._accumulates and (yield from self._retry(trial)):
             yield from self._make_work()
 
     def _needs_confirmation(self, facts: StepEvidence) -> bool:
+        if facts.trial.mix_up:  # a busy machine cannot cause that
+            return False
         damage = frozenset((one.column.rows, one.is_excess) for one in facts.prompt_deviations)
         if not damage and rule_on(facts).verdict is OrderVerdict.CRASHED:
             is_new = not self._known_crashes.issuperset(facts.crashes)

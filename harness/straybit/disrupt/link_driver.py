@@ -19,7 +19,7 @@ from straybit_faults.server_errors import errors_of
 
 MAX_SERIES_S = 45.0
 """No further request is lost after this long."""
-HEAD_START_S = 0.5
+HEAD_START_S = 0.8
 """How long before a late reply arrives the next request is sent."""
 
 
@@ -101,7 +101,9 @@ class LinkDriver(DisruptDriver):
             self._toxics.callback(server.remove_toxic, link, names[-1])
         began = time.monotonic()
         self._runs.note_fault()
-        record = self._add(self._runs.run()).record
+        run = self._runs.run()
+        self._disrupted, self._disrupted_id = self._add(run), run.order_id
+        record = self._disrupted.record
         while self._history.until < record.ended + self._baseline.late_s:
             self._look(pauses=True)
 

@@ -14,6 +14,7 @@ from straybit.capture.repeatable import is_repeatable, repeat_request
 from straybit.target import Address
 from straybit.targets.compose.traffic import TEST, link_ends
 from straybit_faults.proxy.address import parse_address
+from straybit_faults.proxy.tls.certificates import upstream_context
 
 
 def can_resend(requests: Sequence[CapturedMessage]) -> bool:
@@ -35,8 +36,12 @@ def resend(
     address = _entrance(session, request.link)
     if address is None:
         return
-    with suppress(OSError), socket.create_connection(address, timeout_s) as sock:
-        repeat_request(request, sock, timeout_s)
+    containers = session.containers
+    is_inside_tls = containers is not None and request.link in containers.links_inside_tls()
+    with suppress(OSError), socket.create_connection(address, timeout_s) as plain:
+        sock = upstream_context(()).wrap_socket(plain) if is_inside_tls else plain
+        with sock:
+            repeat_request(request, sock, timeout_s)
 
 
 def _entrance(session: ApplicationSession, link: str) -> Address | None:

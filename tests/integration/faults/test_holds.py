@@ -149,7 +149,7 @@ def test_after_counts_only_what_follows_on_the_same_connection(upstream, stream,
 def test_a_request_is_sent_again_through_its_link(local_proxy, sent, reply):
     """The server gets the same bytes, and the capture has the request and its reply."""
     traffic = ComposeTraffic(local_proxy())
-    session = SimpleNamespace(traffic=traffic, services=None)
+    session = SimpleNamespace(traffic=traffic, services=None, containers=None)
     with socket.create_server(("127.0.0.1", 0)) as listener, ThreadPoolExecutor(1) as pool:
         listener.settimeout(10)
         address = traffic.through(listener.getsockname(), "web")

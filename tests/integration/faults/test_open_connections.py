@@ -44,7 +44,7 @@ def test_a_silent_connection_says_nothing_until_the_toxic_is_removed(upstream):
     assert new_server.recv(1) == b"y"
 
 
-@pytest.mark.skipif(sys.platform != "linux", reason="only Linux has socket filters")
+@pytest.mark.skipif(sys.platform != "linux", reason="packets are only dropped on Linux")
 def test_the_kernel_of_the_caller_notices_the_silence(upstream):
     """Packets are dropped, so TCP_USER_TIMEOUT ends the connection."""
     client, _ = connect(upstream)

@@ -29,6 +29,9 @@ CHANNEL_OPTIONS = {
     "grpc.initial_reconnect_backoff_ms": 200,
     "grpc.max_reconnect_backoff_ms": 500,
     "grpc.dns_min_time_between_resolutions_ms": 500,
+    # With keepalive, gRPC sets TCP_USER_TIMEOUT, which ends a connection that has gone silent.
+    "grpc.keepalive_time_ms": 300_000,
+    "grpc.keepalive_timeout_ms": 5_000,
 }
 
 

@@ -9,7 +9,7 @@ import time
 from http import HTTPStatus
 
 import psycopg
-from redis import Redis, RedisError
+from redis import ReadOnlyError, Redis, RedisError
 
 from . import FIXED, VARIANT
 from ._database import create_tables, find_invoice, write_invoice
@@ -17,7 +17,19 @@ from ._server import serve
 
 PAUSE_AFTER_ERROR_S = 10 if VARIANT == "patient" else 0.3
 
-redis = Redis.from_url("redis://redis", socket_timeout=3)
+
+class FailoverRedis(Redis):
+    """Reconnects when its server has become a replica."""
+
+    def execute_command(self, *args, **options):
+        try:
+            return super().execute_command(*args, **options)
+        except ReadOnlyError:
+            self.connection_pool.disconnect()
+            raise
+
+
+redis = FailoverRedis.from_url("redis://redis", socket_timeout=3)
 
 
 def place(order):

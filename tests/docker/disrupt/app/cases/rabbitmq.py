@@ -21,7 +21,7 @@ PERSISTENT = pika.BasicProperties(delivery_mode=pika.DeliveryMode.Persistent)
 
 @contextmanager
 def open_channel():
-    with pika.BlockingConnection(pika.ConnectionParameters("broker")) as connection:
+    with pika.BlockingConnection(pika.ConnectionParameters("broker", heartbeat=5)) as connection:
         yield connection.channel()
 
 
