@@ -60,11 +60,11 @@ class DisruptGate:
             return False
         if any(then.step for then in baseline.disruptions):
             return False
-        was_unread = any(
-            link_ends(part.link) == (now.caller, now.callee) for part in baseline.unread
-        )
-        is_newly_readable = was_unread and planned not in self._earlier
-        return is_newly_readable or not now.fault.is_in_0_4 or now.verdict is OrderVerdict.CRASHED
+        if not planned.fault.is_in_0_4 or now.verdict is OrderVerdict.CRASHED:
+            return True
+        ends = link_ends(planned.key.link)
+        is_new = planned not in self._earlier
+        return is_new and any(link_ends(part.link) == ends for part in baseline.unread)
 
     def unanswered(
         self, results: Mapping[PlannedFault, Disruption], untried: Mapping[PlannedFault, str]
