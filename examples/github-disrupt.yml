@@ -24,4 +24,6 @@ jobs:
         if: always()
         with:
           name: straybit
-          path: straybit-out
+          path: | # the history has the application's data
+            straybit-out
+            !straybit-out/**/history.*

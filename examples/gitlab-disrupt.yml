@@ -12,4 +12,5 @@ disrupt:
   artifacts:
     when: always
     paths: [straybit-out]
+    exclude: ["straybit-out/**/history.*"] # it has the application's data
     reports: {junit: straybit-out/disrupt/junit.xml}

@@ -74,16 +74,9 @@ SHORTER = {
 
 
 def sections_of_guides():
-    """Every section outside the contributors' pages; earlier sections of a page provide its files.
-
-    The README has no test for "your own system", so it gets the tutorial's.
-    """
+    """Every section outside the contributors' pages; earlier ones provide its files."""
     for page in [README, *(page for page in PAGES if page.parent == ROOT / "docs")]:
-        files = (
-            [b for b in sections(ROOT / "docs" / "check-tutorial.md")["Redis"] if b.file]
-            if page == README
-            else []
-        )
+        files = []
         for heading, blocks in sections(page).items():
             marks = [pytest.mark.timeout(300)]
             if any("127.0.0.1:5432" in block.code for block in blocks if block.runs):
@@ -113,8 +106,12 @@ def test_a_section_does_what_it_says(page, blocks, tmp_path, warm_pytest):
 
 
 def test_every_block_of_the_readme_is_run():
-    """No code block of the README is marked as not run."""
-    assert all(block.runs for blocks in sections(README).values() for block in blocks)
+    """The exception is the example of disrupt.md, which tests/docker runs."""
+    in_containers = (ROOT / "docs" / "disrupt.md").read_text()
+    for blocks in sections(README).values():
+        for block in blocks:
+            is_output = block.language == "text"
+            assert block.runs or is_output or block.code in in_containers
 
 
 @pytest.mark.parametrize("page", [README, ROOT / "docs" / "chaos.md"], ids=lambda page: page.stem)

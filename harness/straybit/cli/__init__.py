@@ -26,7 +26,7 @@ COMMANDS = {
     "campaign": "flip every bit of a message, and draw a map of the dangerous ones",
     "check": "repeat any command, flipping one bit each time",
     "follow": "find out where a value could change without anybody noticing",
-    "disrupt": "find out whether an order can happen twice, or get lost",
+    "disrupt": "find out whether a request can take effect twice, or get lost",
     "links": "list which service of a compose application calls which",
     "diff": "compare two maps",
     "agree": "compare the outcomes of the same flips on two backends",
