@@ -117,13 +117,16 @@ class DisruptionJudge:
                 break
         return None
 
-    def _see_through(self, trial: TrialRecord) -> Turns[None]:
+    def _settle(self, trial: TrialRecord) -> Turns[None]:
+        """Do what must be done before the test runs again."""
         settled_at = max(trial.ended, trial.run.ended) + self._settle_s
         yield from self._look_while(lambda: self._history.until < settled_at)
         yield from self._look_while(lambda: self._must_wait_alone(self._facts(trial)))
         if not self._accumulates:  # a reset removes what the step has left
             yield from self._retry(trial)
 
+    def _see_through(self, trial: TrialRecord) -> Turns[None]:
+        yield from self._settle(trial)
         self._suspects.append(trial)
         if not (yield from self._recover(trial)):
             trial.needed_restart = True
@@ -135,7 +138,7 @@ class DisruptionJudge:
 
     def _outlast(self, trial: TrialRecord) -> Turns[None]:
         """Run the test until it works in spite of a fault on a whole link, and then end that."""
-        trial.why_no_retry = "later runs have reset the data"
+        yield from self._settle(trial)
         self._suspects.append(trial)
         runs = trial.follow_ups
         while not trial.needed_restart:
@@ -143,10 +146,7 @@ class DisruptionJudge:
             worked = [has_worked(self._usual, run) for run in runs[-STEADY_RUNS:]]
             if all(worked):
                 break
-            is_overdue = runs[-1].began > trial.ended + MAX_PATIENCES * trial.patience_s
-            has_had_time = runs[-1].began > trial.ended + trial.patience_s
-            is_proven = has_had_time and not self._facts(trial).may_drain_pool
-            trial.needed_restart = not worked[-1] and (is_proven or is_overdue)
+            trial.needed_restart = not worked[-1] and self._has_had_its_chance(trial)
             yield from self._move(Move.LOOK)
         yield from self._move(Move.END_FAULT)
         if trial.needed_restart:
@@ -156,6 +156,15 @@ class DisruptionJudge:
             yield from self._make_work()
         if self._accumulates and (yield from self._retry(trial)):
             yield from self._make_work()
+
+    def _has_had_its_chance(self, trial: TrialRecord) -> bool:
+        """Return whether a service has had the time and the requests to replace its connections."""
+        waited_s = trial.follow_ups[-1].began - trial.ended
+        if self._facts(trial).may_drain_pool:
+            return trial.fault is CallFault.SILENT and waited_s > MAX_PATIENCES * trial.patience_s
+        # With a fault that has its own wait, each run may hang for long.
+        min_runs = STEADY_RUNS if trial.fault.spec.wait_s else MIN_RECOVERY_RUNS
+        return waited_s > trial.patience_s and len(trial.follow_ups) >= min_runs
 
     def _needs_confirmation(self, facts: StepEvidence) -> bool:
         if facts.trial.mix_up:  # a busy machine cannot cause that

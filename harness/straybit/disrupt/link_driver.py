@@ -117,7 +117,8 @@ class LinkDriver(DisruptDriver):
             fault=planned.fault,
             caller=planned.key.caller,
             began=began,
-            ended=began,
+            # A timeout only starts with a request.
+            ended=min((step.began for step in record.steps), default=began),
             patience_s=self._patience_for(planned) + redelivery_s,
             run=record,
             redelivery_s=redelivery_s,

@@ -80,6 +80,11 @@ def test_silence_accuses_only_a_client_without_a_timeout(
     assert ruling.verdict == verdict
 
 
+def test_a_slow_test_gets_to_use_up_all_closed_connections(judge):
+    """Each of them fails one run, and the service is not stuck."""
+    assert judge(fails_for(60, each_s=10), CallFault.IDLE_CLOSED, hits=6).verdict != "stuck"
+
+
 @pytest.mark.parametrize(
     ("is_restarted", "seconds", "verdict"),
     [(False, 1, "crashed"), (True, 1, "failed"), (True, 10, "crashed")],

@@ -337,9 +337,9 @@ class StepEvidence:
 
     @property
     def may_drain_pool(self) -> bool:
-        """Whether each failed run may only have used up one more of the silent connections."""
-        is_silent = self.trial.fault is CallFault.SILENT
-        return is_silent and len(self.failed_follow_ups) < self.trial.hits
+        """Whether each failed run may only have used up one more of the dead connections."""
+        is_on_pool = self.trial.fault in (CallFault.SILENT, CallFault.IDLE_CLOSED)
+        return is_on_pool and len(self.failed_follow_ups) < self.trial.hits
 
     @cached_property
     def recovery(self) -> RecoveryBounds:
