@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from straybit.capture.long_bodies import body_size
 from straybit.capture.messages import CapturedMessage
 from straybit.disrupt.baseline import DisruptBaseline
 from straybit.disrupt.faults import CallFault, sites_open_to, toxic_for
@@ -20,6 +21,9 @@ from straybit.disrupt.timeline import calls_around
 from straybit.disrupt.topology import redelivery_times
 from straybit.experiment.model import Probe
 from straybit.targets.compose.traffic import TEST, link_ends
+
+SHORT_SHARE = 0.9
+"""A body is short if it has less than this share of its usual size, which may vary a little."""
 
 
 class DisruptDriver:
@@ -118,6 +122,7 @@ class DisruptDriver:
             is_delivery=planned.key.is_delivery,
             is_in_doubt=planned.fault.spec.is_executed and hit.is_write and not was_retried,
             redelivery_s=redelivery_s,
+            has_short_retry=_has_short_retry(hit, targets, observed.sites),
             calls=calls_around(hit, observed.sites),
         )
         return MoveResult(trial=trial, receipt=applied.receipt)
@@ -161,3 +166,11 @@ class DisruptDriver:
         if not record.steps:
             return MoveResult(miss="its service cannot be reached from this machine")
         return MoveResult(run=record)
+
+
+def _has_short_retry(hit: CallSite, usual: Sequence[CallSite], sites: Sequence[CallSite]) -> bool:
+    def sizes(calls: Sequence[CallSite]) -> list[int]:
+        return [sum(map(body_size, call.requests)) for call in calls]
+
+    answered = [site for site in sites_with(hit.key, sites) if site.replies]
+    return any(size < SHORT_SHARE * min(sizes(usual)) for size in sizes(answered))

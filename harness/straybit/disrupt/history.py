@@ -114,6 +114,7 @@ class TrialRecord(msgspec.Struct, kw_only=True, omit_defaults=True):
     `hits` counts the runs or the connections that a fault on a whole link has hit.
     `drops_packets` means that TCP's own timeouts could notice a silent connection.
     `mix_up` says which request has got the reply to another one.
+    `has_short_retry` means that an upload was sent again with much less than its usual body.
     """
 
     id: str
@@ -134,6 +135,7 @@ class TrialRecord(msgspec.Struct, kw_only=True, omit_defaults=True):
     hits: int = 1
     drops_packets: bool = False
     mix_up: str = ""
+    has_short_retry: bool = False
 
 
 class DisruptHistory(msgspec.Struct, kw_only=True):

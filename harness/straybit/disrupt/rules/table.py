@@ -108,6 +108,12 @@ def _cut_short(facts: StepEvidence) -> Grounds | None:
     return None
 
 
+def _short_retry(facts: StepEvidence) -> Grounds | None:
+    if facts.deviations and facts.trial.has_short_retry:
+        return Grounds("reported success, but its retry sent a shorter body", facts.deviations)
+    return None
+
+
 def _changed_by_repeat(facts: StepEvidence) -> Grounds | None:
     if facts.deviations and facts.repeated and not facts.omitted:
         return Grounds("reported success, but a repeated write changed the data", facts.deviations)
@@ -283,6 +289,13 @@ RULES = (
         "{service} does not recover. Reconnect after an error, and let locks expire.",
     ),
     DisruptRule("cut short", _cut_short, OrderVerdict.UNCLEAR),
+    DisruptRule(
+        "short retry",
+        _short_retry,
+        OrderVerdict.WRONG,
+        "{service} retries an upload with a stream that it has read already. "
+        "Rewind the stream first, or report the error.",
+    ),
     DisruptRule(
         "changed by a repeat",
         _changed_by_repeat,

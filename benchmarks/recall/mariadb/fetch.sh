@@ -1,0 +1,1 @@
+debs 'mariadb-server=1:10.11.*'
