@@ -13,7 +13,6 @@ from functools import partial
 from pkgutil import resolve_name
 from typing import NamedTuple
 
-from straybit.application.commands import Stores as Stores  # noqa: PLC0414
 from straybit.application.session import ApplicationSession
 from straybit.application.store_places import ContainerPlaces, LocalPlaces, StorePlaces
 from straybit.backends import clean_up_on_error

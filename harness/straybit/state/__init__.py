@@ -1,5 +1,7 @@
 """The data that a system stores: read it, and compare it with baseline runs.
 
+- `stores` reads the changes of an application's stores, as `rows`.
+- `masking`, `effects` and `usual` compare such changes between runs, for `disrupt`.
 - `sources` reads it as named facts, from a server, a folder or a command.
 - `facts` compares it for checks. It ignores whatever varied between baseline runs.
 - `large` keeps the content of a large file or output on disk, and finds the pieces that differ.

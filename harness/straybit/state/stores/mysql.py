@@ -79,7 +79,10 @@ class MysqlReader(ServerReader):
         if self.login == _BY_PROGRAM:
             return MysqlProgram(self.access.exec_words)
         with self.access.reach() as address:
-            return _Driver(address, self.login)
+            try:
+                return _Driver(address, self.login)
+            except RuntimeError:  # inside TLS, MySQL's default login needs no `cryptography`
+                return _Driver(address, self.login, tls={"check_hostname": False})
 
     def _find_databases(self, session: MysqlSession) -> list[str]:
         visible = {name.decode() for (name,) in session.query("SHOW DATABASES")} - _OWN_DATABASES
@@ -96,12 +99,15 @@ class MysqlReader(ServerReader):
 class _Driver:
     """A MysqlSession over TCP."""
 
-    def __init__(self, address: tuple[str, int], login: StoreLogin) -> None:
+    def __init__(
+        self, address: tuple[str, int], login: StoreLogin, *, tls: dict[str, bool] | None = None
+    ) -> None:
         self._connection = Connection(
             host=address[0],
             port=address[1],
             user=login.user,
             password=login.password.encode(),
+            ssl=tls,
             conv={},
             use_unicode=False,
             autocommit=True,

@@ -105,9 +105,9 @@ class _Relation(NamedTuple):
         if not isinstance(values, dict):  # it is nested too deeply for Python
             values = {"row": values}
         for column in filter(values.get, self.binary_columns):
-            values[column] = bytes.fromhex(values[column].removeprefix("\\x"))
+            values[column] = bytes.fromhex(str(values[column]).removeprefix("\\x"))
         for column in filter(values.get, self.money_columns):
-            values[column] = values[column].replace("$", "").replace(",", "")
+            values[column] = str(values[column]).replace("$", "").replace(",", "")
         yield StoredRow(self.table, key_of(values, self.key), cells_of(values))
 
 

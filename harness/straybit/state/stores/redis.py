@@ -41,13 +41,17 @@ local commands = {
     ['ReJSON-RL'] = {'JSON.GET'}}
 redis.call('SELECT', ARGV[1])
 local records = {}
-for index, key in ipairs(KEYS) do
+for index, key in ipairs(cmsgpack.unpack(ARGV[2])) do
     local kind = redis.call('TYPE', key).ok
     local command = commands[kind] or {'DUMP'}
     local value = redis.call(command[1], key, unpack(command, 2))
     records[index] = value and cmsgpack.pack({key, kind, value}) or ''
 end
 return cmsgpack.pack(records)
+"""
+_SCAN = f"""
+redis.call('SELECT', ARGV[1])
+return cmsgpack.pack(redis.call('SCAN', ARGV[2], 'COUNT', {KEYS_PER_CALL}))
 """
 
 _Records = dict[bytes, bytes]
@@ -98,22 +102,25 @@ class RedisReader(ServerReader):
 
     def _connect(self) -> None:
         with self.access.reach() as (host, port):
-            settings: dict[str, Any] = {
-                "username": self.login.user or None,
-                "password": self.login.password or None,
-                "socket_timeout": REPLY_TIMEOUT_S,
-                "protocol": 2,
-            }
-            self._client = Connection(host, port, **settings)
-            self._listener = Connection(host, port, **settings)
-            self._client.connect()
-            self._listener.connect()
-        _call(self._client, "EVAL", _READ_KEYS, 0, 0)  # fail now if scripts are forbidden
+            self._client = self._open(host, port)
+            self._listener = self._open(host, port)
         with suppress(ResponseError):
             listener_id = _call(self._listener, "CLIENT", "ID")
             _call(self._listener, "SUBSCRIBE", "__redis__:invalidate")
             _call(self._client, "CLIENT", "TRACKING", "ON", "REDIRECT", listener_id, "BCAST")
             self._is_tracking = True
+
+    def _open(self, host: str, port: int) -> Connection:
+        connection = Connection(  # type: ignore[no-untyped-call]
+            host,
+            port,
+            username=self.login.user or None,
+            password=self.login.password or None,
+            socket_timeout=REPLY_TIMEOUT_S,
+            protocol=2,
+        )
+        connection.connect()  # type: ignore[no-untyped-call]
+        return connection
 
     def _survey(self) -> bool:
         """Find new databases. Return whether any were swapped, which tracking does not report."""
@@ -156,16 +163,19 @@ class RedisReader(ServerReader):
         records: _Records = {}
         for start in range(0, len(wanted), KEYS_PER_CALL):
             batch = wanted[start : start + KEYS_PER_CALL]
-            reply = _call(self._client, "EVAL", _READ_KEYS, len(batch), *batch, database)
-            records.update(zip(batch, msgpack.unpackb(reply, raw=True), strict=True))
+            reply = self._evaluate(_READ_KEYS, database, msgpack.packb(batch, use_bin_type=False))
+            records.update(zip(batch, reply, strict=True))
         return records
 
     def _all_keys(self, database: int) -> Iterator[bytes]:
-        _call(self._client, "SELECT", database)
         cursor = None
         while cursor != b"0":
-            cursor, keys = _call(self._client, "SCAN", cursor or 0, "COUNT", KEYS_PER_CALL)
+            cursor, keys = self._evaluate(_SCAN, database, cursor or b"0")
             yield from keys
+
+    def _evaluate(self, script: str, database: int, argument: bytes) -> list[Any]:
+        reply = _call(self._client, "EVAL", script, 0, database, argument)
+        return list(msgpack.unpackb(reply, raw=True))
 
     def _all_chunks(self, database: int) -> Iterator[TableChunk]:
         keys_by_chunk = _by_chunk(self._all_keys(database))

@@ -7,12 +7,16 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator, Sequence
+from functools import lru_cache
 
 import msgpack
 
 from straybit.state.stores.cells import cells_of, shorten, text_of
 from straybit.state.stores.mirror import StoredRow
 
+MAX_REMEMBERED_KEYS = 1_024
+
+_LONG_NUMBER = re.compile(rb"(?<=:)\d{3,}(?=:|$)")
 _UUID = re.compile(r"[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}", re.IGNORECASE)
 _TOKEN = re.compile(r"(?<![\w-])(?=[\w-]*[A-Z]{2})(?=[\w-]*[a-z])[\w-]{20,}")
 """An id in Base64, which may have separators in it, and no digit."""
@@ -23,6 +27,11 @@ _ADJACENT_IDS = re.compile(r"\*(?:[-_.]\*)+")
 
 def table_of(key: bytes) -> str:
     """Return the table of a key, such as `order:*` for `order:7`."""
+    return _without_ids(_LONG_NUMBER.sub(b"000", key))  # so that most keys are in the cache
+
+
+@lru_cache(maxsize=MAX_REMEMBERED_KEYS)
+def _without_ids(key: bytes) -> str:
     name = _TOKEN.sub("*", _UUID.sub("*", text_of(key)))
     name = _WORD.sub(lambda word: "*" if _ID.match(word[0]) else word[0], name)
     return shorten(_ADJACENT_IDS.sub("*", name))
