@@ -38,7 +38,7 @@ from straybit_faults.wire import Direction
 ATTEMPTS_PER_FLIP = 2
 """A flip misses if the messages come in another order, so it gets a second chance."""
 MAX_MISSES = 4
-"""A place is given up after this many runs if no flip has hit it."""
+"""A place is given up after this many missed runs, unless a service refuses its flips."""
 MAX_FRUITLESS_RUNS = 3
 """A place whose flips show nothing gets this many: the largest, smallest and lowest change."""
 
@@ -211,6 +211,6 @@ def _is_settled(evidence: PlaceEvidence) -> bool:
     hits = judge_flips(evidence.flips)
     if sum(hit.verdict in OPEN for hit in hits) >= MIN_FLIPS_FOR_VERDICT:
         return True
-    is_uniform = len({hit.verdict for hit in hits}) == 1
-    is_refused = any(hit.is_refused for hit in hits)
-    return is_uniform and not is_refused and len(hits) >= FLIPS_FOR_HARMLESS
+    if any(hit.is_refused for hit in hits):
+        return False
+    return len(hits) >= FLIPS_FOR_HARMLESS or len(evidence.misses) >= MAX_MISSES

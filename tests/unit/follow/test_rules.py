@@ -55,6 +55,19 @@ def test_a_hop_that_shows_nothing_gets_few_runs():
     assert list(format_route(Route("19.99", tuple(hops))))[2].endswith("[route-ends]")
 
 
+def test_a_hop_that_flips_keep_missing_is_given_up():
+    """The message stops coming after the first flip."""
+    prices = []
+
+    def play(network):
+        is_cached = len(set(prices)) > 1
+        prices.append(PRICE if is_cached else network.get("worker:web", PRICE))
+        store(network, PRICE)
+
+    assert first_hop(play).rule == "too-few-flips"
+    assert len(prices) <= 11
+
+
 @pytest.mark.parametrize(
     ("keeps", "rule"),
     [("the retry", "checked"), ("both", "state-grew"), ("the first", "state-grew")],

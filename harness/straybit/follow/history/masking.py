@@ -75,8 +75,7 @@ class MessageMasker:
         masked = bytearray(self._mask_bytes(message.data))
         for start, length in sorted(set(_hidden_spans(message))):
             masked[start : start + length] = self._alias(message.data[start : start + length])
-        # A context has earlier plain text of a compressed stream.
-        fields = (msgspec.structs.replace(field, context=b"") for field in message.fields)
+        fields = map(_without_context, message.fields)
         leaves = (self._mask_leaf(leaf, message) for leaf in message.leaves)
         return msgspec.structs.replace(
             stored, data=bytes(masked), fields=tuple(fields), stored_leaves=tuple(leaves)
@@ -105,6 +104,11 @@ class MessageMasker:
     def _alias(self, data: bytes) -> bytes:
         digits = hmac.digest(self._key, data, "sha256").hex()[:ALIAS_DIGITS]
         return f"x{digits}".encode().ljust(len(data), b"*")[: len(data)]
+
+
+def _without_context(field: Field) -> Field:
+    """A context has earlier plain text of a compressed stream."""
+    return msgspec.structs.replace(field, context=b"") if field.context else field
 
 
 def _hidden_spans(message: CapturedMessage) -> Iterator[tuple[int, int]]:
