@@ -286,7 +286,8 @@ def test_postgres_with_a_password_in_a_file(shop, postgres, names):
 def test_mariadb_with_a_password_in_a_file(shop, mariadb, monkeypatch):
     """A user with no other privilege than SELECT will do, and no variable names the database."""
     monkeypatch.setattr(mysql_tables, "LARGE_ROWS", 1)
-    shop.run(f"GRANT SELECT ON shop.* TO clerk@localhost IDENTIFIED BY '{PASSWORD}'")
+    shop.run(f"CREATE USER clerk@localhost IDENTIFIED BY '{PASSWORD}'")
+    shop.run("GRANT SELECT ON shop.* TO clerk@localhost")
     environment = {"MYSQL_USER": "clerk", "MYSQL_PASSWORD_FILE": "/run/secrets/password"}
     with reading(MysqlReader, mariadb, environment=environment) as reader:
         shop.run("DELETE FROM stock WHERE id = 1")
@@ -300,15 +301,14 @@ def test_a_large_table_is_skipped_only_while_it_is_untouched(shop, monkeypatch):
     """Neither a cascade nor a second write in the same second hides behind UPDATE_TIME."""
     monkeypatch.setattr(mysql_tables, "LARGE_ROWS", 1)
     shop.run(
-        "SET GLOBAL userstat = 1",
         "CREATE TABLE items (id int PRIMARY KEY) SELECT id FROM stock",
         "ALTER TABLE stock ADD FOREIGN KEY (id) REFERENCES items (id) ON DELETE CASCADE",
     )
     reader = shop.reader(is_excluded="items".__eq__)
 
     def is_skipped():
-        before = shop.run("SHOW TABLE_STATISTICS")
-        return reader.changes() == [] and shop.run("SHOW TABLE_STATISTICS") == before
+        before = reader.mirror.unchanged("stock")
+        return reader.changes() == [] and reader.mirror.unchanged("stock") is before
 
     assert LIVE.wait_until(is_skipped, 30)
     shop.run("DELETE FROM items WHERE id = 1")
