@@ -66,7 +66,8 @@ class LinkDriver(DisruptDriver):
         read = next(filter(None, reads))
         before = self._ask(read)
         result = self._disrupt(planned)
-        trial, late = result.trial, self._disrupted and self._disrupted.hit
+        trial = result.trial
+        late = None if self._disrupted is None else self._disrupted.hit
         if trial is None or late is None:
             return result
         trial.ended = trial.began + LATE_S

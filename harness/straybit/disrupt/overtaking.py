@@ -57,7 +57,7 @@ def _answer(read: CallSite, messages: Messages) -> dict[str, str]:
 
 
 def _values_in(replies: Messages) -> set[str]:
-    values = set()
+    values: set[str] = set()
     for reply in replies:
         values.update(leaf.text for leaf in reply.leaves)
         payload = (field for field in reply.fields if field.cls is FieldClass.PAYLOAD)

@@ -79,7 +79,7 @@ class S3Reader(ServerReader):
             proxies={},
         )
         # With explicit keys or UNSIGNED, boto3 looks for no other credentials.
-        return boto3.client(
+        client: S3Client = boto3.client(
             "s3",
             endpoint_url=f"http://{format_address(host, port)}",
             aws_access_key_id=self.login.user,
@@ -87,6 +87,7 @@ class S3Reader(ServerReader):
             region_name=self._regions.get(self.login.user, "us-east-1"),
             config=config,
         )
+        return client
 
     def _find_buckets(self, client: S3Client) -> list[str]:
         # Without a login, a server may list no buckets, although it has some.
