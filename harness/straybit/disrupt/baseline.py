@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
+from copy import deepcopy
 from dataclasses import dataclass, replace
 from functools import partial
 
@@ -98,7 +99,8 @@ class BaselineRuns:
         observed = [observer.add_run(first)]
         history.idle = observer.add_idle(idle)
         observed += map(observer.add_run, later)
-        history.baseline = [run.record for run in observed]
+        # Copies, so that a rare timer that writes about these runs later adds no expectation.
+        history.baseline = [deepcopy(run.record) for run in observed]
 
         calls = [sites_in(run.messages, observer.background) for run in runs]
         history.stores = frozenset(state.stores | {store for store, _ in _tables_in(first)})

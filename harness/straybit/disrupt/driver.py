@@ -120,6 +120,8 @@ class DisruptDriver:
             patience_s=self._patience_for(planned) + redelivery_s,
             run=observed.record,
             is_delivery=planned.key.is_delivery,
+            called_at=hit.at,
+            was_retried=was_retried,
             is_in_doubt=planned.fault.spec.is_executed and hit.is_write and not was_retried,
             redelivery_s=redelivery_s,
             has_short_retry=_has_short_retry(hit, targets, observed.sites),

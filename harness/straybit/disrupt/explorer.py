@@ -109,7 +109,12 @@ def _plan(
     earlier = () if recorder.baseline is None else recorder.baseline.disruptions
     choice = choose(
         list(plan),
-        find_stand_ins(plan, baseline.calls[-1], is_command_judged=history.is_command_judged),
+        find_stand_ins(
+            plan,
+            baseline.calls[-1],
+            is_command_judged=history.is_command_judged,
+            has_only_cursors=baseline.usual.has_only_cursors,
+        ),
         options,
         unplanned=[one for one in plan_faults(all_calls, has_containers=False) if one not in plan],
         baseline_ids={disruption.id for disruption in earlier},

@@ -104,7 +104,7 @@ class RunRecord(msgspec.Struct, kw_only=True, omit_defaults=True):
 class TrialRecord(msgspec.Struct, kw_only=True, omit_defaults=True):
     """A run in which a fault hit its message, and what followed.
 
-    The fault lasted from `began` to `ended`, on a call that `caller` made.
+    The fault lasted from `began` to `ended`, on a call that `caller` made at `called_at`.
     `is_in_doubt` means that the caller did not learn the result of a write, and has not retried.
     `redelivery_s` is the broker's own timeout, if the caller is a consumer.
     `calls` are the writes around the fault, with their times.
@@ -125,10 +125,13 @@ class TrialRecord(msgspec.Struct, kw_only=True, omit_defaults=True):
     patience_s: float
     run: RunRecord
     is_delivery: bool = False
+    called_at: float = 0.0
     is_in_doubt: bool = False
+    was_retried: bool = False
     redelivery_s: float = 0.0
     calls: list[tuple[float, str]] = []
     follow_ups: list[RunRecord] = []
+    needs_no_follow_up: bool = False
     needed_restart: bool = False
     retry: RunRecord | None = None
     why_no_retry: str = ""

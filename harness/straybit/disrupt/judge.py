@@ -128,6 +128,9 @@ class DisruptionJudge:
     def _see_through(self, trial: TrialRecord) -> Turns[None]:
         yield from self._settle(trial)
         self._suspects.append(trial)
+        if self._facts(trial).has_recovered_in_run:
+            trial.needs_no_follow_up = True
+            return
         if not (yield from self._recover(trial)):
             trial.needed_restart = True
             yield from self._restore()

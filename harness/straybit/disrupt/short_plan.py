@@ -6,12 +6,13 @@ This module does no I/O.
 from __future__ import annotations
 
 from bisect import bisect_right
-from collections.abc import Hashable, Mapping, Sequence
+from collections.abc import Callable, Hashable, Mapping, Sequence
 from typing import NamedTuple
 
 from straybit.capture.message_names import is_page_asset
 from straybit.disrupt.faults import CallFault
 from straybit.disrupt.model import PlannedFault
+from straybit.disrupt.observer import table_of
 from straybit.disrupt.sites import CallSite
 from straybit.targets.compose.traffic import TEST
 from straybit_faults.operation import ServerRole
@@ -38,10 +39,15 @@ class StandIn(NamedTuple):
 
 
 def find_stand_ins(
-    plan: Mapping[PlannedFault, CallSite], calls: Sequence[CallSite], *, is_command_judged: bool
+    plan: Mapping[PlannedFault, CallSite],
+    calls: Sequence[CallSite],
+    *,
+    is_command_judged: bool,
+    has_only_cursors: Callable[[str], bool] = lambda _table: False,
 ) -> dict[PlannedFault, StandIn]:
     """Return the faults that the default plan leaves out. `calls` are those of the last run."""
-    boundaries = [call.messages[0].at for call in calls if call.is_write and not call.commit]
+    steps = (call for call in calls if call.key.caller == TEST and call.is_write)
+    boundaries = [call.at for call in steps if not call.commit]
     # A client that reconnects by itself may go on outside its transaction. So one statement
     # on each link is tried anyway: the last one, which has the most to lose before it.
     inside = {
@@ -58,6 +64,12 @@ def find_stand_ins(
         position = bisect_right(boundaries, site.messages[0].at)
         if planned.key.caller == TEST and not is_command_judged:
             fault_class = _class_for_test(planned, site)
+        elif (
+            planned.fault in _LOSSES
+            and _is_alone(site)
+            and has_only_cursors(table_of(site.requests[-1]))
+        ):
+            fault_class = FaultClass((planned.key.link, "cursor"), "on writes that move a cursor")
         else:
             fault_class = _class_of(planned, site, position)
         first = first_of_class.setdefault(fault_class.key, planned)
@@ -90,6 +102,10 @@ def _class_of(planned: PlannedFault, site: CallSite, position: int) -> FaultClas
     return FaultClass((fault, planned.key.link), "of the same fault on its link")
 
 
+def _is_alone(site: CallSite) -> bool:
+    return bool(site.requests) and site.commit is None
+
+
 def _is_download(site: CallSite) -> bool:
     """Return whether a call reads from a service. Each such read has its own code."""
     message = site.messages[0]
@@ -108,7 +124,7 @@ def _class_of_loss(planned: PlannedFault, site: CallSite, position: int) -> Faul
         return FaultClass(planned, "")
     if _is_download(site):
         return FaultClass(key, "that fail the same read")
-    return FaultClass((key.link, position), "on reads between the same two writes")
+    return FaultClass((key.link, position), "on reads in the same step")
 
 
 def _class_for_test(planned: PlannedFault, site: CallSite) -> FaultClass:

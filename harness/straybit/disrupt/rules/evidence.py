@@ -105,7 +105,9 @@ class StepEvidence:
     @cached_property
     def omitted(self) -> list[WriteKind]:
         """The usual writes of the successful steps that were never executed."""
-        return omitted_writes(self.usual, self.run, self.done)
+        omitted = omitted_writes(self.usual, self.run, self.done)
+        executed = count_writes(self.run)
+        return [one for one in omitted if self.usual.has_fixed_count(one) or not executed[one]]
 
     @cached_property
     def own_deviations(self) -> list[Deviation]:
@@ -137,7 +139,18 @@ class StepEvidence:
                 deviations[later.quantity] = later
             elif own and own.actual + later.actual == own.expected + later.expected:
                 del deviations[later.quantity]
-        return self._steady(deviations.values())
+        return self._steady(one for one in deviations.values() if not self._catches_up(one))
+
+    def _catches_up(self, deviation: Deviation) -> bool:
+        """Return whether a cursor that is off points at the latest row after the next run."""
+        usual, quantity = self.usual, deviation.quantity
+        if quantity not in usual.cursors:
+            return False
+        if not self.trial.follow_ups:
+            return True
+        run = self.trial.follow_ups[-1]
+        stages = enumerate(usual.stages)
+        return any(stage.is_cursor(quantity, usual.effect(run, k)) for k, stage in stages)
 
     def _has_extra_writes(self, run: RunRecord) -> bool:
         """Return whether a follow-up run has repeated a write of the trial's complete run."""
@@ -304,8 +317,8 @@ class StepEvidence:
 
     def _compare_complete(self, effect: Effect) -> list[Deviation]:
         deviations = compare(self.usual, effect, done=self.tried, tried=self.tried)
-        prompt = (one for one in essential(deviations) if one.quantity not in self.usual.deferred)
-        return self._steady(prompt)
+        ignored = self.usual.deferred | self.usual.cursors
+        return self._steady(one for one in essential(deviations) if one.quantity not in ignored)
 
     @property
     def retry(self) -> RetryOutcome | None:
@@ -321,9 +334,36 @@ class StepEvidence:
             return RetryOutcome.DOUBLES
         if not is_accepted:
             return RetryOutcome.REFUSED
+        if not self.after_retry and self._moves_noise_again(retry):
+            return RetryOutcome.DOUBLES
         return RetryOutcome.INCOMPLETE if self.after_retry else RetryOutcome.HEALS
 
+    def _moves_noise_again(self, retry: RunRecord) -> bool:
+        """Return whether a retry has changed unpredictable data that was already complete."""
+        if self.undone_work:
+            return False
+        again = self.usual.measure(self.run, self.usual.changes(retry))
+        columns = {one.column for one in again} & {one.column for one in self.left_work}
+        return not columns.isdisjoint(self.usual.noise)
+
     # -- recovery ----------------------------------------------------------------------------------
+
+    @property
+    def has_recovered_in_run(self) -> bool:
+        """Whether a service has repeated its call with success, and all went on as usual.
+
+        A worker may stop after its job, which only another run would show.
+        """
+        trial, usual = self.trial, self.usual
+        is_one_loss = trial.fault in (CallFault.REPLY_LOST, CallFault.REQUEST_LOST)
+        if not (is_one_loss and trial.was_retried) or usual.history.has_workers or self.run.exits:
+            return False
+        return usual.has_usual_calls(self.run) and not self.own_deviations
+
+    @property
+    def is_followed_up(self) -> bool:
+        """Whether the recovery has been observed."""
+        return bool(self.trial.follow_ups) or self.trial.needs_no_follow_up
 
     @cached_property
     def failed_follow_ups(self) -> list[RunRecord]:

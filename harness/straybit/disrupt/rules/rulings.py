@@ -56,7 +56,7 @@ def rule_on(facts: StepEvidence) -> Ruling:
     step = grounds.step or facts.usual.steps[facts.hit - 1].name
     differences = [*map(describe_deviation, grounds.deviations), *grounds.details]
     reason = f"{grounds.summary}: {differences[0]}" if grounds.deviations else grounds.summary
-    has_recovered = bool(facts.trial.follow_ups) and not facts.trial.needed_restart
+    has_recovered = facts.is_followed_up and not facts.trial.needed_restart
     has_recovered &= not facts.trial.fault.spec.wait_s  # that time is not held to the budget
     return Ruling(
         rule=rule,

@@ -103,7 +103,7 @@ def _unknown_report(facts: StepEvidence) -> Grounds | None:
 
 
 def _cut_short(facts: StepEvidence) -> Grounds | None:
-    if facts.is_waiting or not facts.trial.follow_ups or (facts.may_repeat and not facts.missing):
+    if facts.is_waiting or not facts.is_followed_up or (facts.may_repeat and not facts.missing):
         return Grounds("the run ended while straybit was waiting for late work. Repeat this one")
     return None
 
@@ -169,7 +169,7 @@ def _incomplete_retry(facts: StepEvidence) -> Grounds | None:
 
 def _ignored_key(facts: StepEvidence) -> Grounds | None:
     has_key = facts.failed_step is not None and facts.failed_step.has_idempotency_key
-    if not has_key or facts.retry is not RetryOutcome.DOUBLES:
+    if not has_key or facts.retry is not RetryOutcome.DOUBLES or not facts.after_retry:
         return None
     summary = "and a retry with the same idempotency key did the work again"
     return _about_failed_step(facts, summary, facts.after_retry)

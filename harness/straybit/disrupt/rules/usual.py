@@ -53,6 +53,13 @@ class UsualRun:
         self.least_writes = reduce(operator.and_, map(count_writes, self.runs))
         self.most_writes = reduce(operator.or_, map(count_writes, self.runs))
         self.untraceable = {quantity for quantity in self.quantities if not self._traces(quantity)}
+        self.cursors = {
+            quantity
+            for stage in self.stages
+            for quantity in stage.quantities
+            if stage.is_cursor(quantity, stage.effects[-1])
+        }
+        """The numbers that follow the id of the latest row."""
         self.deferred = set(self._deferred())
         """What a timer flushes long after the test. It is judged, but no run waits for it."""
 
@@ -77,6 +84,15 @@ class UsualRun:
         """Return what a run did during one stage."""
         since = end_of_stage(run, stage - 1) if stage else -math.inf
         return self.measure(run, self.changes(run, since=since, until=end_of_stage(run, stage)))
+
+    def has_fixed_count(self, write: WriteKind) -> bool:
+        """Return whether each baseline run has executed a write equally often."""
+        return self.least_writes[write] == self.most_writes[write]
+
+    def has_only_cursors(self, table: str) -> bool:
+        """Return whether all that the test changes in a table is a position."""
+        quantities = {quantity for quantity in self.quantities if quantity.column.is_in(table)}
+        return bool(table and quantities) and quantities <= self.cursors
 
     def count_successes(self, run: RunRecord) -> int:
         """Return how many steps in a row have reported success."""

@@ -20,7 +20,10 @@ def repeated_writes(usual: UsualRun, trial: TrialRecord, stage: int) -> list[Wri
     surplus = count_writes(run, end_of_stage(run, last_stage)) - most
     earlier = count_writes(run, trial.ended)
     later = {write.kind for write in run.writes if write.at > trial.began}
-    return [kind for kind in surplus if most[kind] and kind in earlier and kind in later]
+    again = [kind for kind in surplus if most[kind] and kind in earlier and kind in later]
+    # If the number of some writes varies anyway, a surplus only counts for the one that was hit.
+    hit = {write.kind for write in run.writes if trial.called_at <= write.at <= trial.began}
+    return [kind for kind in again if kind in hit or usual.has_fixed_count(kind)]
 
 
 def omitted_writes(usual: UsualRun, run: RunRecord, stage: int) -> list[WriteKind]:
