@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from copy import deepcopy
 from dataclasses import dataclass, replace
-from functools import partial
 
 from straybit.application.state import ApplicationState
 from straybit.capture.messages import CapturedMessage, is_setup
@@ -118,7 +117,7 @@ class BaselineRuns:
             messages=[run.messages for run in runs],
             calls=calls,
             max_took_s=max(run.ended - run.began for run in runs),
-            settle_s=DELAY_FACTOR * max(map(partial(_lag_of, usual), history.baseline, runs)),
+            settle_s=DELAY_FACTOR * max(_lag_of(usual, run) for run in history.baseline),
             late_s=self._late_s,
             accumulates=accumulates,
             is_repeatable=_is_repeatable(runs[-1].order_id, observed),
@@ -224,15 +223,17 @@ def _writes_in(seen: Observation) -> set[tuple[str, str]]:
     return {(site.key.link, site.key.name) for site in sites if site.is_likely_write}
 
 
-def _lag_of(usual: UsualRun, run: RunRecord, seen: Observation) -> float:
+def _lag_of(usual: UsualRun, run: RunRecord) -> float:
     """Return how long after the test's end its usual rows were complete."""
-    tables = {one.column.rows for one in usual.quantities if one not in usual.deferred}
-    first_look = min(reading.at for reading in seen.readings if reading.at >= run.ended)
+    awaited = set(usual.quantities) - usual.deferred - usual.cursors
+    awaited = set(filter(usual.stages[-1].is_steady, awaited))
+    final = usual.measure(run, usual.changes(run))
     lags = [SPARE_S if usual.history.has_workers else 0.0]
     for reading in run.readings:
-        is_usual = any(one.column.rows in tables for one in usual.measure(run, reading.changes))
-        if is_usual and reading.at > first_look:
-            lags.append(reading.at - run.ended)
+        if reading.at > run.read_at:
+            before = usual.measure(run, usual.changes(run, until=reading.at))
+            if any(before[quantity] != final[quantity] for quantity in awaited):
+                lags.append(reading.at - run.ended)
     return max(lags)
 
 

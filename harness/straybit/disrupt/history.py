@@ -83,12 +83,14 @@ class ServiceCrash(msgspec.Struct, frozen=True):
 class RunRecord(msgspec.Struct, kw_only=True, omit_defaults=True):
     """One run of the test, or one request that straybit has sent again.
 
+    `read_at` is when the stores were first read after its end.
     `failure` is empty if the test passed. `exits` names services that exited by themselves.
     `tokens` are the words that no earlier run has sent, and `sent` the numbers in its writes.
     """
 
     began: float
     ended: float
+    read_at: float = 0.0
     failure: str = ""
     tokens: frozenset[str] = frozenset()
     sent: dict[str, Decimal] = {}

@@ -95,6 +95,7 @@ class RunObserver:
         record = RunRecord(
             began=run.began,
             ended=run.ended,
+            read_at=min((one.at for one in run.readings if one.at >= run.ended), default=run.at),
             failure=run.failure,
             failure_kind=run.failure_kind,
             tokens=tokens,

@@ -147,10 +147,9 @@ class UsualRun:
     def _deferred(self) -> Iterator[Quantity]:
         if self.history.has_workers:
             return
-        late = (
-            write for run in self.runs for write in run.writes if write.at > run.ended + PROMPT_S
-        )
-        tables = {write.kind.table for write in late if write.kind.table}
-        for quantity in set(self.quantities) - self.untraceable:
-            if any(quantity.column.is_in(table) for table in tables):
-                yield quantity
+        for run, final in zip(self.runs, self.stages[-1].effects, strict=True):
+            until = max(run.ended, run.read_at) + PROMPT_S
+            prompt = self.measure(run, self.changes(run, until=until))
+            for quantity in set(self.quantities) - self.untraceable:
+                if prompt[quantity] != final[quantity]:
+                    yield quantity
