@@ -11,7 +11,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 
 from straybit.disrupt.history import RunRecord, TrialRecord, WriteKind
-from straybit.disrupt.rules.usual import UsualRun
+from straybit.disrupt.rules.usual import UsualRun, count_writes, end_of_stage
 from straybit.targets.compose.traffic import TEST
 
 USUAL_SLOWDOWN = 2
@@ -75,10 +75,12 @@ def _late_writes(usual: UsualRun, run: RunRecord, since: float) -> Iterator[tupl
 def _lags(usual: UsualRun, run: RunRecord, since: float) -> Iterator[tuple[float, WriteKind]]:
     """Yield how long after its step, or after `since`, each usual write of a worker came."""
     seen: Counter[WriteKind] = Counter()
+    baseline = usual.runs[-1]
+    due = count_writes(baseline, end_of_stage(baseline, len(run.steps)))
     for write in run.writes:
         kind = write.kind
         seen[kind] += 1
-        if kind.caller == TEST or seen[kind] > usual.least_writes[kind]:
+        if kind.caller == TEST or seen[kind] > due[kind] or not usual.has_fixed_count(kind):
             continue
         asked = (request for request in run.requests if request.callee == kind.caller)
         if any(request.began <= write.at <= request.ended for request in asked):
