@@ -96,7 +96,7 @@ def test_no_feature_names_a_wire():
     paths += [top / "targets/compose/session.py"]
     for folder in ("application", "check", "follow", "disrupt", "experiment"):
         paths += (top / folder).rglob("*.py")
-    names = set(wire_names())
+    names = set(wire_names()) - {"tls"}  # also the name of an option
 
     named = [
         f"{path.relative_to(top)}:{node.lineno}"
