@@ -135,7 +135,7 @@ class DisruptionJudge:
             trial.needed_restart = True
             yield from self._restore()
             return
-        self._unsteady.update(self._facts(trial).unsteady_columns())
+        self._unsteady.update(one.column for one in self._facts(trial).unexplained_deviations())
         if self._accumulates and (yield from self._retry(trial)):
             yield from self._make_work()  # a retry is a fault of its own
 

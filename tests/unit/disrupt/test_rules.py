@@ -146,6 +146,18 @@ def test_a_write_that_is_safe_to_repeat_has_survived():
     assert Simulation(scenario).judge().verdict == "survived"
 
 
+def test_a_fault_that_spoils_the_next_run_has_not_survived():
+    """A cache keeps half a price. The column must not pass for noise without a word."""
+
+    def scenario(app):
+        app.step("orders")
+        app.insert("invoice", cents=1999 if app.fault() or not app.faults else 19)
+
+    ruling = Simulation(scenario).judge()
+    assert ruling.verdict == "unclear"
+    assert "invoice.cents: 19 instead of 1999" in ruling.reason
+
+
 def test_a_cursor_may_jump_over_a_gap_in_a_sequence():
     """A rollback uses up an id, and the cursor follows the new row."""
 

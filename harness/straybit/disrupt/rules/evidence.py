@@ -48,6 +48,8 @@ class StepEvidence:
         self.trial = trial
         self.run = trial.run
         self.unsteady = frozenset(unsteady)
+        self.first_seen: list[Deviation] = []
+        """Unexplained deviations in tables that had none before. The fault may be their cause."""
         self.budget_s = usual.history.budget_s + trial.redelivery_s
         if trial.fault.spec.wait_s:
             self.budget_s = math.inf
@@ -92,6 +94,7 @@ class StepEvidence:
     def failed_read(self) -> str:
         """The request with whose error the test has ended, if that was no step."""
         later = [request for request in self.run.requests if request.ended >= self.trial.began]
+        later += self.run.requests[-1:]  # without a reply, a request seems to end when it is sent
         failed = [request.name for request in later if request.has_failed]
         return failed[-1] if failed and self.run.failure else ""
 
@@ -386,12 +389,12 @@ class StepEvidence:
         """How long the application took to work again."""
         return measure_recovery(self.usual, self.trial, self.failed_follow_ups)
 
-    def unsteady_columns(self) -> Iterator[Column]:
-        """Yield the columns that differ in a follow-up run, but not because of the fault."""
+    def unexplained_deviations(self) -> Iterator[Deviation]:
+        """Yield how follow-up runs differ in tables in which the disrupted run did not."""
         if self.failed_follow_ups or self.trial.fault.spec.is_on_link:
             return
         damaged = {one.column.rows for one in (*self.own_deviations, *self.deviations)}
         for run, deviation in self.later_deviations:
             is_late = deviation.quantity in self.usual.deferred and not deviation.is_excess
             if deviation.column.rows not in damaged and not is_late and not run.exits:
-                yield deviation.column
+                yield deviation

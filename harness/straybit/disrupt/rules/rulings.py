@@ -39,15 +39,21 @@ def judge_history(history: DisruptHistory) -> dict[str, Ruling]:
     usual = UsualRun(history)
     unsteady = find_unsteady(usual)
     rulings = defaultdict(list)
+    varying_tables = {column.rows for column in usual.noise}
     for trial in history.trials:
-        rulings[trial.id].append(rule_on(StepEvidence(usual, trial, unsteady)))
+        facts = StepEvidence(usual, trial, unsteady)
+        for deviation in StepEvidence(usual, trial).unexplained_deviations():
+            if deviation.column.rows not in varying_tables:
+                varying_tables.add(deviation.column.rows)
+                facts.first_seen.append(deviation)
+        rulings[trial.id].append(rule_on(facts))
     return {id_: combine(of_fault) for id_, of_fault in rulings.items()}
 
 
 def find_unsteady(usual: UsualRun) -> set[Column]:
     """Return the columns that looked predictable, until a later run without a fault differed."""
     trials = (StepEvidence(usual, trial) for trial in usual.history.trials)
-    return {column for facts in trials for column in facts.unsteady_columns()}
+    return {one.column for facts in trials for one in facts.unexplained_deviations()}
 
 
 def rule_on(facts: StepEvidence) -> Ruling:

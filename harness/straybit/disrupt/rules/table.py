@@ -208,6 +208,15 @@ def _uncompared(facts: StepEvidence) -> Grounds | None:
     return Grounds(facts.unchecked) if facts.unchecked else None
 
 
+def _next_run_differs(facts: StepEvidence) -> Grounds | None:
+    if not facts.first_seen:
+        return None
+    return Grounds(
+        f"the next run had no fault, but differed ({describe_deviation(facts.first_seen[0])}). "
+        "Repeat this one: if that happens again, the fault is the cause"
+    )
+
+
 def _failed(facts: StepEvidence) -> Grounds | None:
     return _about_failed_step(facts, "and nothing was done") if facts.failed_step else None
 
@@ -370,6 +379,7 @@ RULES = (
     ),
     DisruptRule("recovery unknown", _recovery_unknown, OrderVerdict.UNCLEAR),
     DisruptRule("unknown report", _unknown_report, OrderVerdict.UNCLEAR),
+    DisruptRule("next run differs", _next_run_differs, OrderVerdict.UNCLEAR),
     DisruptRule("interrupted", _interrupted, OrderVerdict.INTERRUPTED),
     DisruptRule("uncompared write", _uncompared, OrderVerdict.UNCLEAR),
     DisruptRule("failed step", _failed, OrderVerdict.FAILED),
