@@ -14,7 +14,7 @@ from straybit.disrupt.choice import choose
 from straybit.disrupt.errors import DisruptError
 from straybit.disrupt.faults import LATE_S
 from straybit.disrupt.judge import DisruptionJudge, FaultResult
-from straybit.disrupt.kills import refused_kills
+from straybit.disrupt.kills import memory_keepers, refused_kills
 from straybit.disrupt.link_driver import LinkDriver
 from straybit.disrupt.link_plan import plan_link_faults
 from straybit.disrupt.model import PlannedFault, Turn
@@ -124,7 +124,7 @@ def _plan(
     refused: dict[PlannedFault, str] = {}
     if services is not None:
         victims = {planned: plan[planned].victim for planned in choice.chosen if planned in plan}
-        refused = refused_kills(victims, services, {*services.hints.state, *history.unread})
+        refused = refused_kills(victims, services, memory_keepers(services, history))
         choice.leave_out(refused)
         for link in services.proxies.unproxied_links():
             gaps.append(f"Not tried, because it has no proxy: {link.caller} -> {link.callee}.")

@@ -94,7 +94,7 @@ def essential(deviations: Collection[Deviation]) -> list[Deviation]:
         if explained.isdisjoint({deviation.column, deviation.column.rows}):
             explained.add(deviation.column)
             values.append(deviation)
-    return counts + values
+    return sorted(counts, key=_clearest_first) + values
 
 
 def _clearest_first(deviation: Deviation) -> tuple[int, bool]:
