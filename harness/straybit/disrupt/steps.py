@@ -28,6 +28,8 @@ from straybit.state.stores.cells import cells_of
 from straybit.targets.compose.traffic import TEST
 from straybit_faults.operation import OperationKind, ServerRole
 
+MAX_CLOCK_ERROR_S = 0.25
+
 
 @dataclass(frozen=True)
 class Attempt:
@@ -98,6 +100,10 @@ def attempts_in(
         if site is hit and run.applied is not None and run.applied.status is not None:
             replies, status = (), run.applied.status
             ended = max(ended, run.applied.began)
+        is_stalled = site is hit and bool(replies)
+        arrived = run.applied.ended if is_stalled and run.applied is not None else ended
+        if run.failure and arrived > run.ended + MAX_CLOCK_ERROR_S:  # the test had given up
+            replies, status = (), ""
         name = general_name(without_tokens(request.identity, tokens, "0"))
         attempts.append(Attempt(site, name, began, ended, status, replies))
     return attempts
