@@ -15,7 +15,7 @@ from straybit.disrupt.model import Observation
 from straybit.disrupt.observer import ObservedRun, RunObserver
 from straybit.disrupt.rules.usual import UsualRun
 from straybit.disrupt.runs import ApplicationRuns
-from straybit.disrupt.sites import BackgroundTraffic, CallSite, sites_in
+from straybit.disrupt.sites import BackgroundTraffic, CallKey, CallSite, sites_in
 from straybit.disrupt.steps import StepLayout, find_layout, hold_aim, hold_aims, writing_reads_in
 from straybit.disrupt.topology import (
     find_queues,
@@ -28,6 +28,7 @@ from straybit.disrupt.unread import unread_traffic
 from straybit.state.effects import net_changes
 from straybit.state.masking import RowMasker
 from straybit.targets.compose.errors import FailingTestError
+from straybit.targets.compose.traffic import TEST
 from straybit.targets.compose.unread import describe_unread
 
 BASELINE_RUNS = 3
@@ -77,6 +78,7 @@ class BaselineRuns:
         ]
         self._idle_messages: list[CapturedMessage] = []
         self._late_s = 0.0
+        self._jobs: set[CallKey] = set()
 
     def record(self, budget_s: float) -> DisruptBaseline:
         """Return what the runs have in common. Raises FailingTestError and DisruptError."""
@@ -118,7 +120,7 @@ class BaselineRuns:
             calls=calls,
             max_took_s=max(run.ended - run.began for run in runs),
             settle_s=DELAY_FACTOR * max(_lag_of(usual, run) for run in history.baseline),
-            late_s=self._late_s,
+            late_s=max(self._late_s, QUIET_S) if history.has_workers else self._late_s,
             accumulates=accumulates,
             is_repeatable=_is_repeatable(runs[-1].order_id, observed),
             redelivery_s=redelivery_times([*self._logins, *warm_up.messages, *first.messages]),
@@ -143,6 +145,7 @@ class BaselineRuns:
                 written |= news
                 worked_at = look.at
         self._late_s = DELAY_FACTOR * (worked_at - run.ended) + SPARE_S
+        self._jobs = _jobs_in(run)
         idle_since = worked_at + self._quiet_s / 2
         self._idle_messages = [message for message in run.messages if message.at > idle_since]
         if any(link not in links for link, _ in _writes_in(run)):
@@ -189,7 +192,13 @@ class BaselineRuns:
 
     def _settled_run(self, *, resets: bool) -> Observation:
         run = self._run(resets=resets)
-        return self._watch(run, until=run.ended + self._late_s)
+        run = self._watch(run, until=run.ended + self._late_s)
+        if not self._jobs:
+            return run
+        # A worker that polls may have been lucky in the first run.
+        while self._jobs - _jobs_in(run) and run.at < run.ended + self._quiet_s:
+            run = run.followed_by(self._runs.look())
+        return run.followed_by(self._runs.look())
 
     def _watch(self, seen: Observation, *, until: float) -> Observation:
         while seen.at < until:
@@ -221,6 +230,13 @@ def _added_to(run: Observation) -> set[tuple[str, str, bool]]:
 def _writes_in(seen: Observation) -> set[tuple[str, str]]:
     sites = sites_in(seen.messages, BackgroundTraffic(()))
     return {(site.key.link, site.key.name) for site in sites if site.is_likely_write}
+
+
+def _jobs_in(run: Observation) -> set[CallKey]:
+    """Return the deliveries to workers, and the writes of these workers."""
+    sites = sites_in(run.messages, BackgroundTraffic(()))
+    workers = {site.key.caller for site in sites if site.key.is_delivery} - {TEST}
+    return {site.key for site in sites if site.key.caller in workers and site.is_likely_write}
 
 
 def _lag_of(usual: UsualRun, run: RunRecord) -> float:

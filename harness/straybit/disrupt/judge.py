@@ -252,7 +252,8 @@ class DisruptionJudge:
         def is_under_way() -> bool:
             if run.failure or not outstanding(self._usual, run):
                 return False
-            extra_s = 0.0 if self._usual.has_usual_calls(run) else self._history.budget_s
+            is_over = self._usual.has_usual_calls(run) and not self._history.has_workers
+            extra_s = 0.0 if is_over else self._history.budget_s
             return self._history.until < deadline + min(extra_s, self._patience_s)
 
         yield from self._look_while(is_under_way)

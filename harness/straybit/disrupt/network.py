@@ -47,6 +47,8 @@ class DisruptNetwork:
         self._count = 0
         self._fault: ArmedFault | None = None
         self._watcher: Future[None] | None = None
+        self.test_began = 0.0
+        """When the latest run of the test was started."""
         self.late_s = 0.0
         """How long after the test a fault may wait for its message."""
 
@@ -100,6 +102,7 @@ class DisruptNetwork:
 
     def exchange(self, since: float = 0.0) -> Capture:
         """Wait for the end of a fault, and return all traffic since the last call."""
+        self.test_began = since or self.test_began
         fault, watcher = self._fault, self._watcher
         if fault is not None and watcher is not None:
             if not fault.has_hit.wait(self.late_s + POLL_INTERVAL_S):

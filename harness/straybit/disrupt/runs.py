@@ -92,11 +92,11 @@ class ApplicationRuns:
             )
 
         with holding(self.session.traffic.server, self.holds, read_stores):
-            began = time.monotonic()
             try:
                 run = self._rerun.run(TEST, fault=fault)
             finally:
                 self.network.disarm()
+        began = self.network.test_began
         seen = self._observe(run.capture)
         return replace(
             seen,

@@ -29,7 +29,12 @@ def has_worked(usual: UsualRun, run: RunRecord) -> bool:
     """Return whether a run without a fault has passed, and its calls or its rows are complete."""
     if run.failure:
         return False
-    return usual.has_usual_calls(run) or not outstanding(usual, run)
+    missing = {deviation.column.store for deviation in outstanding(usual, run)}
+    # The calls say nothing about what a worker writes to its own files.
+    is_on_wire = missing <= {write.callee for write in usual.least_writes}
+    return not missing or (
+        usual.has_usual_calls(run) and (is_on_wire or not usual.history.has_workers)
+    )
 
 
 def outstanding(usual: UsualRun, run: RunRecord) -> list[Deviation]:
