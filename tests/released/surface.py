@@ -298,7 +298,9 @@ def command_facts() -> Iterator[str]:
         context = click.Context(command)
         for parameter in command.params:
             if isinstance(parameter, click.Argument):
-                yield f"{name} takes {'any number of words' if parameter.nargs == -1 else 'a word'}"
+                yield f"{name} takes a word"
+                if parameter.nargs == -1:
+                    yield f"{name} takes any number of words"
                 yield from (
                     f"{name} takes {choice}" for choice in getattr(parameter.type, "choices", ())
                 )

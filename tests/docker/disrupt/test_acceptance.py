@@ -12,10 +12,7 @@ APP = Path(__file__).with_name("app")
 BUILD = Path(__file__).parents[2] / "applications" / "build"
 
 BANK = ("--state", "bank=cat /ledger")
-INVOICES = ("--state", "db=psql -U postgres -Atc 'TABLE invoice'")
 NO_INVOICES = ("--reset", "db=psql -U postgres -qc 'DELETE FROM invoice'")
-SALES = ("--state", "redis=sh -c 'redis-cli get revenue; redis-cli lrange sales 0 -1'")
-ACCOUNTS = ("--state", "db=psql -U postgres -Atc 'TABLE account ORDER BY name'")
 OPENING_BALANCES = ("--reset", "db=psql -U postgres -qc 'UPDATE account SET cents = 500000'")
 LEDGER = ("--state", "web=cat /ledger")
 EMPTY_LEDGER = ("--reset", "web=truncate --size 0 /ledger")
@@ -23,14 +20,14 @@ EMPTY_LEDGER = ("--reset", "web=truncate --size 0 /ledger")
 # Half of the applications have no reset.
 OPTIONS = {
     "charge": BANK,
-    "charge-audited": BANK,
-    "count": SALES,
-    "commit": INVOICES,
-    "transfer": ACCOUNTS + OPENING_BALANCES,
+    "charge-audited": (*BANK, "--exclude", "bank=attempt"),
+    "count": (),
+    "commit": (),
+    "transfer": OPENING_BALANCES,
     "fetch": LEDGER + EMPTY_LEDGER,
-    "queue": INVOICES + NO_INVOICES,
-    "queue-patient": INVOICES + NO_INVOICES,
-    "rabbitmq": INVOICES + NO_INVOICES,
+    "queue": NO_INVOICES,
+    "queue-patient": NO_INVOICES,
+    "rabbitmq": NO_INVOICES,
     "grpc": BANK,
 }
 
@@ -77,7 +74,7 @@ def start_case(images, start_application):
 
 @pytest.mark.parametrize("case", DEFECTS)
 def test_the_defect_is_found(start_case, case):
-    """The whole plan finds the planted defect, and the application works afterwards."""
+    """The default plan finds the planted defect, and the application works afterwards."""
     application = start_case(case, fixed=False)
 
     answer = application.disrupt(*OPTIONS[case])
@@ -117,7 +114,7 @@ def test_control_runs_have_no_finding(start_case):
     runs = 0
     for case in DEFECTS:
         application = start_case(case, fixed=False)
-        answer = application.disrupt(*OPTIONS[case], "--control", "--budget", "15s")
+        answer = application.disrupt(*OPTIONS[case], "--control", "--all", "--budget", "15s")
         application.compose("stop", "--timeout", "1")
         assert answer.findings == [], case
         runs += len(answer.disruptions)
