@@ -52,9 +52,9 @@ def test_the_shop_is_judged_from_its_history():
     ]
 
 
-@pytest.mark.parametrize(("name", "count"), [("gitea", 5), ("parse-server", 4), ("synapse", 5)])
+@pytest.mark.parametrize(("name", "count"), [("gitea", 8), ("parse-server", 4), ("synapse", 5)])
 def test_a_real_application_is_judged_from_its_history(name, count):
-    """The hops are those that its recipe expects. Gitea's recording ends after five of eight."""
+    """The hops are those that its recipe expects."""
     expected = tomllib.loads((APPLICATIONS / name / "route.toml").read_text())["hops"]
 
     route = judge_history(HISTORIES / f"{name}.ndjson.gz")
