@@ -173,6 +173,11 @@ def _open_server(
     except ImportError as error:
         raise StoreError(f"{name} is not read: {error}. {advice}") from None
     is_excluded = partial(state.is_excluded, name)
-    return open_reader(
-        replace(places.access(name, port), requests=requests, is_excluded=is_excluded)
-    )
+    access = replace(places.access(name, port), requests=requests, is_excluded=is_excluded)
+    try:
+        return open_reader(access)
+    except StoreError:
+        raise
+    except Exception as error:  # a driver may raise anything if a server only imitates its store
+        reason = f"its driver raised {type(error).__name__}"
+        raise StoreError(f"{name} is not read: {reason}. {advice}") from error

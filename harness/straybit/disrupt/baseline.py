@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import time
 from collections.abc import Callable, Sequence
 from copy import deepcopy
 from dataclasses import dataclass, replace
@@ -37,6 +38,12 @@ IDLE_S = 1.5
 QUIET_S = 3.0
 """The work of the first run is done if nothing new is written for this long."""
 MAX_QUIET_WAITS = 6
+MIN_HOLD_LIMIT_S = 3.0
+READ_SLOWDOWN = 5
+HOLDS_BLOCK_STATE = (
+    "A `state` command cannot answer between the requests of the test, "
+    "so the whole test is one step, and its clean-up can hide damage."
+)
 DELAY_FACTOR = 1.5
 SPARE_S = 0.2
 """Later runs wait `DELAY_FACTOR` times as long as the work took, plus this."""
@@ -85,7 +92,7 @@ class BaselineRuns:
         session = self._runs.session
         warm_up, state = self._warm_up()
         self._hold_candidates(warm_up)
-        first = _passing(self._settled_run(resets=True))
+        first = _passing(self._first_held_run())
         # The pause also makes numbers that follow the clock move differently in each run.
         idle = self._watch(self._runs.look(), until=first.at + IDLE_S)
         later, accumulates = self._later_runs(first)
@@ -111,7 +118,8 @@ class BaselineRuns:
         usual = UsualRun(history)
         if not usual.quantities:
             raise _no_effect(usual, unread)
-        self._runs.holds = hold_aims(observed[-1].attempts, observer.layout)
+        if not self._runs.holds_block_state:
+            self._runs.holds = hold_aims(observed[-1].attempts, observer.layout)
         self._runs.long_holds = []
         return DisruptBaseline(
             usual=usual,
@@ -159,6 +167,23 @@ class BaselineRuns:
         self._runs.long_holds = list(map(hold_aim, writing_reads_in(run.record, run.attempts)))
         self._runs.holds = [*hold_aims(run.attempts), *self._runs.long_holds]
 
+    def _first_held_run(self) -> Observation:
+        """Run the test, and give up holding its requests if that blocks a `state` command.
+
+        A server with one thread waits for the held request, and cannot print its data meanwhile.
+        """
+        runs = self._runs
+        if runs.session.hints.state:
+            look = runs.look(pauses=False)
+            runs.hold_limit_s = MIN_HOLD_LIMIT_S + READ_SLOWDOWN * (time.monotonic() - look.at)
+        run = self._settled_run(resets=True)
+        runs.hold_limit_s = None
+        if not runs.holds_block_state:
+            return run
+        self._say(HOLDS_BLOCK_STATE)
+        runs.holds = []
+        return self._settled_run(resets=True)
+
     def _later_runs(self, first: Observation) -> tuple[list[Observation], bool]:
         """Return the remaining runs, and whether they work without a reset."""
         second = self._settled_run(resets=False)
@@ -182,6 +207,8 @@ class BaselineRuns:
         layout = find_layout(
             attempts, frozenset.intersection(*names), is_command_judged=history.is_command_judged
         )
+        if self._runs.holds_block_state and len(layout.names) != 1:
+            layout = StepLayout()
         return RunObserver(self._masker, background, layout, find_queues(runs[-1].messages))
 
     def _run(self, *, resets: bool) -> Observation:

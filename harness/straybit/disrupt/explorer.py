@@ -7,6 +7,7 @@ import time
 from collections.abc import Iterator, Sequence
 
 from straybit.disrupt.baseline import (
+    HOLDS_BLOCK_STATE,
     DisruptBaseline,
     no_messages,
 )
@@ -121,6 +122,8 @@ def _plan(
     )
 
     gaps = list(describe_gaps(baseline.calls, background))
+    if runs.holds_block_state:
+        gaps.append(HOLDS_BLOCK_STATE)
     refused: dict[PlannedFault, str] = {}
     if services is not None:
         victims = {planned: plan[planned].victim for planned in choice.chosen if planned in plan}

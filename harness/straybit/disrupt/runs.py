@@ -5,6 +5,7 @@ from __future__ import annotations
 import secrets
 import time
 from collections.abc import Callable, Iterator, Sequence
+from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
 
 from straybit.application.session import ApplicationSession
@@ -40,6 +41,9 @@ class ApplicationRuns:
         self.state: ApplicationState | None = None
         self.holds: Sequence[HoldAim] = ()
         self.long_holds: Sequence[HoldAim] = ()
+        self.hold_limit_s: float | None = None
+        self.holds_block_state = False
+        """Whether the stores could not be read within that limit while a request was held."""
         self.count = 0
         """How often the test has run."""
         # The services are handled here, because most runs must keep the data of earlier ones.
@@ -84,14 +88,20 @@ class ApplicationRuns:
                 matches(aim.identity_pattern, receipt.identity or "") for aim in self.long_holds
             ):
                 time.sleep(LONG_HOLD_S)
-            readings.append(self._read())
+            if self.holds_block_state:
+                return
+            try:
+                readings.append(reader.submit(self._read).result(self.hold_limit_s))
+            except TimeoutError:
+                self.holds_block_state = True
             held.append(
                 HeldRequest(
                     receipt.identity or receipt.message or "", receipt.sent or 0.0, time.monotonic()
                 )
             )
 
-        with holding(self.session.traffic.server, self.holds, read_stores):
+        reader = ThreadPoolExecutor(1, "straybit-stores")
+        with reader, holding(self.session.traffic.server, self.holds, read_stores):
             try:
                 run = self._rerun.run(TEST, fault=fault)
             finally:

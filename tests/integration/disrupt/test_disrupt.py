@@ -5,7 +5,7 @@ import socketserver
 import sys
 import threading
 import xml.etree.ElementTree as ET
-from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
+from http.server import BaseHTTPRequestHandler, HTTPServer, ThreadingHTTPServer
 
 import msgspec
 import pytest
@@ -281,6 +281,18 @@ def test_the_gate_needs_an_answer_that_is_no_worse(disrupt, tmp_path, monkeypatc
     assert (worse.exit_code, unknown.exit_code, untried.exit_code) == (1, 2, 2)
     assert "no longer causes them: test -> bank POST /old" in worse.stdout
     assert "was not tried, because the time limit was reached" in untried.stderr
+
+
+@pytest.mark.slow
+def test_a_state_may_ask_a_server_that_has_one_thread(disrupt, monkeypatch):
+    """That server cannot answer while it waits for a request that the proxy holds."""
+    monkeypatch.setattr(ThreadingHTTPServer, "process_request", HTTPServer.process_request)
+    state = "curl -s --noproxy '*' $BANK_URL >/dev/null; cat ledger"
+
+    done = disrupt("--only", "reply lost", state=state, TRIES="2")
+
+    assert verdicts(done) == {"reply lost": "duplicated"}
+    assert "the whole test is one step" in done.stdout
 
 
 def test_a_baseline_in_a_newer_format_is_refused(disrupt, tmp_path):
