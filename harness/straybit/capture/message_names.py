@@ -16,7 +16,8 @@ MAX_REMEMBERED_NAMES = 16_384
 
 UNKNOWN_NAME = "data"
 """The kind and the name of every message in an unknown protocol."""
-_FORMERLY_UNKNOWN_WIRES = ("kafka", "smtp")
+FORMERLY_UNKNOWN_WIRES = ("kafka", "smtp")
+"""The protocols that version 0.4 read as unknown ones."""
 
 _PAGE_ASSET = re.compile(r"GET [^?]*\.(?:m?js|css|woff2?|ttf|otf|eot|(?:js|css)\.map)(?:\?|$)")
 _TOKEN = re.compile(r"(?<![\w-])(?=[\w-]*[A-Z]{2})(?=[\w-]*[a-z])(?:(?<==)[\w-]{16,}|[\w-]{32,})")
@@ -31,7 +32,7 @@ def general_name(identity: str) -> str:
 
 def former_name(message: CapturedMessage) -> str:
     """Return the general name that a message had in version 0.4."""
-    if message.wire in _FORMERLY_UNKNOWN_WIRES:
+    if message.wire in FORMERLY_UNKNOWN_WIRES:
         return UNKNOWN_NAME
     return general_name(split_action(message.identity)[0])
 

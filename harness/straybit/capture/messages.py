@@ -8,7 +8,7 @@ with the proxy's own `Reader`.
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from functools import cache, cached_property
 from typing import Literal
 
@@ -122,16 +122,23 @@ class TrafficReader:
     With `brief`, only the first row of a set-up reply is sure to have fields. That saves time
     with dump programs, which read thousands of such rows.
     With `sample`, only some rows of a long result become messages; see `sampling`.
+    The wires in `unknown` are not recognised.
 
     Credentials in the messages are registered for redaction; see `credentials`.
     """
 
     def __init__(
-        self, wires: Mapping[str, str] = {}, *, brief: bool = False, sample: bool = False
+        self,
+        wires: Mapping[str, str] = {},
+        *,
+        brief: bool = False,
+        sample: bool = False,
+        unknown: Collection[str] = (),
     ) -> None:
         self._brief = brief
         self._sample = sample
         self._wires = wires
+        self._unknown = unknown
         self._connections: dict[tuple[str, int], _Connection] = {}
 
     def read(
@@ -173,7 +180,7 @@ class TrafficReader:
         if (link, number) not in self._connections:
             wire = self._wires.get(link)
             self._connections[link, number] = _Connection(
-                link, number, wire, self._brief, self._sample
+                link, number, wire, self._brief, self._sample, self._unknown
             )
         return self._connections[link, number]
 
@@ -207,6 +214,7 @@ class _Connection(msgspec.Struct):
     wire: str | None
     brief: bool
     sample: bool
+    unknown: Collection[str]
     has_ended: bool = False
     turns: int = 0
     streams: dict[Direction, _Stream] = {}
@@ -224,10 +232,14 @@ class _Connection(msgspec.Struct):
             self.greeting.clear()
         self.streams[event.direction].feed(event, focus)
 
+    def _recognise(self, opening: bytes, greeting: bytes) -> str | None:
+        name = recognise_wire(opening, greeting)
+        return None if name in self.unknown else name
+
     def _recognise_again(self, opening: bytes, focus: str) -> None:
         """Start over if the client's first bytes show the protocol, as they do for the proxy."""
         greeting, self.greeting = self.greeting, []
-        name = recognise_wire(opening, b"".join(event.data for event in greeting))
+        name = self._recognise(opening, b"".join(event.data for event in greeting))
         expects_greeting = name is not None and bool(getattr(find_wire(name), "greeting", b""))
         if expects_greeting:
             self.wire, self.turns, self.streams = name, 0, {}
@@ -237,7 +249,7 @@ class _Connection(msgspec.Struct):
     def _open_streams(self, first: TrafficEvent) -> None:
         from_client = first.data if first.direction is Direction.UP else b""
         from_server = first.data if first.direction is Direction.DOWN else b""
-        name = self.wire or recognise_wire(from_client, from_server)
+        name = self.wire or self._recognise(from_client, from_server)
         if name is None and from_server:
             self.greeting = [first]
         wire = find_wire(name or "turns")
@@ -355,7 +367,15 @@ class _Stream:
             if event.omitted_rows:
                 self._reader.at = self._buffer.end
                 self._omit_rows(event.omitted_rows)
-            self._reader.skip(event.omitted)
+            self._skip(event.omitted)
+
+    def _skip(self, count: int) -> None:
+        if self._connection.unknown and self._reader.wire.name == "turns":
+            # The proxy knew the size of the message. This wire has to count its bytes.
+            for start, parsed in self._reader.feed(memoryview(bytes(count))):
+                self._add(start, parsed)
+        else:
+            self._reader.skip(count)
 
     def _add(self, start: int, parsed: Message | Part) -> None:
         if isinstance(parsed, Message):

@@ -7,7 +7,7 @@ import secrets
 import subprocess
 import sys
 import time
-from collections.abc import Iterable, Mapping
+from collections.abc import Collection, Iterable, Mapping
 from contextlib import suppress
 from threading import RLock
 from typing import Any
@@ -139,6 +139,8 @@ class ProxyLinks:
         self._reader = TrafficReader(self.wires, brief=brief, sample=sample)
         self._observe = OBSERVE_SAMPLE if sample else OBSERVE
         self._brief = brief
+        self._sample = sample
+        self._credential_reader: TrafficReader | None = None
         self._next_event = 0
         self._next_receipt = 0
         self._listen_addresses: dict[Address, Address] = {}
@@ -147,6 +149,16 @@ class ProxyLinks:
         """The link that has an armed flip."""
         self._receipt: Receipt | None = None
         self._focus = "*"  # the results whose rows are needed in the next capture
+
+    def read_as_unknown(self, wires: Collection[str]) -> None:
+        """Read these protocols like unknown ones. Call this before the first `exchange`.
+
+        Their own wires still find the credentials that reports have to mask.
+        """
+        self._credential_reader = self._reader
+        self._reader = TrafficReader(
+            self.wires, brief=self._brief, sample=self._sample, unknown=wires
+        )
 
     def through(self, host: str, port: int) -> Address:
         """Return the address that leads to `host`:`port` through the proxy.
@@ -234,6 +246,8 @@ class ProxyLinks:
                 "of long results and the ends of long messages; check it with less data"
             )
         focus, self._focus = self._focus, "*"
+        if self._credential_reader is not None:
+            self._credential_reader.read(events, since=since, focus=focus)
         return self._reader.read(events, since=since, focus=focus)
 
     def read(self, events: Iterable[TrafficEvent], *, since: float = 0.0) -> Capture:

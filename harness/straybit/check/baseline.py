@@ -8,6 +8,7 @@ from pathlib import Path
 import msgspec
 
 from straybit.capture.candidates import Candidate, ValueKey, value_at
+from straybit.capture.message_names import FORMERLY_UNKNOWN_WIRES, UNKNOWN_NAME
 from straybit.check.values import JudgedValue, Protection
 from straybit.compat.verdicts import Kept as StoredFlip
 from straybit.compat.verdicts import read_flips
@@ -39,10 +40,15 @@ class BaselineValue(msgspec.Struct, frozen=True, order=True):
 
 
 class _BaselineFile(msgspec.Struct, frozen=True):
-    """The content of the file."""
+    """The content of the file.
+
+    `data_excludes` names wires that a message called `data` cannot belong to.
+    Version 0.4 did not write it.
+    """
 
     values: tuple[BaselineValue, ...]
     schema: int = SCHEMA
+    data_excludes: tuple[str, ...] | msgspec.UnsetType = msgspec.UNSET
 
 
 class Comparison(msgspec.Struct, frozen=True):
@@ -64,13 +70,30 @@ _NoticedBy = dict[tuple[str, Direction, str], str]
 """What noticed the flips in a value, by message, direction and name."""
 
 
-def read_baseline(path: Path) -> BaselineReader | None:
+class StoredCheckBaseline(msgspec.Struct, frozen=True):
+    """The `BaselineReader` of a file.
+
+    `has_former_data` means that it has a message `data`, whose protocol may have a wire by now.
+    """
+
+    reader: BaselineReader
+    has_former_data: bool
+
+    def __call__(self, targets: Sequence[Candidate]) -> tuple[BaselineValue, ...]:
+        """Return the values of the baseline."""
+        return self.reader(targets)
+
+
+def read_baseline(path: Path) -> StoredCheckBaseline | None:
     """Read a baseline; return None if there is no such file. Raises ValueError."""
     advice = "delete it to make a new one"
     try:
         content = read_json_bytes(path)
         if flips := read_flips(content):
-            return lambda targets: _values_hit_by(flips, targets)
+            return StoredCheckBaseline(
+                lambda targets: _values_hit_by(flips, targets),
+                has_former_data=any(flip.shot.kind == UNKNOWN_NAME for flip in flips),
+            )
         baseline = _BASELINE_DECODER.decode(content)
     except FileNotFoundError:
         return None
@@ -80,7 +103,14 @@ def read_baseline(path: Path) -> BaselineReader | None:
         raise ValueError(
             f"the baseline {path} has schema {baseline.schema}, not {SCHEMA}; {advice}"
         )
-    return lambda targets: _with_current_names(baseline.values, targets)
+    return StoredCheckBaseline(
+        lambda targets: _with_current_names(baseline.values, targets),
+        has_former_data=_has_data(baseline.values) and baseline.data_excludes is msgspec.UNSET,
+    )
+
+
+def _has_data(values: Iterable[BaselineValue]) -> bool:
+    return any(value.message == UNKNOWN_NAME for value in values)
 
 
 def _with_current_names(
@@ -149,7 +179,10 @@ def write_baseline(path: Path, values: Iterable[JudgedValue]) -> int:
         if value.verdict is Protection.PROTECTED:
             noticed_by[value.planned.kind, value.planned.direction, value.name] = value.noticed_by
     if noticed_by:
-        content = msgspec.json.encode(mask_data(_BaselineFile(_sorted_values(noticed_by))))
+        baseline = _BaselineFile(_sorted_values(noticed_by))
+        if _has_data(baseline.values):
+            baseline = msgspec.structs.replace(baseline, data_excludes=FORMERLY_UNKNOWN_WIRES)
+        content = msgspec.json.encode(mask_data(baseline))
         path.parent.mkdir(parents=True, exist_ok=True)
         replace_file(path, msgspec.json.format(content, indent=1) + b"\n")
     return len(noticed_by)

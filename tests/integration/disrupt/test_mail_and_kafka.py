@@ -89,6 +89,15 @@ def test_a_mail_that_is_sent_twice_or_never_is_found_without_a_state(run, attemp
     assert [verdict.replace("slow", "survived") for verdict in found] == verdicts  # a busy machine
 
 
+def test_a_flip_id_from_before_the_smtp_wire_repeats(run):
+    """Version 0.4 called the mail `data`, and counted it as the client's fifth message."""
+    script = "os.environ['STRAYBIT_ID'] = '7'" + SEND_MAIL.replace("ATTEMPTS", "1")
+    flip = "1/tests:mail/up/data/4/payload/267"
+    done = run(MailSink, script, "check", "--repeat", flip, "--json")
+    assert done.returncode == 0
+    assert "99.99" in done.stdout
+
+
 @pytest.mark.parametrize("command", ["check", "follow", "disrupt"])
 def test_a_kafka_broker_is_refused(run, command):
     """Its clients would only send their first request through the proxy."""

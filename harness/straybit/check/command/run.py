@@ -19,6 +19,7 @@ from straybit.check.command.driver import CommandDriver
 from straybit.check.command.ignore import advise_on_varying_lines
 from straybit.check.command.passed_on import as_a_whole, passed_on
 from straybit.check.command.settings import CommandSettings
+from straybit.check.former_wires import names_former_data
 from straybit.check.gates import flip_baseline
 from straybit.check.repeat import flips_to_repeat
 from straybit.check.result import CheckResult, Repetition
@@ -60,6 +61,8 @@ class CommandCheck:
         self._deadline = None if settings.time_s is None else began + settings.time_s
         self._time_limit = TimeLimit(self._time_left_s())
         self._name = Path(settings.words[0]).name
+        if names_former_data(settings.repeat, settings.baseline):
+            links.read_as_unknown(["smtp"])  # a Kafka broker must be recognised, to be refused
         self._runner = _create_runner(settings, links, scratch)
         self._driver = CommandDriver(links, self._runner, self._time_limit)
         self._session = CheckSession(links, self._runner, seed=settings.seed, driver=self._driver)

@@ -9,7 +9,7 @@ from dataclasses import dataclass
 
 from straybit.capture.addresses import addresses_of, parse_server_address
 from straybit.capture.allowlist import HostAllowlist
-from straybit.check.baseline import BaselineReader
+from straybit.check.baseline import StoredCheckBaseline
 from straybit.experiment.command import require_program
 from straybit.target import Address
 from straybit_faults.flip import Flip
@@ -48,7 +48,7 @@ class CommandSettings:
     timeout_s: float | None
     seed: int
     repeat: Flip | None
-    baseline: BaselineReader | None
+    baseline: StoredCheckBaseline | None
 
 
 def find_servers(

@@ -9,7 +9,9 @@ from typing import Any
 import msgspec
 import pytest
 
+from straybit.capture.message_names import FORMERLY_UNKNOWN_WIRES
 from straybit.capture.proxy_links import proxy_time
+from straybit.check.former_wires import names_former_data
 from straybit.check.gates import Gates, judge_gates
 from straybit.check.pytest.answers import answers_in
 from straybit.check.pytest.clock import running_clock
@@ -57,6 +59,9 @@ class CheckPlugin:
         self._config = config
         self._settings = CheckSettings(config)
         self._network = config.stash.get(NETWORK, None)
+        is_former = names_former_data(self._settings.repeat, self._settings.baseline)
+        if is_former and self._network is not None:
+            self._network.links.read_as_unknown(FORMERLY_UNKNOWN_WIRES)
         self._is_worker = hasattr(config, "workerinput")
         command = quote_command(["pytest", *map(str, config.invocation_params.args)])
         self._started = describe_run(

@@ -46,6 +46,7 @@ def check(tmp_path, monkeypatch):
             names=nothing,
             arm=nothing,
             cut=nothing,
+            read_as_unknown=nothing,
         )
         network = SimpleNamespace(
             links=links, forbidden=dict.fromkeys(forbidden), forbid=nothing, seal=nothing
