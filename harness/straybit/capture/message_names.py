@@ -18,6 +18,8 @@ UNKNOWN_NAME = "data"
 """The kind and the name of every message in an unknown protocol."""
 FORMERLY_UNKNOWN_WIRES = ("kafka", "smtp")
 """The protocols that version 0.4 read as unknown ones."""
+FORMERLY_UNKNOWN_COMMAND_WIRES = ("smtp",)
+"""The same for a command's links. A Kafka broker must be recognised there, to be refused."""
 
 _PAGE_ASSET = re.compile(r"GET [^?]*\.(?:m?js|css|woff2?|ttf|otf|eot|(?:js|css)\.map)(?:\?|$)")
 _TOKEN = re.compile(r"(?<![\w-])(?=[\w-]*[A-Z]{2})(?=[\w-]*[a-z])(?:(?<==)[\w-]{16,}|[\w-]{32,})")

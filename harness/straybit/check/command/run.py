@@ -13,6 +13,7 @@ import msgspec
 from straybit.backends.signals import TimeLimit, TimeLimitReached
 from straybit.capture.addresses import with_address
 from straybit.capture.link_names import is_down
+from straybit.capture.message_names import FORMERLY_UNKNOWN_COMMAND_WIRES
 from straybit.capture.proxy_links import ProxyLinks
 from straybit.capture.unread import SAMPLED_ROWS
 from straybit.check.command.driver import CommandDriver
@@ -62,7 +63,7 @@ class CommandCheck:
         self._time_limit = TimeLimit(self._time_left_s())
         self._name = Path(settings.words[0]).name
         if names_former_data(settings.repeat, settings.baseline):
-            links.read_as_unknown(["smtp"])  # a Kafka broker must be recognised, to be refused
+            links.read_as_unknown(FORMERLY_UNKNOWN_COMMAND_WIRES)
         self._runner = _create_runner(settings, links, scratch)
         self._driver = CommandDriver(links, self._runner, self._time_limit)
         self._session = CheckSession(links, self._runner, seed=settings.seed, driver=self._driver)
