@@ -7,7 +7,11 @@ from __future__ import annotations
 
 import re
 from collections import Counter
+from collections.abc import Collection
 
+from straybit.state.effects import changed_columns
+from straybit.state.pairing import pair_rows
+from straybit.state.rows import StoredRow
 from straybit.trial.errors import TargetError
 
 split_lines = re.compile(r"[^\n]*\n|[^\n]+").findall
@@ -16,7 +20,8 @@ split_lines = re.compile(r"[^\n]*\n|[^\n]+").findall
 `str.splitlines` also splits at characters that a flip may produce.
 """
 
-_VARYING = r"(?:\d{4}-\d\d-\d\d[T ])?\d\d:\d\d:\d\d(?:\.\d+)?|[0-9a-f-]{16,}|(?<![\d.])\d+(?![\d.])"
+TIME = re.compile(r"(?:\d{4}-\d\d-\d\d[T ])?\d\d:\d\d:\d\d(?:\.\d+)?")
+_VARYING = TIME.pattern + r"|[0-9a-f-]{16,}|(?<![\d.])\d+(?![\d.])"
 """What may differ from run to run: a time, a random id, or a whole number."""
 
 
@@ -31,6 +36,8 @@ def number_lines(text: str) -> dict[str, str]:
 class BaselineLines:
     """The lines that two baseline runs printed, in any order.
 
+    Each line is a row, in which every number, id and time is a column. The text around them is
+    compared exactly, since a flip may hit a separator.
     Raises TargetError if the runs differ in more than ids and times.
     `is_reset` says whether the service is reset before each run.
     Without a reset, nothing may differ, because a growing sum would be mistaken for an id.
@@ -47,13 +54,25 @@ class BaselineLines:
             raise TargetError(f"`state` prints different output after each run; {advice}")
 
     def _learn_patterns(self, before: str, after: str) -> None:
-        if self.count(before) == self.count(after):
-            # At most the order differs, so lines at the same position do not belong together.
-            before = after
-        for line_before, line_after in zip(_bare_lines(before), _bare_lines(after), strict=False):
-            general_line, pattern = _generalise(line_before, line_after)
-            if "*" in general_line and re.search(r"\w", general_line):
-                self._patterns[general_line] = pattern
+        old_lines, new_lines = Counter(_bare_lines(before)), Counter(_bare_lines(after))
+        for line in old_lines & new_lines:
+            self._add_pattern(_row_of(line), generated=())
+        removed = map(_row_of, (old_lines - new_lines).elements())
+        added = map(_row_of, (new_lines - old_lines).elements())
+        for old, new in pair_rows(removed, added, lambda row: row.table):
+            if old and new:
+                self._add_pattern(old, generated=changed_columns(old.cells, new.cells))
+
+    def _add_pattern(self, row: StoredRow, *, generated: Collection[str]) -> None:
+        general_line, *texts = row.table.split("\n")
+        pattern = re.escape(general_line)
+        for (column, cell), text in zip(row.cells.items(), texts, strict=True):
+            # Two runs may have happened in the same second.
+            varies = column in generated or TIME.fullmatch(cell)
+            general_line += ("*" if varies else cell) + text
+            pattern += (f"(?:{_VARYING})" if varies else re.escape(cell)) + re.escape(text)
+        if "*" in general_line and re.search(r"\w", general_line):
+            self._patterns[general_line] = pattern
 
     def count(self, text: str) -> Counter[str]:
         """Count the lines of another run in the same way."""
@@ -85,19 +104,7 @@ def _bare_lines(text: str) -> list[str]:
     return [line.rstrip("\r\n") for line in split_lines(text)]
 
 
-def _generalise(before: str, after: str) -> tuple[str, str]:
-    """Return a line with `*` for times and for ids that differ, and the pattern of such lines."""
-    parts_before = re.split(f"({_VARYING})", before)
-    parts_after = re.split(f"({_VARYING})", after)
-    general_line = ""
-    pattern = ""
-    for index, (part, other_part) in enumerate(zip(parts_before, parts_after, strict=False)):
-        may_vary = index % 2 == 1  # `re.split` puts the matches at the odd positions
-        is_time = ":" in part  # two runs may have happened in the same second
-        if may_vary and (part != other_part or is_time):
-            general_line += "*"
-            pattern += f"(?:{_VARYING})"
-        else:
-            general_line += part
-            pattern += re.escape(part)
-    return general_line, pattern
+def _row_of(line: str) -> StoredRow:
+    """Return a line as a row. Its table is the fixed text, with a line feed for each cell."""
+    cells = {str(number): cell for number, cell in enumerate(re.findall(_VARYING, line), 1)}
+    return StoredRow(re.sub(_VARYING, "\n", line), "", cells)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import Protocol
+from typing import NamedTuple, Protocol
 
 import msgspec
 
@@ -23,6 +23,14 @@ class RowChange(msgspec.Struct, frozen=True):
     key: str
     before: Cells | None
     after: Cells | None
+
+
+class StoredRow(NamedTuple):
+    """A row at one moment; see `RowChange`."""
+
+    table: str
+    key: str
+    cells: Cells
 
 
 class StoreError(ValueError):

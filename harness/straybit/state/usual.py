@@ -95,6 +95,12 @@ class UsualEffect:
             return _around(numbers[0], 5 * FLOAT_TOLERANCE)
         return Interval(min(numbers), max(numbers))
 
+    def predicts(self, effect: Effect) -> bool:
+        """Return whether another run has each of the `quantities` as expected."""
+        return all(
+            self.expected(quantity, effect).holds(effect[quantity]) for quantity in self.quantities
+        )
+
     def noise(self) -> set[Column]:
         """Return the columns in which a doubled or lost write would not show."""
         return {quantity.column for quantity in self._varying if not self._is_generated(quantity)}

@@ -3,10 +3,10 @@
 import pytest
 
 from straybit.quoting import gate
-from straybit.state.rows import StoreError
+from straybit.state.rows import StoredRow, StoreError
 from straybit.state.stores import mirror
 from straybit.state.stores.cells import MAX_CELL_LENGTH, SHOWN_LENGTH, cells_of
-from straybit.state.stores.mirror import RowMirror, StoredRow, TableScan, chunk_of
+from straybit.state.stores.mirror import RowMirror, TableScan, chunk_of
 
 
 def table(*contents):

@@ -56,3 +56,15 @@ def test_other_differences_are_refused(before, after, is_reset):
     """Other differences are refused, and so is a line of which nothing would be compared."""
     with pytest.raises(TargetError, match="prints different output"):
         BaselineLines(before, after, is_reset=is_reset)
+
+
+def test_amounts_are_compared_in_rows_with_random_ids_and_order():
+    """Rows are paired by their cells, so an amount does not look like an id."""
+
+    def rows(*cells):
+        return "".join(f"order|{digit * 32}|{cents}\n" for digit, cents in cells)
+
+    before, after = rows(("a", 1999), ("b", 2450)), rows(("c", 2450), ("d", 1999))
+    usual = BaselineLines(before, after, is_reset=True)
+    assert usual.count(rows(("e", 1999), ("f", 2450))) == usual.lines
+    assert usual.count(rows(("e", 9999), ("f", 2450))) != usual.lines

@@ -7,11 +7,15 @@ from __future__ import annotations
 
 import re
 from collections import Counter
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from typing import NamedTuple
 
 from straybit.follow.evidence.memory import RunMemory
 from straybit.follow.evidence.shapes import amounts_in
+from straybit.state.effects import NOW, Effect, Measure
+from straybit.state.lines import TIME
+from straybit.state.stores.command import changes_in_output
+from straybit.state.usual import UsualEffect
 from straybit_faults.values.flips import to_decimal
 
 _WORD = re.compile(r"(?<![\w:.-])-?\w+(?![\w:.-])")
@@ -21,9 +25,9 @@ _WORD = re.compile(r"(?<![\w:.-])-?\w+(?![\w:.-])")
 class StateChanges(NamedTuple):
     """The services whose states changed in some way.
 
-    `grown` states have more lines than before the run.
-    `overgrown` ones gained more lines than a baseline run adds.
-    `unusual` ones lack a word that each baseline run added, or a line that all of them had.
+    `grown` states have more rows than before the run.
+    `overgrown` ones gained more rows than a baseline run adds.
+    `unusual` ones differ in something on which all baseline runs agree.
     """
 
     grown: list[str]
@@ -38,15 +42,16 @@ def compare_states(memory: RunMemory, states: Mapping[str, str], right: str) -> 
     for service, state in states.items():
         before = memory.states[service]
         outputs = [run.states[service] for run in memory.baseline.observations]
-        growth = _growth(before, state)
-        if not memory.baseline.is_reset and growth > 0:
-            changes.grown.append(service)
-            if growth > _growth(*outputs[-2:]):
-                changes.overgrown.append(service)
-
-        usual_words = set.intersection(*map(_added_words, outputs, outputs[1:]))
-        usual_lines = set(_lines(before)).intersection(*map(_lines, outputs))
-        if usual_words - _added_words(before, state) or usual_lines - set(_lines(state)):
+        is_unusual = _lacks_usual_text(outputs, before, state)
+        if not memory.baseline.is_reset:
+            usual = UsualEffect(list(map(_effect, outputs, outputs[1:])))
+            is_unusual |= not usual.predicts(_effect(before, state))
+            growth = _growth(before, state)
+            if growth > 0:
+                changes.grown.append(service)
+                if growth > _growth(*outputs[-2:]):
+                    changes.overgrown.append(service)
+        if is_unusual:
             changes.unusual.append(service)
 
         old_amounts = amounts_in(before) | amounts_in(memory.clean.states[service])
@@ -56,8 +61,23 @@ def compare_states(memory: RunMemory, states: Mapping[str, str], right: str) -> 
     return changes
 
 
+def _effect(before: str, after: str) -> Effect:
+    changes = changes_in_output("", TIME.sub(NOW, before), TIME.sub(NOW, after))
+    return Effect(changes, tokens=(), sent={})
+
+
 def _growth(before: str, after: str) -> int:
-    return len(_lines(after)) - len(_lines(before))
+    """Count the new rows. One line of JSON may hold many, and one row may span more lines."""
+    effect = _effect(before, after)
+    rows = sum(effect[quantity] for quantity in effect if quantity.measure is Measure.ROWS)
+    return max(int(rows), len(_lines(after)) - len(_lines(before)))
+
+
+def _lacks_usual_text(outputs: Sequence[str], before: str, after: str) -> bool:
+    """Look where columns cannot: a flip may hit one word of a generated cell, or an old row."""
+    words = set.intersection(*map(_added_words, outputs, outputs[1:]))
+    lines = set(_lines(before)).intersection(*map(_lines, outputs))
+    return bool(words - _added_words(before, after) or lines - set(_lines(after)))
 
 
 def _lines(state: str) -> list[str]:

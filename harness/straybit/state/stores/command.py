@@ -7,16 +7,13 @@ updated row, whose key consists of the cells that stayed the same.
 from __future__ import annotations
 
 import re
-from collections import Counter, defaultdict
-from collections.abc import Callable, Iterable, Iterator, Sequence
-from functools import partial
+from collections import Counter
+from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence
 
-from straybit.state.rows import Cells, RowChange
+from straybit.state.pairing import pair_rows
+from straybit.state.rows import RowChange, StoredRow
 from straybit.state.stores.cells import cells_of, frozen, parse_json, shorten
-from straybit.state.stores.mirror import StoredRow, without_common
-
-MAX_CANDIDATES = 100
-"""Number of added lines among which the new version of a removed line is sought."""
+from straybit.state.stores.mirror import without_common
 
 _NUMBER = re.compile(r"(?<![\w.])-?\d+(?:[.T]\d+)?Z?(?!\w)")
 """A number that is no part of a word. T and Z occur in times."""
@@ -123,28 +120,16 @@ def _has_rows(member: object) -> bool:
 def _pair_by_shape(
     store: str, removed: Iterable[StoredRow], added: Sequence[StoredRow]
 ) -> Iterator[RowChange]:
-    added_by_shape = defaultdict(list)
-    for row in added:
-        added_by_shape[_shape(row)].append(row)
-    for old in removed:
-        candidates = added_by_shape[_shape(old)]
-        if not candidates:
+    for old, new in pair_rows(removed, added, _shape):
+        if old and new:
+            same = [text for column, text in old.cells.items() if new.cells[column] == text]
+            key = shorten("|".join(filter(None, [old.table, *same]))) or "#1"
+            yield RowChange(store, old.table, key, old.cells, new.cells)
+        elif old:
             yield RowChange(store, old.table, "", old.cells, None)
-            continue
-        new = max(candidates[:MAX_CANDIDATES], key=partial(_likeness, old.cells))
-        candidates.remove(new)
-        same = [text for column, text in old.cells.items() if new.cells[column] == text]
-        key = shorten("|".join(filter(None, [old.table, *same]))) or "#1"
-        yield RowChange(store, old.table, key, old.cells, new.cells)
-    for rows in added_by_shape.values():
-        for row in rows:
-            yield RowChange(store, row.table, "", None, row.cells)
+        elif new:
+            yield RowChange(store, new.table, "", None, new.cells)
 
 
-def _shape(row: StoredRow) -> object:
+def _shape(row: StoredRow) -> Hashable:
     return row.table, frozen({name: _NUMBER.sub("0", text) for name, text in row.cells.items()})
-
-
-def _likeness(cells: Cells, other: StoredRow) -> list[bool]:
-    """Return which cells are equal. The first ones count most, since ids usually come first."""
-    return [other.cells[column] == text for column, text in cells.items()]

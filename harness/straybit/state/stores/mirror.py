@@ -19,7 +19,7 @@ from typing import NamedTuple
 
 import msgspec
 
-from straybit.state.rows import Cells, RowChange, StoreError
+from straybit.state.rows import RowChange, StoredRow, StoreError
 from straybit.state.stores.cells import frozen
 
 MAX_MIRROR_BYTES = 512 * 1024 * 1024
@@ -28,14 +28,6 @@ MAX_CHANGED_RECORDS = 200_000
 
 join_records = msgspec.msgpack.encode
 split_records = msgspec.msgpack.Decoder(list[bytes]).decode
-
-
-class StoredRow(NamedTuple):
-    """A row at one moment; see `RowChange`."""
-
-    table: str
-    key: str
-    cells: Cells
 
 
 class TableChunk(NamedTuple):

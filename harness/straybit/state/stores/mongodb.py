@@ -19,10 +19,11 @@ from bson.codec_options import CodecOptions, DatetimeConversion
 from pymongo import MongoClient
 from pymongo.errors import OperationFailure, PyMongoError
 
+from straybit.state.rows import StoredRow
 from straybit.state.stores.access import REPLY_TIMEOUT_S, ServerReader, StoreAccess
 from straybit.state.stores.cells import cells_of, key_of
 from straybit.state.stores.logins import StoreLogin
-from straybit.state.stores.mirror import StoredRow, TableScan, chunk_of
+from straybit.state.stores.mirror import TableScan, chunk_of
 
 CHUNK_DOCUMENTS = 2_000
 CONNECT_TIMEOUT_MS = 5_000

@@ -20,8 +20,9 @@ from zlib import crc32
 
 from pymysql import MySQLError
 
+from straybit.state.rows import StoredRow
 from straybit.state.stores.cells import cells_of, key_of
-from straybit.state.stores.mirror import RowMirror, StoredRow, TableChunk, TableScan, join_records
+from straybit.state.stores.mirror import RowMirror, TableChunk, TableScan, join_records
 from straybit.state.stores.mysql_program import unescape
 
 CHUNK_ROWS = 1_000

@@ -15,8 +15,9 @@ from typing import NamedTuple
 
 from pg8000.native import Connection
 
+from straybit.state.rows import StoredRow
 from straybit.state.stores.cells import cells_of, key_of, parse_json
-from straybit.state.stores.mirror import RowMirror, StoredRow, TableChunk, TableScan
+from straybit.state.stores.mirror import RowMirror, TableChunk, TableScan
 
 CHUNK_PAGES = 16
 TABLES_PER_STATEMENT = 200

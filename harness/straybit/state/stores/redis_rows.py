@@ -11,8 +11,8 @@ from functools import lru_cache
 
 import msgpack
 
+from straybit.state.rows import StoredRow
 from straybit.state.stores.cells import cells_of, shorten, text_of
-from straybit.state.stores.mirror import StoredRow
 
 MAX_REMEMBERED_KEYS = 1_024
 

@@ -17,9 +17,10 @@ from botocore.config import Config
 from botocore.exceptions import BotoCoreError, ClientError
 from botocore.parsers import ResponseParserError
 
+from straybit.state.rows import StoredRow
 from straybit.state.stores.access import REPLY_TIMEOUT_S, ServerReader, StoreAccess
 from straybit.state.stores.logins import ServiceSettings, StoreLogin
-from straybit.state.stores.mirror import StoredRow, TableScan, chunk_of, join_records
+from straybit.state.stores.mirror import TableScan, chunk_of, join_records
 from straybit_faults.proxy.address import format_address
 
 if TYPE_CHECKING:

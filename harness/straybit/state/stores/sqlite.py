@@ -11,10 +11,10 @@ from functools import partial
 import msgspec
 from tenacity import Retrying, retry_if_exception_type, stop_after_delay, wait_exponential
 
-from straybit.state.rows import RowChange, StoreError
+from straybit.state.rows import RowChange, StoredRow, StoreError
 from straybit.state.stores.access import RETRY_S
 from straybit.state.stores.cells import cells_of, key_of
-from straybit.state.stores.mirror import RowMirror, StoredRow, TableScan, chunk_of
+from straybit.state.stores.mirror import RowMirror, TableScan, chunk_of
 from straybit.state.stores.sqlite_image import ReadFile, UnsettledError, read_image
 
 CHUNK_ROWS = 1_000
