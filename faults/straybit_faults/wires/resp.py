@@ -256,8 +256,11 @@ class RespParser:
         )
 
     def _is_empty(self, data: bytes, command: str) -> bool:
-        """Return whether a reply is null, an empty list, or a list of streams without entries."""
-        if not self._parts or data.startswith((b"$-1", b"_")):
+        """Return whether a reply is null, an empty list, or a list of streams without entries.
+
+        After MULTI, replies are empty too: the results come with that to EXEC.
+        """
+        if not self._parts or data.startswith((b"$-1", b"_", b"+QUEUED\r")):
             return True
         if command.startswith("XREAD") and data[0] in _SIZED:
             streams = _number(data, 0, data.index(b"\r\n"))

@@ -34,7 +34,11 @@ from straybit.targets.compose.unread import describe_unread
 
 BASELINE_RUNS = 3
 IDLE_S = 1.5
-"""How long the application is watched while no test runs."""
+MAX_IDLE_S = 12.0
+"""The idle application is watched for as long as a run takes, within these bounds.
+
+So a timer that fires during each run also fires while no test runs.
+"""
 QUIET_S = 3.0
 """The work of the first run is done if nothing new is written for this long."""
 MAX_QUIET_WAITS = 6
@@ -94,7 +98,8 @@ class BaselineRuns:
         self._hold_candidates(warm_up)
         first = _passing(self._first_held_run())
         # The pause also makes numbers that follow the clock move differently in each run.
-        idle = self._watch(self._runs.look(), until=first.at + IDLE_S)
+        idle_s = min(max(IDLE_S, first.at - first.began), MAX_IDLE_S)
+        idle = self._watch(self._runs.look(), until=first.at + idle_s)
         later, accumulates = self._later_runs(first)
         runs = [first, *later]
         unread = unread_traffic(runs)

@@ -134,7 +134,9 @@ def sites_in(run: Sequence[CapturedMessage], background: BackgroundTraffic) -> l
     sites: list[CallSite] = []
     for connection in index_of(run).connections():
         sites += (site for site in _requests_on(connection) if not background.has(site))
-        sites += filter(None, (_delivery_in(call, background) for call in connection.calls))
+        for call in connection.calls:
+            if delivery := _delivery_in(call, connection.transactions[call], background):
+                sites.append(delivery)
     return sorted(sites, key=lambda site: site.messages[0].at)
 
 
@@ -281,10 +283,14 @@ def _name_commit(commit: CallSite, earlier: Sequence[CapturedCall]) -> CallSite 
     )
 
 
-def _delivery_in(call: CapturedCall, background: BackgroundTraffic) -> CallSite | None:
+def _delivery_in(
+    call: CapturedCall, transaction: CapturedTransaction, background: BackgroundTraffic
+) -> CallSite | None:
     """Return the site for the job that a call brings to its caller, if it brings one."""
     kind = call.operation.kind
-    if kind in (*_WITHOUT_DATA, OperationKind.COMMIT) or not call.replies:
+    if kind in _WITHOUT_DATA or not call.replies:
+        return None
+    if kind is OperationKind.COMMIT and not _has_fetch(transaction):
         return None
     if call.head.kind in call.head.protocol.opaque:
         return None
@@ -298,6 +304,10 @@ def _delivery_in(call: CapturedCall, background: BackgroundTraffic) -> CallSite 
         if idle_size is not None and len(reply.data) > idle_size:
             return _delivery(call, [reply], min_size=idle_size + 1)
     return None
+
+
+def _has_fetch(transaction: CapturedTransaction) -> bool:
+    return any(call.operation.kind is OperationKind.FETCH for call in transaction.calls)
 
 
 def _delivery(

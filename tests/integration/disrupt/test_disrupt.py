@@ -74,7 +74,7 @@ def disrupt(tmp_path, monkeypatch):
     """Runs the command on a new bank. The result has the JSON report as `report`, if it exists."""
     monkeypatch.setattr("straybit.application.servers.ProxyProcess", LocalProxy)
     monkeypatch.setattr("straybit.disrupt.subjects.QUIET_S", 0.1)
-    monkeypatch.setattr("straybit.disrupt.baseline.IDLE_S", 0.0)
+    monkeypatch.setattr("straybit.disrupt.baseline.MAX_IDLE_S", 0.0)
     monkeypatch.setattr("straybit.disrupt.runs.LOOK_PAUSE_S", 0.02)
     monkeypatch.setattr("straybit.disrupt.baseline.SPARE_S", 0.0)
     monkeypatch.setattr("straybit.disrupt.options.MIN_PATIENCE_S", 0.5)

@@ -216,3 +216,24 @@ def test_a_passengers_fare_is_no_password():
     request = b"POST /tickets HTTP/1.1\r\nContent-Length: %d\r\n\r\n%s" % (len(body), body)
     run = Capture(capture("http1", request, b"HTTP/1.1 204 OK\r\n\r\n"))
     assert values_of([run, run]) == ["19.99"]
+
+
+def test_a_pop_after_multi_brings_its_job_with_the_commit():
+    """`QUEUED` is no job, so the reply that can lose one is that to EXEC."""
+    run = capture(
+        "resp",
+        *(b"*1\r\n$5\r\nMULTI\r\n", b"+OK\r\n"),
+        *(b"*2\r\n$4\r\nRPOP\r\n$4\r\njobs\r\n", b"+QUEUED\r\n"),
+        *(b"*1\r\n$4\r\nEXEC\r\n", b"*1\r\n$1\r\n7\r\n"),
+    )
+    assert [site.key for site in steps_of(run)] == [CallKey(LINK, "EXEC", "RPOP jobs")]
+
+
+def test_a_pipelined_pop_after_multi_is_not_taken_for_a_poll():
+    """The pipeline is one site, which must stay in the plan."""
+    commands = b"*1\r\n$5\r\nMULTI\r\n*2\r\n$4\r\nRPOP\r\n$4\r\njobs\r\n*1\r\n$4\r\nEXEC\r\n"
+    run = capture("resp", commands, b"+OK\r\n+QUEUED\r\n*1\r\n$1\r\n7\r\n")
+    idle = capture("resp", commands, b"+OK\r\n+QUEUED\r\n*1\r\n$-1\r\n")
+
+    assert not steps_of(idle, idle)
+    assert [site.key for site in steps_of(run, idle)] == [CallKey(LINK, "EXEC", is_delivery=True)]
