@@ -18,11 +18,15 @@ MAX_AWAITED = 4_096
 
 
 class AwaitedReply(NamedTuple):
-    """A reply that matches `pattern` becomes `error`; `on_replaced` then writes the receipt."""
+    """A reply that matches `pattern` becomes `error`; `on_replaced` then writes the receipt.
+
+    With `hang_up`, the error is the last thing that the caller gets.
+    """
 
     pattern: re.Pattern[bytes]
     error: bytes
     on_replaced: Callable[[], object]
+    hang_up: Callable[[], None] | None = None
 
 
 class ErrorInserter:
@@ -44,6 +48,11 @@ class ErrorInserter:
             reply.on_replaced()
             changed += data[done : match.start()]
             changed += reply.error
+            if reply.hang_up is not None:
+                self.awaited.clear()
+                self.next.push(memoryview(changed))
+                reply.hang_up()
+                return
             done = match.end()
         self.next.push(memoryview(changed + data[done:]) if done else data)
 

@@ -245,7 +245,8 @@ class Interrupter:
             self._record.missed(mark.step, str(error))
             return
         write_receipt = partial(self._record.interrupted, mark.step, mark.start, dropped=True)
-        inserter.awaited.append(AwaitedReply(stand_in.reply, recipe.reply, write_receipt))
+        hang_up = self.hang_up if recipe.hangs_up else None
+        inserter.awaited.append(AwaitedReply(stand_in.reply, recipe.reply, write_receipt, hang_up))
         editor.discarded_until = mark.start + (message.size or 0)
         editor.send(memoryview(stand_in.request))
 

@@ -30,6 +30,7 @@ class ErrorRecipe:
     the request's `data`, most of which may not have arrived yet.
     `stand_in` takes the request's kind and the parser of requests, and may raise ValueError.
     Without it, the server gets nothing, and the connection is closed after the reply.
+    With it, the connection is only closed if the error `hangs_up`.
     An error that `follows_failover` only comes on connections that are older than the toxic.
     """
 
@@ -39,6 +40,7 @@ class ErrorRecipe:
     reply: bytes
     stand_in: Callable[[str, Parser], StandIn] | None = None
     follows_failover: bool = False
+    hangs_up: bool = False
 
 
 def changes_rows(request: WholeMessage) -> bool:

@@ -1,6 +1,7 @@
 """The errors of PostgreSQL.
 
 Any error aborts the transaction, and makes the server skip requests up to the next `sync`.
+The server sends an error at once, so a connection can break between it and `ready_for_query`.
 There is no `read_only`: a primary restarts to become a standby, which closes its connections.
 """
 
@@ -20,10 +21,16 @@ def _message(type_: bytes, content: bytes) -> bytes:
     return type_ + (4 + len(content)).to_bytes(4) + content
 
 
+def _error(state: str, text: str) -> bytes:
+    return _message(b"E", f"SERROR\0VERROR\0C{state}\0M{text}\0\0".encode())
+
+
 def _failing_request(kind: str, _: Parser) -> StandIn:
-    """Return a query with a syntax error, or the execution of a portal that does not exist."""
+    """Return a query with a syntax error, or the use of an unknown statement or portal."""
     if kind == "query":
         return StandIn(_message(b"Q", MARKER + b"\0"), _COMPLAINT)
+    if kind == "bind":
+        return StandIn(_message(b"B", b"\0" + MARKER + b"\0" + bytes(6)), _COMPLAINT)
     return StandIn(_message(b"E", MARKER + b"\0" + bytes(4)), _COMPLAINT)
 
 
@@ -32,7 +39,15 @@ ERRORS = (
         name="deadlock",
         kinds=("query", "execute"),
         applies=changes_rows,
-        reply=_message(b"E", b"SERROR\0VERROR\0C40P01\0Mdeadlock detected\0\0"),
+        reply=_error("40P01", "deadlock detected"),
         stand_in=_failing_request,
+    ),
+    ErrorRecipe(
+        name="error_and_close",
+        kinds=("query", "bind"),
+        applies=changes_rows,
+        reply=_error("57014", "canceling statement due to user request"),
+        stand_in=_failing_request,
+        hangs_up=True,
     ),
 )

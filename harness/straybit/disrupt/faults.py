@@ -48,6 +48,7 @@ class CallFault(StrEnum):
     REPLY_LATE = "reply late"
     REQUEST_CUT = "upload cut"
     DEADLOCK = "deadlock"
+    ERROR_AND_CLOSE = "error and close"
     ERROR_IN_200 = "error in 200"
     SLOW_DOWN = "slow down"
     IDLE_CLOSED = "idle closed"
@@ -222,6 +223,7 @@ _SPECS = {
     ),
     CallFault.REQUEST_CUT: FaultSpec("disconnect", _upload, _cut_in_body),
     CallFault.DEADLOCK: _server_error("deadlock", status=None, needs_transaction=True),
+    CallFault.ERROR_AND_CLOSE: _server_error("error_and_close", status=None),
     CallFault.ERROR_IN_200: _server_error("error_in_200", status="200 with an error"),
     CallFault.SLOW_DOWN: _server_error("slow_down", status="503"),
     CallFault.IDLE_CLOSED: FaultSpec(

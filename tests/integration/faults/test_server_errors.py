@@ -55,6 +55,27 @@ def test_a_deadlock_aborts_the_transaction_in_postgres(local_proxy):
 
 
 @pytest.mark.fetched
+def test_postgres_sends_an_error_and_the_connection_closes(local_proxy):
+    """In both protocols, the error is the last reply, and its statement stores nothing."""
+    import psycopg
+
+    with servers.postgres() as server:
+        link = Link(local_proxy(), server)
+        url = f"postgres://tester@{link.host}:{link.port}/postgres"
+        with psycopg.connect(url, autocommit=True) as other:
+            other.execute("CREATE TABLE cancelled (cents int)")
+            for kind, value, arguments in (("query", "2", None), ("bind", "%s", [2])):
+                with psycopg.connect(url, autocommit=True) as db:
+                    link.fail("postgres", kind, "error_and_close")
+                    with pytest.raises(psycopg.OperationalError):
+                        db.execute(f"INSERT INTO cancelled VALUES ({value})", arguments)
+                    assert db.broken
+            assert other.execute("SELECT * FROM cancelled").fetchall() == []
+    assert link.captured_errors() == ["57014"] * 2
+    assert len(link.proxy.receipts()) == 2
+
+
+@pytest.mark.fetched
 def test_only_a_deadlock_rolls_back_in_mysql(local_proxy):
     """A write that is refused after a failover leaves the transaction open."""
     import pymysql
