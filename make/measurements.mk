@@ -8,7 +8,7 @@ LANES ?= 2
 ### Measurements
 .PHONY: recall verdicts agree census july-24 bench bench-sim sim size bench-proxy bench-scale bench-check bench-s3
 recall: $(VENV)/.dev ## run straybit on published bugs; PAIRS chooses; run it as `.ci/engine make recall`
-	$(BIN)/python benchmarks/recall/run.py $(PAIRS)
+	$(BIN)/python benchmarks/recall/run.py --jobs $(or $(JOBS),1) $(PAIRS)
 
 verdicts: $(VENV)/.ready $(IMAGE_FOR_BACKEND) ## run each scenario with SEEDS seeds, without and with defences, and check all verdicts
 	$(BIN)/python benchmarks/verdicts.py --seeds $(SEEDS) --backend $(BACKEND) --out $(OUT)/verdicts $(if $(TWICE_FOR),--twice-for $(TWICE_FOR))

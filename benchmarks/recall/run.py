@@ -13,7 +13,10 @@ import shlex
 import shutil
 import subprocess
 import sys
+from concurrent.futures import ThreadPoolExecutor
+from functools import partial
 from pathlib import Path
+from threading import Lock
 from typing import NamedTuple
 
 from packages import install
@@ -31,6 +34,8 @@ QUIET_CLIENTS = {
 }
 """Keeps the programs from this machine's settings and credentials."""
 
+_INSTALLING = Lock()  # versions share folders of packages, and Cargo's target
+
 
 class Verdict(NamedTuple):
     """The result of trial `number`, counted from 1."""
@@ -46,7 +51,9 @@ def try_version(
 ) -> list[Verdict]:
     """Run the default plan on one version. Its folder in `work` keeps the report and the log."""
     source = HERE / "programs" / name
-    packages = install(pair.installer, pair.packages(is_fixed=is_fixed), source, work / "packages")
+    wanted = pair.packages(is_fixed=is_fixed)
+    with _INSTALLING:
+        packages = install(pair.installer, wanted, source, work / "packages")
     folder = work / name / ("fixed" if is_fixed else "affected")
     shutil.rmtree(folder, ignore_errors=True)
     shutil.copytree(HERE / "programs/shared", folder)
@@ -119,21 +126,29 @@ def main() -> int:
     parser.add_argument("names", nargs="*", metavar="PAIR", help="default: all")
     parser.add_argument("--work", type=Path, default=Path("build/recall"))
     parser.add_argument("--only", action="append", default=[], help="as in straybit disrupt")
+    parser.add_argument("--jobs", type=int, default=1, help="versions to run at once; default: 1")
     options = parser.parse_args()
-    names = options.names or list(pairs)
+    if options.jobs < 1:
+        parser.error("--jobs must be at least 1")
+    names = list(dict.fromkeys(options.names or pairs))
     if unknown := set(names) - pairs.keys():
         parser.error(f"there is no pair {min(unknown)}; choose from {', '.join(pairs)}")
 
     print("| report | affected | fixed by | fault | verdict | trial |\n|---|---|---|---|---|---|")
     found = 0
-    for name in names:
-        affected = try_version(
-            name, pairs[name], options.work.resolve(), options.only, is_fixed=False
-        )
-        fixed = try_version(name, pairs[name], options.work.resolve(), options.only, is_fixed=True)
-        finding = telling_finding(pairs[name], affected, fixed)
-        found += finding is not None
-        print(table_row(name, pairs[name], finding), flush=True)
+    pool = ThreadPoolExecutor(options.jobs)
+    start = partial(pool.submit, try_version, work=options.work.resolve(), only=options.only)
+    try:
+        runs = {
+            name: [start(name, pairs[name], is_fixed=is_fixed) for is_fixed in (False, True)]
+            for name in names
+        }
+        for name, (affected, fixed) in runs.items():
+            finding = telling_finding(pairs[name], affected.result(), fixed.result())
+            found += finding is not None
+            print(table_row(name, pairs[name], finding), flush=True)
+    finally:
+        pool.shutdown(cancel_futures=True)
     print(f"\n{found} of {len(names)} were told apart. The reports are in {options.work}.")
     return int(found < len(names))
 

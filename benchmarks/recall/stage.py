@@ -13,12 +13,14 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from functools import partial
 from pathlib import Path
+from threading import Lock
 from typing import Any, NamedTuple
 
 from pairs import HERE, Pair
 from tenacity import Retrying, stop_after_delay, wait_fixed
 
 START_LIMIT_S = 120
+_BUILDING = Lock()
 
 
 class _Database(NamedTuple):
@@ -71,7 +73,9 @@ def running_containers(
     """Start a compose project in `folder`, and yield the variables that lead to it."""
     if pair.server == "mysql":
         builder = HERE.parents[1] / "tests/applications/build"
-        subprocess.run([builder, os.path.relpath(HERE / "mariadb", builder.parent)], check=True)
+        recipe = os.path.relpath(HERE / "mariadb", builder.parent)
+        with _BUILDING:
+            subprocess.run([builder, recipe], stdout=sys.stderr, check=True)
     with socket.create_server(("127.0.0.1", 0)) as spare:
         port = spare.getsockname()[1]
     services = _services(pair, packages, port)

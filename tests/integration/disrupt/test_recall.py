@@ -17,6 +17,6 @@ RUN = Path(__file__).parents[3] / "benchmarks/recall/run.py"
 )
 def test_a_published_bug_is_told_from_its_fix(tmp_path, pair, fault):
     """Only the affected version stores half a file and reports success."""
-    command = [sys.executable, RUN, pair, "--only", fault, "--work", tmp_path]
+    command = [sys.executable, RUN, pair, "--only", fault, "--work", tmp_path, "--jobs=2"]
     done = subprocess.run(command, check=False)
     assert done.returncode == 0, [log.read_text() for log in tmp_path.glob(f"{pair}/*/log")]
