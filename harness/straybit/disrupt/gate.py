@@ -17,6 +17,7 @@ from straybit.disrupt.results import (
     OrderVerdict,
     RetryOutcome,
 )
+from straybit.disrupt.rules.clients import HUNG_CLIENT
 from straybit.disrupt.text import describe_call
 from straybit.targets.compose.traffic import link_ends
 
@@ -60,7 +61,8 @@ class DisruptGate:
             return False
         if any(then.step for then in baseline.disruptions):
             return False
-        if not planned.fault.is_in_0_4 or now.verdict is OrderVerdict.CRASHED:
+        is_new_rule = now.verdict is OrderVerdict.CRASHED or now.rule == HUNG_CLIENT
+        if is_new_rule or not planned.fault.is_in_0_4:
             return True
         ends = link_ends(planned.key.link)
         is_new = planned not in self._earlier

@@ -85,6 +85,7 @@ class RunRecord(msgspec.Struct, kw_only=True, omit_defaults=True):
 
     `read_at` is when the stores were first read after its end.
     `failure` is empty if the test passed. `exits` names services that exited by themselves.
+    `has_hung` means that the test reached its time limit.
     `tokens` are the words that no earlier run has sent, and `sent` the numbers in its writes.
     """
 
@@ -101,6 +102,7 @@ class RunRecord(msgspec.Struct, kw_only=True, omit_defaults=True):
     exits: list[str] = []
     crashes: list[ServiceCrash] = []
     failure_kind: FailureKind | None = None
+    has_hung: bool = False
 
 
 class TrialRecord(msgspec.Struct, kw_only=True, omit_defaults=True):

@@ -126,6 +126,7 @@ class Observation:
     exits: tuple[str, ...] = ()
     crashes: tuple[ServiceCrash, ...] = ()
     failure_kind: FailureKind | None = None
+    has_hung: bool = False
     applied: AppliedFault | None = None
 
     @property

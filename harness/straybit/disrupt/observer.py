@@ -98,6 +98,7 @@ class RunObserver:
             read_at=min((one.at for one in run.readings if one.at >= run.ended), default=run.at),
             failure=run.failure,
             failure_kind=run.failure_kind,
+            has_hung=run.has_hung,
             tokens=tokens,
             sent=dict(self._sent_numbers(attempts)),
             steps=self._steps_of(run, attempts, tokens, is_accepted=_has_handed_over(sites, hit)),

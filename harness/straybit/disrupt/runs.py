@@ -114,6 +114,7 @@ class ApplicationRuns:
             ended=began + run.took_s,
             failure=gate.quote(run.trouble),
             failure_kind=self.runner.failure_kind,
+            has_hung=run.hung,
             order_id=order_id,
             holds=tuple(held),
             readings=(*readings, *seen.readings),

@@ -8,7 +8,7 @@ from simulated_application import Simulation
 from straybit.disrupt.choice import Choice, select
 from straybit.disrupt.faults import TIMEOUT_WAIT_S, CallFault
 from straybit.disrupt.gate import DisruptGate
-from straybit.disrupt.history import ServiceCrash
+from straybit.disrupt.history import RequestRecord, ServiceCrash
 from straybit.disrupt.model import PlannedFault, Turn
 from straybit.disrupt.options import DisruptOptions
 from straybit.disrupt.results import Disruption, DisruptReport, OrderVerdict
@@ -112,6 +112,26 @@ def test_half_a_file_is_wrong_only_if_the_client_reported_success(judge, kind, v
 
 
 @pytest.mark.parametrize(
+    ("has_hung", "goes_on", "verdict"),
+    [(True, False, "slow"), (False, False, "failed"), (True, True, "failed")],
+)
+def test_a_client_that_hangs_at_a_failed_call_is_slow(judge, has_hung, goes_on, verdict):
+    """A slow test is not accused, nor is one that goes on to wait for something else."""
+
+    def upload(app):
+        app.step("upload", "503" if app.is_hit else "200")
+        if not app.fault():
+            app.insert("files")
+            return
+        if goes_on:
+            app.runs[-1].requests.append(RequestRecord("GET /done", "web", app.now, app.now))
+        app.wait(30)
+        app.runs[-1].has_hung = has_hung
+
+    assert judge(upload, CallFault.SLOW_DOWN, caller="test", called_at=0.0).verdict == verdict
+
+
+@pytest.mark.parametrize(
     ("output", "kind"),
     [
         ("E   assert 1 == 2\nFAILED test_a.py::test_a", "assertion"),
@@ -131,6 +151,7 @@ def test_the_runner_tells_an_assertion_from_an_error(output, kind):
     [
         ("", CallFault.SILENT, "stuck", False),
         ("", CallFault.DOWN, "crashed", False),
+        ("", CallFault.DOWN, "slow", False),
         ("", CallFault.DOWN, "stuck", True),
         ("POST /orders", CallFault.SILENT, "stuck", True),
     ],
@@ -139,7 +160,8 @@ def test_a_new_kind_of_finding_only_warns_against_an_old_baseline(step, fault, v
     """A baseline of version 0.4 names no steps."""
     call = {"id": "a", "caller": "web", "callee": "db", "message": "INSERT"}
     then = Disruption(**call, fault=CallFault.DOWN, verdict=OrderVerdict.SURVIVED, step=step)
-    now = Disruption(**call, fault=fault, verdict=OrderVerdict(verdict))
+    rule = "hung client" if verdict == "slow" else verdict
+    now = Disruption(**call, fault=fault, verdict=OrderVerdict(verdict), rule=rule)
     planned = PlannedFault(KEY, fault)
     gate = DisruptGate(DisruptReport(budget_s=5, disruptions=(then,)), Choice([planned]))
     assert gate.is_regression(planned, now) == fails

@@ -154,7 +154,7 @@ def test_a_renamed_call_answers_to_its_former_name(run, former, present):
     (planned,) = select(plan_of(run), options)
     assert planned.key == CallKey(LINK, *present)
 
-    lost = SimpleNamespace(id=former_id, verdict=OrderVerdict.LOST, step="")
+    lost = SimpleNamespace(id=former_id, verdict=OrderVerdict.LOST, step="", rule="")
     gate = DisruptGate(SimpleNamespace(disruptions=[lost]), Choice([planned]))
     assert not gate.is_regression(planned, lost)
 

@@ -1,4 +1,4 @@
-"""Whether a client has reported success to a test that failed afterwards.
+"""Whether a client hangs, or has reported success to a test that failed afterwards.
 
 This only applies if the command is itself the client under test.
 A correct client may raise an error and leave half a file. So the data alone cannot tell.
@@ -11,6 +11,9 @@ from straybit.disrupt.history import WHOLE_COMMAND, RunRecord, TrialRecord
 from straybit.disrupt.rules.usual import UsualRun
 from straybit.experiment.failure_kinds import FailureKind
 from straybit.targets.compose.traffic import TEST
+
+HUNG_CLIENT = "hung client"
+"""The name of a rule that version 0.4 did not have."""
 
 _CUTS = (CallFault.REPLY_CUT, CallFault.REQUEST_CUT)
 
@@ -48,6 +51,15 @@ def _has_read_back(usual: UsualRun, run: RunRecord) -> bool:
 
 def _has_stored(usual: UsualRun, run: RunRecord) -> bool:
     return any(change.after is not None for change in usual.changes(run))
+
+
+def call_that_hangs(usual: UsualRun, trial: TrialRecord) -> str:
+    """Return the failed call that the command never got past before its time limit, if any."""
+    if not (usual.history.is_command_judged and trial.run.has_hung):
+        return ""
+    requests = trial.run.requests
+    failed = [one for one in requests if one.has_failed and one.ended >= trial.called_at]
+    return failed[0].name if failed and failed[0].name == requests[-1].name else ""
 
 
 def has_overlooked_error(usual: UsualRun, trial: TrialRecord) -> bool:

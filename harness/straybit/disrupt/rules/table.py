@@ -13,7 +13,7 @@ from typing import NamedTuple
 from straybit.disrupt.faults import CallFault
 from straybit.disrupt.history import WHOLE_COMMAND
 from straybit.disrupt.results import OrderVerdict, RetryOutcome
-from straybit.disrupt.rules.clients import kind_of_failure
+from straybit.disrupt.rules.clients import HUNG_CLIENT, call_that_hangs, kind_of_failure
 from straybit.disrupt.rules.differences import Deviation
 from straybit.disrupt.rules.evidence import StepEvidence
 from straybit.disrupt.rules.wording import describe_deviation, describe_quantity
@@ -181,6 +181,14 @@ def _slow(facts: StepEvidence) -> Grounds | None:
         return None
     summary = f"recovered after {recovery.at_most_s:.1f} s; the budget is {facts.budget_s:g} s"
     return Grounds(summary, details=[recovery.sign])
+
+
+def _hung_client(facts: StepEvidence) -> Grounds | None:
+    call = call_that_hangs(facts.usual, facts.trial)
+    waited_s = facts.run.ended - facts.trial.ended
+    if not call or waited_s <= facts.budget_s:
+        return None
+    return Grounds(f"hung after {call} had failed, and was stopped {waited_s:.0f} s later")
 
 
 def _recovery_unknown(facts: StepEvidence) -> Grounds | None:
@@ -376,6 +384,13 @@ RULES = (
         _slow,
         OrderVerdict.SLOW,
         "{service} recovers too slowly. Shorten its timeouts and its backoff.",
+    ),
+    DisruptRule(
+        HUNG_CLIENT,
+        _hung_client,
+        OrderVerdict.SLOW,
+        "{service} neither finishes a failed call nor reports the error. "
+        "Set a timeout, and do not retry with a stream that was read already.",
     ),
     DisruptRule("recovery unknown", _recovery_unknown, OrderVerdict.UNCLEAR),
     DisruptRule("unknown report", _unknown_report, OrderVerdict.UNCLEAR),
