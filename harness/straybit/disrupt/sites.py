@@ -135,7 +135,7 @@ def sites_in(run: Sequence[CapturedMessage], background: BackgroundTraffic) -> l
     for connection in index_of(run).connections():
         sites += (site for site in _requests_on(connection) if not background.has(site))
         for call in connection.calls:
-            if delivery := _delivery_in(call, connection.transactions[call], background):
+            if delivery := _delivery_in(call, connection.transactions.get(call), background):
                 sites.append(delivery)
     return sorted(sites, key=lambda site: site.messages[0].at)
 
@@ -284,15 +284,13 @@ def _name_commit(commit: CallSite, earlier: Sequence[CapturedCall]) -> CallSite 
 
 
 def _delivery_in(
-    call: CapturedCall, transaction: CapturedTransaction, background: BackgroundTraffic
+    call: CapturedCall, transaction: CapturedTransaction | None, background: BackgroundTraffic
 ) -> CallSite | None:
     """Return the site for the job that a call brings to its caller, if it brings one."""
     kind = call.operation.kind
-    if kind in _WITHOUT_DATA or not call.replies:
+    if kind in _WITHOUT_DATA or not call.replies or call.head.kind in call.head.protocol.opaque:
         return None
-    if kind is OperationKind.COMMIT and not _has_fetch(transaction):
-        return None
-    if call.head.kind in call.head.protocol.opaque:
+    if kind is OperationKind.COMMIT and (transaction is None or not _has_fetch(transaction)):
         return None
     if kind is OperationKind.DELIVER:
         return _delivery(call, call.replies)
