@@ -86,14 +86,18 @@ def try_version(
 
 
 def read_verdicts(pair: Pair, report: Path) -> list[Verdict]:
-    """Return the verdicts in a report; none if straybit refused to run."""
+    """Return the verdicts in a report; none if straybit refused to run, or did not finish."""
     path = report / ("result.json" if pair.command == "check" else "disruptions.json")
     if not path.exists():
         return []
     if pair.command == "check":
         names = [name for name in ("through", "protected") if f'"{name}",' in path.read_text()]
         return [Verdict(1, "bit flip", name, name == "through") for name in names]
-    rows = enumerate(json.loads(path.read_text())["disruptions"], 1)
+    result = json.loads(path.read_text())
+    if not result["finished"]:
+        print(f"straybit did not finish; see {report.parent / 'log'}", file=sys.stderr)
+        return []
+    rows = enumerate(result["disruptions"], 1)
     return [
         Verdict(number, row["fault"], row["verdict"], row["is_finding"]) for number, row in rows
     ]
