@@ -198,7 +198,7 @@ def command(
     folder = out if repeat is None else out / "repeat"
     with one_line(ProxyError, StateError):
         remove_files(folder, baseline_file)
-        journal = _open_journal(folder, settings)
+        journal = _open_journal(folder, settings, ends_tls=tls_pem is not None)
         try:
             _run(settings, journal, judge, tls_pem)
         finally:
@@ -224,12 +224,12 @@ def _arguments() -> tuple[str, ...]:
     return tuple(arguments)
 
 
-def _open_journal(folder: Path, settings: CommandSettings) -> CheckJournal:
+def _open_journal(folder: Path, settings: CommandSettings, *, ends_tls: bool) -> CheckJournal:
     command_line = quote_command(["straybit", "check", *settings.arguments])
     started = describe_run(
         "check", command=command_line, id="", backend="", seed=settings.seed, target="command"
     )
-    return CheckJournal(folder, started)
+    return CheckJournal(folder, started, ends_tls=ends_tls)
 
 
 def _run(

@@ -26,6 +26,7 @@ def test_a_check_finds_the_value_inside_tls(tmp_path):
         )
     assert "open where TLS ends" in done.stderr
     assert "instead of 19.99" in " ".join(done.stdout.split()), done.stderr
+    assert "What helps: keep a checksum" in done.stdout
 
 
 @pytest.mark.slow

@@ -46,6 +46,16 @@ def test_the_files_are_made_again_from_the_journal_alone(tmp_path):
     assert {name: (tmp_path / name).read_bytes() for name in REPORTS} == written
 
 
+@pytest.mark.parametrize("ends_tls", [False, True])
+def test_only_a_check_that_leaves_tls_alone_advises_tls(tmp_path, ends_tls):
+    """Where TLS ends, only a checksum helps."""
+    check = write_files(result_with(repetition()), tmp_path, STARTED, ends_tls=ends_tls)
+    pages = [(tmp_path / name).read_text() for name in ("summary.md", "report.html")]
+    for text in (" ".join(result_lines(check)), *pages):
+        assert ("use TLS" in text) != ends_tls
+        assert ("open where TLS ends" in text) == ends_tls
+
+
 def test_a_flip_that_was_not_delivered_is_skipped_in_junit(tmp_path):
     """It has no verdict, and the check passes without it."""
     write_files(result_with(repetition(), repetition(FlipResult.INVALID)), tmp_path, STARTED)

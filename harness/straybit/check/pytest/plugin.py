@@ -173,7 +173,9 @@ class CheckPlugin:
     def _check(self, session: pytest.Session) -> None:
         assert self._network is not None
         if not self._is_worker:
-            self._journal = CheckJournal(self._settings.folder, self._started)
+            self._journal = CheckJournal(
+                self._settings.folder, self._started, ends_tls=self._settings.ends_tls
+            )
         progress = Progress(self._config)
         with running_clock():
             check = SuiteCheck(
@@ -213,6 +215,7 @@ class CheckPlugin:
                 gates.expectations,
                 gates.trouble,
                 is_interrupted=self._is_interrupted,
+                ends_tls=self._settings.ends_tls,
             )
         self._journal.close(
             result, gates.expectations, gates.trouble, is_interrupted=self._is_interrupted

@@ -45,7 +45,8 @@ class CheckSettings:
 
     def __init__(self, config: pytest.Config) -> None:
         self.warnings: list[str] = []
-        if setting(config, "tls"):
+        self.ends_tls = bool(setting(config, "tls"))
+        if self.ends_tls:
             self.warnings.append(ENDING_TLS)
         self.seed = config.stash[SEED]
         self.flips = _flips_for_this_process(config, _parse_flips(setting(config, "flips")))

@@ -22,6 +22,10 @@ class NotesEntry(CheckEntry, frozen=True, tag="notes"):
     unread: tuple[Unread, ...] = ()
 
 
+class TlsEntry(CheckEntry, frozen=True, tag="ends-tls"):
+    """The proxy was asked to end TLS, so this check does not count TLS as protection."""
+
+
 class MessageEntry(CheckEntry, frozen=True, tag="message"):
     """The beginning of a message in which a bit was flipped, as the page shows it.
 
@@ -51,7 +55,7 @@ class UnconfirmedEntry(CheckEntry, frozen=True, tag="unconfirmed"):
     id: str
 
 
-AnyEntry = NotesEntry | MessageEntry | FlipEntry | UnconfirmedEntry
+AnyEntry = NotesEntry | TlsEntry | MessageEntry | FlipEntry | UnconfirmedEntry
 
 
 def to_detail(entry: CheckEntry) -> Detail:

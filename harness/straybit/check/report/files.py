@@ -64,13 +64,14 @@ def write_files(
     trouble: str = "",
     *,
     is_interrupted: bool = False,
+    ends_tls: bool = False,
 ) -> RecordedCheck:
     """Write the journal and the four files of a finished check, such as one merged from xdist.
 
     `trouble` is why there is no verdict. Raises OSError.
     """
     remove_files(folder)
-    journal = CheckJournal(folder, started, began=result.began or None)
+    journal = CheckJournal(folder, started, began=result.began or None, ends_tls=ends_tls)
     journal.close(result, expectations, trouble, is_interrupted=is_interrupted)
     return write_reports(folder)
 

@@ -97,14 +97,16 @@ def sentence(finding: Repetition) -> str:
     return f"{change}, and {subject} passed"
 
 
-def remedies(findings: Sequence[Repetition]) -> tuple[str, ...]:
+def remedies(findings: Sequence[Repetition], *, ends_tls: bool = False) -> tuple[str, ...]:
     """Return advice on the checks that would have caught these findings."""
-    return tuple(dict.fromkeys(map(_remedy, findings)))
+    return tuple(dict.fromkeys(_remedy(finding, ends_tls) for finding in findings))
 
 
-def _remedy(finding: Repetition) -> str:
+def _remedy(finding: Repetition, ends_tls: bool) -> str:
     if finding.evidence.is_unread:
         return "read the value back in a test, so that its checksum is verified"
+    if ends_tls:  # the advice of most wires is to use TLS
+        return "keep a checksum with each value and verify it; a value is open where TLS ends"
     flip = finding.planned
     return about_wire(flip.wire).remedy_for(flip.message)
 

@@ -14,7 +14,7 @@ from straybit.check.judge import FlipResult
 from straybit.check.report.coverage import COLUMN_NAMES, headline, row_name
 from straybit.check.report.entries import FlipEntry, MessageEntry
 from straybit.check.report.excerpts import split_at_line_ends
-from straybit.check.report.findings import is_finding, remedies, sentence, worst
+from straybit.check.report.findings import is_finding, sentence, worst
 from straybit.check.report.legend import RESULT_LEGEND, result_words
 from straybit.check.report.notes import describe_unread
 from straybit.check.report.reader import RecordedCheck
@@ -53,7 +53,7 @@ def check_html(check: RecordedCheck) -> str:
         columns=COLUMN_NAMES,
         rows=(*coverage.rows, coverage.total),
         worst=check.worst,
-        remedies=remedies(check.worst),
+        remedies=check.remedies,
         findings=confirmed[:MAX_FINDINGS],
         seen_once=_of_other_values(check, confirmed),
         messages=list(_example_messages(check)),

@@ -16,10 +16,11 @@ from straybit.check.report.entries import (
     FlipEntry,
     MessageEntry,
     NotesEntry,
+    TlsEntry,
     UnconfirmedEntry,
     from_detail,
 )
-from straybit.check.report.findings import describe_flip, worst
+from straybit.check.report.findings import describe_flip, remedies, worst
 from straybit.check.result import Repetition
 from straybit.journal.file import JOURNAL, JournalError, read_journal
 from straybit.journal.records import Detail, Error, JournalRecord, Table, Trial
@@ -50,6 +51,7 @@ class RecordedCheck:
     coverage: Coverage
     notes: tuple[str, ...]
     unread: tuple[Unread, ...] = ()
+    ends_tls: bool = False
 
     @property
     def repetitions(self) -> list[Repetition]:
@@ -60,6 +62,11 @@ class RecordedCheck:
     def worst(self) -> tuple[Repetition, ...]:
         """The most severe findings, which are shown in summaries."""
         return worst(self.repetitions)
+
+    @property
+    def remedies(self) -> tuple[str, ...]:
+        """Advice on the most severe findings."""
+        return remedies(self.worst, ends_tls=self.ends_tls)
 
     def repeat_command(self, repetition: Repetition) -> str:
         """Return the command that repeats one of the delivered flips."""
@@ -106,6 +113,7 @@ def read_check(folder: Path) -> RecordedCheck:
         coverage=coverage,
         notes=notes,
         unread=unread,
+        ends_tls=TlsEntry() in entries,
     )
 
 

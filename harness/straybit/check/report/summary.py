@@ -14,7 +14,7 @@ from straybit.check.report.coverage import (
     headline,
     names_of,
 )
-from straybit.check.report.findings import remedies, sentence
+from straybit.check.report.findings import sentence
 from straybit.check.report.notes import describe_unread
 from straybit.check.report.reader import RecordedCheck
 from straybit.report.markdown import code, plain, table
@@ -56,7 +56,7 @@ def _finding_lines(check: RecordedCheck) -> Iterator[str]:
     for finding in findings:
         yield f"1. {plain(sentence(finding))}  "  # two spaces break the line
         yield f"   {code(check.repeat_command(finding))}"
-    for remedy in remedies(findings):
+    for remedy in check.remedies:
         yield f"\nWhat helps: {plain(remedy)}."
 
 

@@ -12,7 +12,7 @@ from straybit.check.report.coverage import (
     headline,
     names_of,
 )
-from straybit.check.report.findings import remedies, sentence
+from straybit.check.report.findings import sentence
 from straybit.check.report.notes import describe_unread
 from straybit.check.report.reader import RecordedCheck
 from straybit.quoting.gate import quote
@@ -45,7 +45,7 @@ def result_lines(check: RecordedCheck) -> Iterator[str]:
         yield from _wrap(f"{number}. {sentence(finding)}", indent="   ")
     if findings:  # in one line, so that it can be copied
         yield quote(f"Repeat the first: {check.repeat_command(findings[0])}")
-    for remedy in remedies(findings):
+    for remedy in check.remedies:
         yield from _wrap(f"What helps: {remedy}.")
     for note in check.notes:
         yield from _wrap(f"- {note}", indent="  ")

@@ -14,6 +14,7 @@ from straybit.check.report.entries import (
     FlipEntry,
     MessageEntry,
     NotesEntry,
+    TlsEntry,
     UnconfirmedEntry,
     to_detail,
 )
@@ -50,7 +51,14 @@ class CheckJournal:
     `began` is the start of the check on the monotonic clock. All methods raise OSError.
     """
 
-    def __init__(self, folder: Path, started: RunStarted, *, began: float | None = None) -> None:
+    def __init__(
+        self,
+        folder: Path,
+        started: RunStarted,
+        *,
+        began: float | None = None,
+        ends_tls: bool = False,
+    ) -> None:
         self._journal = Journal(folder / JOURNAL, start=began)
         self._result = CheckResult(seed=started.seed, targets=(), repetitions=())
         self._messages: dict[tuple[str, ...], CapturedMessage] = {}
@@ -59,6 +67,8 @@ class CheckJournal:
         self._written: list[Repetition] = []
         self._journal.write(started)
         self._write_entry(NotesEntry())  # tells `straybit report` that this is a check
+        if ends_tls:
+            self._write_entry(TlsEntry())
 
     def start_flips(self, result: CheckResult) -> None:
         """Record what the baseline runs found."""
