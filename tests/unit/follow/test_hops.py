@@ -245,6 +245,14 @@ def test_a_hole_in_a_new_message_is_named():
     assert new_holes(before, now) == [now.hops[-1]]
 
 
+@pytest.mark.parametrize(("earlier", "is_new"), [(UNSEEN, False), (UNNOTICED, True)])
+def test_a_hole_inside_tls_is_not_new_if_its_link_was_unread(earlier, is_new):
+    """Version 0.4 gave no verdict on an encrypted link."""
+    before = Route("19.99", (hop(earlier, message="record"),))
+    now = Route("19.99", (hop(inside_tls=True),))
+    assert bool(new_holes(before, now)) == is_new
+
+
 @pytest.mark.parametrize("id", ["-BVdIUrmbAlso1l2d7bREGSjBfbsTFv3VEu3UDDsWHA", "XW-jX" * 8 + "_"])
 def test_an_id_in_base64_may_have_separators_anywhere(id):
     assert general_name(f"PUT /rooms/!{id}/send") == "PUT /rooms/*/send"
