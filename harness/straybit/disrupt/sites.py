@@ -134,9 +134,8 @@ def sites_in(run: Sequence[CapturedMessage], background: BackgroundTraffic) -> l
     sites: list[CallSite] = []
     for connection in index_of(run).connections():
         sites += (site for site in _requests_on(connection) if not background.has(site))
-        for call in connection.calls:
-            if delivery := _delivery_in(call, connection.transactions.get(call), background):
-                sites.append(delivery)
+        calls = (call for call in connection.calls if _may_deliver(call, connection))
+        sites += filter(None, (_delivery_in(call, background) for call in calls))
     return sorted(sites, key=lambda site: site.messages[0].at)
 
 
@@ -283,15 +282,20 @@ def _name_commit(commit: CallSite, earlier: Sequence[CapturedCall]) -> CallSite 
     )
 
 
-def _delivery_in(
-    call: CapturedCall, transaction: CapturedTransaction | None, background: BackgroundTraffic
-) -> CallSite | None:
-    """Return the site for the job that a call brings to its caller, if it brings one."""
+def _may_deliver(call: CapturedCall, connection: ConnectionCalls) -> bool:
     kind = call.operation.kind
     if kind in _WITHOUT_DATA or not call.replies or call.head.kind in call.head.protocol.opaque:
-        return None
-    if kind is OperationKind.COMMIT and (transaction is None or not _has_fetch(transaction)):
-        return None
+        return False
+    if kind is not OperationKind.COMMIT:
+        return True
+    # The result of a fetch may only come when its transaction ends.
+    earlier = connection.transactions[call].calls if call.requests else ()
+    return any(other.operation.kind is OperationKind.FETCH for other in earlier)
+
+
+def _delivery_in(call: CapturedCall, background: BackgroundTraffic) -> CallSite | None:
+    """Return the site for the job that a call brings to its caller, if it brings one."""
+    kind = call.operation.kind
     if kind is OperationKind.DELIVER:
         return _delivery(call, call.replies)
     if kind is OperationKind.FETCH:
@@ -302,10 +306,6 @@ def _delivery_in(
         if idle_size is not None and len(reply.data) > idle_size:
             return _delivery(call, [reply], min_size=idle_size + 1)
     return None
-
-
-def _has_fetch(transaction: CapturedTransaction) -> bool:
-    return any(call.operation.kind is OperationKind.FETCH for call in transaction.calls)
 
 
 def _delivery(

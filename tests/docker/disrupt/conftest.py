@@ -10,7 +10,7 @@ from pathlib import Path
 
 import pytest
 
-FINDINGS = {"duplicated", "lost", "partial", "wrong", "stuck", "slow"}
+FINDINGS = {"duplicated", "lost", "partial", "wrong", "stuck", "crashed", "slow"}
 ORDER = [sys.executable, "order.py"]
 
 
