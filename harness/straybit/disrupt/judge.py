@@ -267,7 +267,12 @@ class DisruptionJudge:
         """Restart the caller, and then all callers, until the test works."""
         for restart in (Move.RESTART_CALLER, Move.RESTART_ALL):
             yield from self._move(restart)
-            for _ in range(RUNS_AFTER_RESTART):
+            yield from self._move(Move.LOOK)
+            # Without a health check, a service may still be starting.
+            deadline = self._history.until + self._patience_s
+            runs = 0
+            while runs < RUNS_AFTER_RESTART or self._history.until < deadline:
+                runs += 1
                 yield from self._move(Move.RESET)
                 run = yield from self._run()
                 if has_worked(self._usual, run):

@@ -266,6 +266,24 @@ def test_damage_that_came_once_is_reported_and_marked():
     assert "only once" in ruling.reason
 
 
+def test_a_restarted_service_gets_time_to_start():
+    """A quick test fails many times before a service without a health check listens again."""
+    broken_at = [-1e9]
+
+    def scenario(app):
+        app.fault()
+        if app.fault_at > 0:
+            broken_at.append(app.now)
+        is_up = app.now > broken_at[-1] + 12
+        app.step("orders", "200" if is_up else "500")
+        if is_up:
+            app.insert("order")
+
+    app = Simulation(scenario)
+    assert app.judge().verdict == "stuck"
+    assert not app.results[0].breakdown
+
+
 def test_an_application_that_does_not_come_back_ends_the_run():
     """Restarts have not helped."""
 
