@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import re
 
+from straybit_faults.about import WholeMessage
 from straybit_faults.server_errors.model import MARKER, ErrorRecipe, StandIn, changes_rows
 from straybit_faults.wire import Parser
 
@@ -29,9 +30,17 @@ def _failing_request(kind: str, _: Parser) -> StandIn:
     """Return a query with a syntax error, or the use of an unknown statement or portal."""
     if kind == "query":
         return StandIn(_message(b"Q", MARKER + b"\0"), _COMPLAINT)
+    if kind == "parse":
+        return StandIn(_message(b"P", b"\0" + MARKER + b"\0" + bytes(2)), _COMPLAINT)
     if kind == "bind":
         return StandIn(_message(b"B", b"\0" + MARKER + b"\0" + bytes(6)), _COMPLAINT)
     return StandIn(_message(b"E", MARKER + b"\0" + bytes(4)), _COMPLAINT)
+
+
+def _is_sent_for_each_write(request: WholeMessage) -> bool:
+    """Leave out the `parse` of a named statement, which a driver may send only once."""
+    is_named = any(field.name == "statement" and field.length for field in request.fields)
+    return changes_rows(request) and not (request.kind == "parse" and is_named)
 
 
 ERRORS = (
@@ -44,8 +53,8 @@ ERRORS = (
     ),
     ErrorRecipe(
         name="error_and_close",
-        kinds=("query", "bind"),
-        applies=changes_rows,
+        kinds=("query", "parse", "bind"),
+        applies=_is_sent_for_each_write,
         reply=_error("57014", "canceling statement due to user request"),
         stand_in=_failing_request,
         hangs_up=True,

@@ -174,7 +174,8 @@ def _server_error(error: str, *, status: str | None, needs_transaction: bool = F
         recipe = errors_of(call.messages[0].wire).get(error)
         if recipe is None or (needs_transaction and call.commit is None):
             return None
-        requests = (request for request in call.requests if request.kind in recipe.kinds)
+        sent = call.preparation + call.requests
+        requests = (request for request in sent if request.kind in recipe.kinds)
         return next(filter(recipe.applies, requests), None)
 
     return FaultSpec("server_error", target, lambda _: {"error": error}, status=status)

@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
-from itertools import groupby
+from itertools import groupby, pairwise
 from typing import NamedTuple
 
 from straybit.capture.calls import CapturedCall, CapturedTransaction, ReplyStatus
@@ -51,6 +51,7 @@ class CallSite:
 
     `aliases` are the keys that earlier versions may have given it.
     `commit` is the request that commits the call's transaction, if that comes later.
+    `preparation` has the requests that prepared its statement in the round trip before it.
     """
 
     key: CallKey
@@ -60,6 +61,7 @@ class CallSite:
     min_size: int = 0
     aliases: frozenset[CallKey] = frozenset()
     commit: CapturedMessage | None = None
+    preparation: tuple[CapturedMessage, ...] = ()
 
     @property
     def at(self) -> float:
@@ -215,9 +217,17 @@ def _key_of(message: CapturedMessage) -> CallKey:
 
 def _requests_on(connection: ConnectionCalls) -> Iterator[CallSite]:
     """Yield the requests on a connection. A pipeline to a store is one site."""
-    calls = (call for call in connection.calls if call.requests)
+    calls = [call for call in connection.calls if call.requests]
+    preparations = {
+        call: tuple(earlier.requests)
+        for earlier, call in pairwise(calls)
+        if earlier.head.part.is_optional and earlier.head.identity == call.head.identity
+    }
     for _, pipeline in groupby(calls, lambda call: call.pipeline):
-        candidates = (_request_in(call, connection.transactions[call]) for call in pipeline)
+        candidates = (
+            _request_in(call, connection.transactions[call], preparations.get(call, ()))
+            for call in pipeline
+        )
         sites = [site for site in candidates if site is not None]
         if len(sites) > 1 and sites[0].requests[0].protocol.role is ServerRole.STORE:
             yield _merge_pipeline(sites)
@@ -241,14 +251,24 @@ def _merge_pipeline(sites: Sequence[CallSite]) -> CallSite:
     )
 
 
-def _request_in(call: CapturedCall, transaction: CapturedTransaction) -> CallSite | None:
+def _request_in(
+    call: CapturedCall, transaction: CapturedTransaction, preparation: tuple[CapturedMessage, ...]
+) -> CallSite | None:
     """Return the site for a call with a request; None if no data depends on it."""
-    if call.operation.kind in _WITHOUT_DATA or call.head.kind in call.head.protocol.opaque:
+    operation = call.operation
+    if call.status is ReplyStatus.ERROR and call.head.operation.kind is OperationKind.WRITE:
+        operation = call.head.operation  # also if the write has failed while it was prepared
+    if operation.kind in _WITHOUT_DATA or call.head.kind in call.head.protocol.opaque:
         return None
     replies = tuple(reply for reply in call.replies if not is_setup(reply))
     aliases = frozenset({CallKey(call.head.link, former_name(call.head))})
     site = CallSite(
-        _key_of(call.head), call.operation, tuple(call.requests), replies, aliases=aliases
+        _key_of(call.head),
+        operation,
+        tuple(call.requests),
+        replies,
+        aliases=aliases,
+        preparation=preparation,
     )
     if call.operation.kind is OperationKind.COMMIT:
         return _name_commit(site, transaction.calls[:-1])

@@ -64,15 +64,16 @@ def test_postgres_sends_an_error_and_the_connection_closes(local_proxy):
         url = f"postgres://tester@{link.host}:{link.port}/postgres"
         with psycopg.connect(url, autocommit=True) as other:
             other.execute("CREATE TABLE cancelled (cents int)")
-            for kind, value, arguments in (("query", "2", None), ("bind", "%s", [2])):
+            for kind in ("query", "parse", "bind"):
+                value, arguments = ("2", None) if kind == "query" else ("%s", [2])
                 with psycopg.connect(url, autocommit=True) as db:
                     link.fail("postgres", kind, "error_and_close")
                     with pytest.raises(psycopg.OperationalError):
                         db.execute(f"INSERT INTO cancelled VALUES ({value})", arguments)
                     assert db.broken
             assert other.execute("SELECT * FROM cancelled").fetchall() == []
-    assert link.captured_errors() == ["57014"] * 2
-    assert len(link.proxy.receipts()) == 2
+    assert link.captured_errors() == ["57014"] * 3
+    assert len(link.proxy.receipts()) == 3
 
 
 @pytest.mark.fetched

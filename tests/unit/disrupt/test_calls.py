@@ -68,6 +68,24 @@ def test_the_reply_that_is_lost_is_that_to_the_execution_of_a_prepared_statement
     assert (toxic.direction, toxic.attributes["message"]) == (Direction.DOWN, "command_complete")
 
 
+def test_an_error_may_hit_a_write_while_it_is_prepared():
+    """The refused preparation then stands for the write."""
+    prepare = "> parse describe sync: INSERT INTO invoice"
+    run = conversation(
+        "postgres",
+        prepare,
+        "< parse_complete ready_for_query: INSERT INTO invoice",
+        "> bind execute sync: INSERT INTO invoice",
+        "< bind_complete command_complete ready_for_query: INSERT INTO invoice",
+    )
+    [call] = sites_in(run, BackgroundTraffic(()))
+    assert toxic_for(CallFault.ERROR_AND_CLOSE, call, run, ()).attributes["message"] == "parse"
+
+    run = conversation("postgres", prepare, "< error_response: INSERT INTO invoice = \0C57014\0")
+    [hit] = sites_in(run, BackgroundTraffic(()))
+    assert hit.is_like(call)
+
+
 def test_only_the_poll_that_brings_a_job_is_disrupted():
     empty = ("> command: BRPOP jobs", "< reply: BRPOP jobs = *-1")
     run = conversation("resp", *empty, empty[0], "< reply: BRPOP jobs = a job for 19.99", *empty)
