@@ -17,8 +17,11 @@ from straybit.disrupt.sites import CallSite, all_sites_in, sites_with
 from straybit.experiment.model import Probe
 from straybit_faults.server_errors import errors_of
 
-MAX_SERIES_S = 45.0
-"""No further request is lost after this long."""
+USUAL_POOL_SIZE = 10
+SERIES_S = 45.0
+"""No further request is lost after this long, if enough were lost to empty a usual pool."""
+MAX_SERIES_S = 120.0
+"""The limit for a test that is too slow for that."""
 HEAD_START_S = 0.8
 """How long before a late reply arrives the next request is sent."""
 
@@ -43,12 +46,14 @@ class LinkDriver(DisruptDriver):
 
     def _repeat(self, planned: PlannedFault) -> MoveResult:
         """Apply a fault in one run after another, and return the last run that it has hit."""
-        deadline = time.monotonic() + MAX_SERIES_S
-        last = self._disrupt(planned)
+        began = time.monotonic()
+        last = result = self._disrupt(planned)
         while (trial := last.trial) is not None and trial.hits < MAX_REPEATS:
             # A service that has stopped calling is stuck, or backs off. Its recovery shows which.
             is_quiet = time.monotonic() > trial.run.ended + self._options.budget_s
-            if trial.run.exits or is_quiet or time.monotonic() > deadline:
+            is_quiet &= result.trial is None
+            limit_s = MAX_SERIES_S if trial.hits < USUAL_POOL_SIZE else SERIES_S
+            if trial.run.exits or is_quiet or time.monotonic() > began + limit_s:
                 break
             if not self._baseline.accumulates:
                 self._runs.reset()

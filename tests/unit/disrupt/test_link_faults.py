@@ -1,6 +1,7 @@
 """The verdicts on crashes, on faults of a whole link, and on clients whose test has failed."""
 
 from dataclasses import replace
+from types import SimpleNamespace
 
 import pytest
 from simulated_application import Simulation
@@ -9,7 +10,8 @@ from straybit.disrupt.choice import Choice, select
 from straybit.disrupt.faults import TIMEOUT_WAIT_S, CallFault
 from straybit.disrupt.gate import DisruptGate
 from straybit.disrupt.history import RequestRecord, ServiceCrash
-from straybit.disrupt.model import PlannedFault, Turn
+from straybit.disrupt.link_driver import LinkDriver
+from straybit.disrupt.model import MoveResult, PlannedFault, Turn
 from straybit.disrupt.options import DisruptOptions
 from straybit.disrupt.results import Disruption, DisruptReport, OrderVerdict
 from straybit.disrupt.sites import CallKey
@@ -78,6 +80,25 @@ def test_silence_accuses_only_a_client_without_a_timeout(
         drops_packets=drops_packets,
     )
     assert ruling.verdict == verdict
+
+
+@pytest.mark.parametrize(("run_s", "hits"), [(1, 16), (8, 10), (50, 3)])
+def test_a_fault_is_repeated_until_a_usual_pool_is_empty(monkeypatch, run_s, hits):
+    """A slow test gets more time for that, up to a limit."""
+    clock = SimpleNamespace(now=0.0, monotonic=lambda: clock.now)
+    monkeypatch.setattr("straybit.disrupt.link_driver.time", clock)
+
+    def disrupt(_):
+        run = SimpleNamespace(ended=clock.now + 1, exits=[], crashes=[])
+        clock.now += run_s
+        return MoveResult(trial=SimpleNamespace(run=run, hits=1))
+
+    driver = SimpleNamespace(
+        _disrupt=disrupt,
+        _options=DisruptOptions(test=["true"]),
+        _baseline=SimpleNamespace(accumulates=True),
+    )
+    assert LinkDriver._repeat(driver, PlannedFault(KEY, CallFault.REPEATED)).trial.hits == hits
 
 
 def test_a_slow_test_gets_to_use_up_all_closed_connections(judge):
