@@ -58,7 +58,7 @@ def find_stand_ins(
 
     first_of_class: dict[Hashable, PlannedFault] = {}
     stand_ins = {}
-    for planned, site in sorted(plan.items(), key=lambda entry: _rank(*entry)):
+    for planned, site in sorted(plan.items(), key=lambda entry: _rank(*entry, calls=calls)):
         if planned in inside.values():
             continue
         position = bisect_right(boundaries, site.messages[0].at)
@@ -78,9 +78,12 @@ def find_stand_ins(
     return stand_ins
 
 
-def _rank(planned: PlannedFault, site: CallSite) -> tuple[float, ...]:
+def _rank(planned: PlannedFault, site: CallSite, *, calls: Sequence[CallSite]) -> tuple[float, ...]:
     """Let a call that ends work stand for its class, whatever the order of the plan."""
+    # A client that retries only the statement after a deadlock loses the writes before it.
+    at_stake = _count_earlier_writes(site, calls) if planned.fault is CallFault.DEADLOCK else 0
     return (
+        -at_stake,
         not site.is_likely_write,
         site.commit is not None,
         not site.key.is_delivery,
@@ -89,6 +92,11 @@ def _rank(planned: PlannedFault, site: CallSite) -> tuple[float, ...]:
         [*CallFault].index(planned.fault),
         site.at,
     )
+
+
+def _count_earlier_writes(site: CallSite, calls: Sequence[CallSite]) -> int:
+    transaction = (call for call in calls if call.commit is site.commit)
+    return sum(call.is_likely_write and call.at < site.at for call in transaction)
 
 
 def _class_of(planned: PlannedFault, site: CallSite, position: int) -> FaultClass:
@@ -131,6 +139,8 @@ def _class_for_test(planned: PlannedFault, site: CallSite) -> FaultClass:
     """On the test's own requests, a fault mostly shows what the test does."""
     if planned.fault is CallFault.KILLED:
         return FaultClass((planned.fault, site.victim, TEST), f"kills of {site.victim}")
+    if planned.fault.spec.toxic == "server_error":  # a store's client has its own code for each
+        return FaultClass((planned.fault, planned.key.link), "of the same fault on its link")
     if site.is_write:
         return FaultClass((planned.key, planned.is_last), "on the same request of the test")
     return FaultClass(planned.key.link, "on the test's reads")

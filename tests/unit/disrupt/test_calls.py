@@ -2,7 +2,8 @@
 
 from straybit.capture.messages import CapturedMessage
 from straybit.disrupt.faults import CallFault, toxic_for
-from straybit.disrupt.planner import describe_gaps
+from straybit.disrupt.planner import describe_gaps, plan_faults
+from straybit.disrupt.short_plan import find_stand_ins
 from straybit.disrupt.sites import BackgroundTraffic, find_hit, sites_in
 from straybit_faults.receipt import Receipt
 from straybit_faults.wire import Direction
@@ -84,6 +85,16 @@ def test_an_error_may_hit_a_write_while_it_is_prepared():
     run = conversation("postgres", prepare, "< error_response: INSERT INTO invoice = \0C57014\0")
     [hit] = sites_in(run, BackgroundTraffic(()))
     assert hit.is_like(call)
+
+
+def test_the_default_plan_has_a_deadlock_for_a_test_that_talks_to_a_store():
+    """A lost reply does not stand for it, and it hits the write that has the most to roll back."""
+    statements = ["BEGIN", "UPDATE stock", "UPDATE cart", "COMMIT", "BEGIN", "UPDATE log", "COMMIT"]
+    lines = (line for text in statements for line in query(text))
+    calls = sites_in(conversation("postgres", *lines, link="test:db"), BackgroundTraffic(()))
+    plan = plan_faults([calls], has_containers=True)
+    tried = plan.keys() - find_stand_ins(plan, calls, is_command_judged=False).keys()
+    assert [one.key.name for one in tried if one.fault is CallFault.DEADLOCK] == ["UPDATE cart"]
 
 
 def test_only_the_poll_that_brings_a_job_is_disrupted():
