@@ -20,8 +20,6 @@ from straybit_faults.server_errors import errors_of
 USUAL_POOL_SIZE = 10
 SERIES_S = 45.0
 """No further request is lost after this long, if enough were lost to empty a usual pool."""
-MAX_SERIES_S = 120.0
-"""The limit for a test that is too slow for that."""
 HEAD_START_S = 0.8
 """How long before a late reply arrives the next request is sent."""
 
@@ -52,8 +50,8 @@ class LinkDriver(DisruptDriver):
             # A service that has stopped calling is stuck, or backs off. Its recovery shows which.
             is_quiet = time.monotonic() > trial.run.ended + self._options.budget_s
             is_quiet &= result.trial is None
-            limit_s = MAX_SERIES_S if trial.hits < USUAL_POOL_SIZE else SERIES_S
-            if trial.run.exits or is_quiet or time.monotonic() > began + limit_s:
+            is_enough = trial.hits >= USUAL_POOL_SIZE and time.monotonic() > began + SERIES_S
+            if trial.run.exits or is_quiet or is_enough:
                 break
             if not self._baseline.accumulates:
                 self._runs.reset()

@@ -82,9 +82,9 @@ def test_silence_accuses_only_a_client_without_a_timeout(
     assert ruling.verdict == verdict
 
 
-@pytest.mark.parametrize(("run_s", "hits"), [(1, 16), (8, 10), (50, 3)])
+@pytest.mark.parametrize(("run_s", "hits"), [(1, 16), (8, 10), (50, 10)])
 def test_a_fault_is_repeated_until_a_usual_pool_is_empty(monkeypatch, run_s, hits):
-    """A slow test gets more time for that, up to a limit."""
+    """A slow test gets more time for that, or a leak would pass as harmless."""
     clock = SimpleNamespace(now=0.0, monotonic=lambda: clock.now)
     monkeypatch.setattr("straybit.disrupt.link_driver.time", clock)
 
