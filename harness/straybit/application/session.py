@@ -73,7 +73,13 @@ class ApplicationSession:
         """
         if self.containers is None:
             return record_baseline()
-        baseline = self.containers.repeat_if_excused(record_baseline)
+        await_stranded_jobs = self.containers.await_stranded_jobs
+
+        def record_after_stranded_jobs() -> T:
+            await_stranded_jobs()
+            return record_baseline()
+
+        baseline = self.containers.repeat_if_excused(record_after_stranded_jobs)
         self.containers.proxies.check_outside()
         return baseline
 

@@ -113,7 +113,8 @@ def describe_recovery(report: DisruptReport) -> str:
         return (
             f"One recovery was only seen after {slowest.recovered_s:.1f} s "
             f"({describe_call(slowest)}). "
-            f"That includes the test's own waiting; the budget is {report.budget_s:g} s."
+            "That includes the test's own waiting, and any timeout of a broker; "
+            f"the budget is {report.budget_s:g} s."
         )
     return (
         f"The longest recovery took at most {slowest.recovered_s:.1f} s "

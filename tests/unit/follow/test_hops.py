@@ -105,6 +105,13 @@ def test_only_an_old_baseline_passes_without_a_witness(evidence, noticed, protec
     assert compare_routes(before, now) == [(before.hops[0], protection)]
 
 
+def test_a_queue_is_not_asked_to_verify_a_checksum():
+    """SQS protects only its deliveries, so the consumer must verify the producer's checksum."""
+    delivery = msgspec.structs.replace(hop(NOTICED, "sqs", "worker"), caller="worker", callee="sqs")
+    (advice,) = advise([hop(UNNOTICED, "web", "sqs"), delivery])
+    assert "verify it in worker. That closes hop 1." in advice
+
+
 def test_holes_are_summed_up_as_advice():
     """A harmless hop does not interrupt a stretch of holes, but a protected one does."""
     hops = [

@@ -33,15 +33,16 @@ def advise(hops: Sequence[Hop]) -> list[str]:
         if sort == LOGGED_BUT_USED:
             sentences.append(f"Reject the data instead of only logging its damage. {closes}")
         elif sort:
-            sentences.append(f"{_describe_checksum(stretch)} {closes}")
+            later = hops[numbers[-1] :]
+            sentences.append(f"{_describe_checksum(stretch, later)} {closes}")
     return sentences
 
 
-def _describe_checksum(stretch: Sequence[Hop]) -> str:
+def _describe_checksum(stretch: Sequence[Hop], later: Sequence[Hop]) -> str:
     """Say where to compute and to verify a checksum that covers these hops."""
     receivers = [hop.receiver for hop in stretch]
     first = stretch[0].sender
-    last = TEST if TEST in receivers else receivers[-1]
+    last = TEST if TEST in receivers else _verifier_after(stretch[-1], later)
     stored_in = {service for hop in stretch for service in hop.stored_in}
     stores = [service for service in dict.fromkeys(receivers) if service in stored_in]
 
@@ -52,6 +53,15 @@ def _describe_checksum(stretch: Sequence[Hop]) -> str:
         f"Compute a checksum in {_name(first)}, keep it with the value, "
         f"and verify it {', and '.join(places)}."
     )
+
+
+def _verifier_after(hop: Hop, later: Sequence[Hop]) -> str:
+    """Return the receiver of a hop, or its consumer if it only holds the value, as a queue does."""
+    if not later or hop.receiver in hop.stored_in:
+        return hop.receiver
+    onward = later[0]
+    is_fetched = onward.sender == onward.callee == hop.receiver and onward.receiver != hop.sender
+    return onward.receiver if is_fetched and onward.verdict is HopVerdict.NOTICED else hop.receiver
 
 
 def _sort_of_hole(hop: Hop) -> str:

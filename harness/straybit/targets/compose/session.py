@@ -45,6 +45,7 @@ class ProxiedApplication:
     proxies: ApplicationProxies
     excuses_failure: Callable[[], bool] = lambda: False
     tls: TlsEnding | None = None
+    await_stranded_jobs: Callable[[], None] = lambda: None
 
     def repeat_if_excused(self, record_baseline: Callable[[], T]) -> T:
         """Return the result of `record_baseline`.
@@ -208,7 +209,13 @@ class _Setup:
             tls = TlsEnding(services, attachment, reconnection, mode=self.tls, say=self.say)
             tls.begin()
             attachment.add_guessed_links()
-            yield ProxiedApplication(services, attachment, reconnection.excuses_failure, tls)
+            yield ProxiedApplication(
+                services,
+                attachment,
+                reconnection.excuses_failure,
+                tls,
+                await_stranded_jobs=lambda: reconnection.await_stranded_jobs(self.say),
+            )
             if self.route.failure:
                 return  # the test cannot run; the guardian restores the services without it
             try:

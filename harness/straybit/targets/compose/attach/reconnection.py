@@ -25,10 +25,11 @@ from straybit.backends.containers.revival import Revival
 from straybit.experiment.command import SLOWDOWN_FACTOR
 from straybit.experiment.rerun import BASELINE_LIMIT_S
 from straybit.targets.compose.attach.attachment import Attachment
+from straybit.targets.compose.attach.stranded_jobs import time_until_redelivery
 from straybit.targets.compose.errors import FailingTestError
 from straybit.targets.compose.links import ComposeLink
 from straybit.targets.compose.services import ComposeServices
-from straybit.targets.compose.traffic import TEST
+from straybit.targets.compose.traffic import TEST, ComposeTraffic
 
 MIN_TRIES = 2
 """A test fails this often before it is blamed, or before services are restarted."""
@@ -78,6 +79,7 @@ class Reconnection:
         self._was_running = was_running
         self._closed: Counter[ComposeLink] = Counter()
         self._failures = 0
+        self._failed_at: float | None = None
         self._limit_s = BASELINE_LIMIT_S
         self._clock = attachment.server.clock
         self._created_at = self._clock.unix_now()
@@ -105,6 +107,7 @@ class Reconnection:
         if self._failures >= self._closed.total():
             return False
         self._failures += 1
+        self._failed_at = time.monotonic()
         self._recover(self._count_unreplaced)
         self._arrange_revival(self._fragile)
         self._services.forget_past()
@@ -123,6 +126,16 @@ class Reconnection:
         self._recover(self._count_unreplaced, remove_cause)
         self._arrange_revival(self._fragile)
         self._services.forget_past()
+
+    def await_stranded_jobs(self, say: Callable[[str], None]) -> None:
+        """Wait until brokers have delivered the jobs of failed runs again."""
+        if self._failed_at is None:
+            return
+        messages = ComposeTraffic(self._attachment.server).exchange().messages
+        wait_s = time_until_redelivery(messages, failed_ago_s=time.monotonic() - self._failed_at)
+        if wait_s:
+            say(f"Waiting {wait_s:.0f} s for jobs that went to a closed connection.")
+            LIVE.pause(wait_s)
 
     def end(self) -> None:
         """Detach, and make sure that the application works as before."""
@@ -200,6 +213,7 @@ class Reconnection:
                 passes += 1
                 continue
             passes = 0
+            self._failed_at = time.monotonic()
             if remove_cause():
                 continue
             failures += 1
