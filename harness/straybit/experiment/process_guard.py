@@ -51,7 +51,18 @@ def guarded_process(
         finally:
             kill_session(process.pid)
             guard.kill()
-            process.wait()
+            _reap(process)
+
+
+def _reap(process: subprocess.Popen[bytes]) -> None:
+    """Wait for a killed process.
+
+    Ctrl-C during `Popen.wait(timeout)` can leave Popen's lock held. Another `wait` then hangs.
+    """
+    if process.returncode is None:
+        with suppress(ChildProcessError):  # the interrupted wait has got its status
+            _, status = os.waitpid(process.pid, 0)
+            process.returncode = os.waitstatus_to_exitcode(status)
 
 
 def kill_session(leader: int) -> None:

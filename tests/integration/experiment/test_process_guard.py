@@ -8,6 +8,8 @@ import sys
 
 import pytest
 
+from straybit.experiment.process_guard import guarded_process
+
 RUNNER = """
 import sys
 from straybit.experiment.command import CommandRunner
@@ -37,3 +39,10 @@ def test_a_command_and_its_children_exit_with_straybit(tmp_path, signal_number):
         readable, _, _ = select.select([pipe], [], [], 30)
         assert readable
         assert pipe.read(1) == b""
+
+
+def test_an_interrupted_wait_does_not_block_the_clean_up():
+    """Ctrl-C may come just after Popen has taken its lock, which is then never released."""
+    with guarded_process(["sleep", "60"], os.environ, stdout=None, stderr=None) as process:
+        process._waitpid_lock.acquire()
+    assert process.returncode == -signal.SIGKILL
