@@ -36,6 +36,13 @@ def test_a_service_that_does_not_reconnect_is_restarted(app, on_close):
     assert app.starts()["store"] == store
 
 
+def test_a_restarted_service_gets_the_time_to_listen(app):
+    """It has no health check, and the test would fail many times while it starts."""
+    app.web["environment"] |= {"ON_CLOSE": "exit", "START_S": "4"}
+    app.up()
+    assert app.links()[0] == LINKS
+
+
 def test_tmpfs_is_only_emptied_with_permission(app):
     """The error names the option that allows it."""
     app.web["environment"]["ON_CLOSE"] = "broken"

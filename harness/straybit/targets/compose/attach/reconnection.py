@@ -84,11 +84,15 @@ class Reconnection:
         self._clock = attachment.server.clock
         self._created_at = self._clock.unix_now()
         self._fragile: set[str] = set()
+        self._servers: set[str] = set()
+        """The ids of the containers that listened when the test first passed."""
         self._arrange_revival((), jobs_may_finish=True)
 
     def begin(self) -> None:
         """Get the test to pass with every connection behind the proxy. Raises FailingTestError."""
         self._await_first_pass()
+        sidecars = self._attachment.sidecars
+        self._servers = {one.container_id for one in sidecars if sidecars.listening(one)}
         self._services.forget_finished()
         self._services.forget_past()
 
@@ -204,9 +208,10 @@ class Reconnection:
         passes = failures = 0
         failing_s = 0.0
         while passes < self._steady_runs(count_doubtful()):
-            began = time.monotonic()
             exits_before = len(self._services.exits())
             self._services.revive()
+            LIVE.wait_until(self._are_servers_listening, NOT_LISTENING_S)
+            began = time.monotonic()
             failure = self._try_test()
             self._fragile |= {service_of(exit.service) for exit in self._services.exits()}
             if not failure and len(self._services.exits()) == exits_before:
@@ -223,6 +228,13 @@ class Reconnection:
             if is_too_much and failures >= MIN_TRIES:
                 return failure or f"{self._services.exits()[-1].service} keeps exiting"
         return ""
+
+    def _are_servers_listening(self) -> bool:
+        """Return False while a restarted service is not ready. It may have no health check."""
+        if self._attachment.is_closed:
+            return True
+        sidecars = self._attachment.sidecars
+        return all(sidecars.listening(one) for one in sidecars if one.container_id in self._servers)
 
     def _steady_runs(self, doubtful: int) -> int:
         if not doubtful:
