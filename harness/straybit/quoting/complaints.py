@@ -15,9 +15,13 @@ import msgspec
 from straybit.quoting import gate
 from straybit.quoting.levels import reports_problem
 from straybit.quoting.secrets import Secrets
+from straybit.quoting.tracebacks import exception_in
 
 MAX_BRIEF_LENGTH = 100
 """Number of characters of a complaint that a report shows."""
+
+TRACEBACK_S = 0.5
+"""All lines of a fatal traceback are logged within this time."""
 
 _ERROR_WORDS = "error|exception|fail|fatal|panic|invalid|corrupt|mismatch"
 
@@ -210,6 +214,21 @@ class KnownComplaints:
     def _key(self, complaint: Complaint) -> tuple[str, str]:
         service, kind = complaint.kind
         return (service if self._per_service else ""), kind
+
+
+def cause_of_exit(log: Iterable[tuple[float, str]]) -> str:
+    """Return the last line of a log, or the exception if the log ends with a traceback.
+
+    Each line comes with its time. Java ends with a frame, and Node.js with its version.
+    """
+    lines = [(at, line) for at, line in log if line.strip()]
+    if not lines:
+        return ""
+    last_at, last_line = lines[-1]
+    if SERVICE_LOGS.detect(last_line):
+        return last_line.strip()
+    ending = [line for at, line in lines if at >= last_at - TRACEBACK_S]
+    return exception_in(ending) or last_line.strip()
 
 
 def failed_checks_in(line: str) -> set[str]:

@@ -3,7 +3,13 @@
 import pytest
 
 from straybit.quoting import gate
-from straybit.quoting.complaints import SERVICE_LOGS, Complaint, KnownComplaints, names_a_check
+from straybit.quoting.complaints import (
+    SERVICE_LOGS,
+    Complaint,
+    KnownComplaints,
+    cause_of_exit,
+    names_a_check,
+)
 
 
 def test_words_or_a_pattern_make_a_complaint():
@@ -87,3 +93,17 @@ def test_a_failed_check_is_recognised(line):
 def test_mentioning_a_check_is_no_failed_check(line):
     """Paths, names, options, data and rules of the business may have the same words."""
     assert not names_a_check(line)
+
+
+@pytest.mark.parametrize(
+    ("at", "last_line", "cause"),
+    [
+        (0.01, "Node.js v20.19.0", "Error: Socket closed"),
+        (0.01, "fatal: no space left", "fatal: no space left"),
+        (60.0, "shutting down", "shutting down"),
+    ],
+)
+def test_an_exit_is_explained_by_the_exception_that_ended_the_log(at, last_line, cause):
+    """An exception that the service has outlived is not the cause."""
+    log = [(0.0, "Error: Socket closed"), (0.0, "    at TCP.done (net:343)"), (at, last_line)]
+    assert cause_of_exit([*log, (at, "")]) == cause

@@ -13,7 +13,7 @@ from straybit.backends.containers.engine import EngineError
 from straybit.backends.containers.ports import PortKeeper
 from straybit.backends.containers.route import PortRoute
 from straybit.quoting import gate
-from straybit.quoting.complaints import MAX_BRIEF_LENGTH, SERVICE_LOGS, Complaint
+from straybit.quoting.complaints import MAX_BRIEF_LENGTH, SERVICE_LOGS, Complaint, cause_of_exit
 from straybit.state.lines import BaselineLines
 from straybit.target import Exit
 from straybit.targets.compose.group import READY_S, ContainerGroup, Summary, container_name
@@ -116,15 +116,15 @@ class ComposeServices(Containers):
         return Complaint(service_of(exit.service), words, is_exit=True)
 
     def last_line(self, exit: Exit) -> str:
-        """Return the last line that a container wrote before an exit, with secrets masked."""
+        """Return the line of a container's log that explains its exit, with secrets masked."""
         if exit.service not in self.names:
             return ""
         with suppress(EngineError):
             lines = self.log(exit.service, tail=MAX_LINES_AFTER_EXIT)
-            for logged_at, line in reversed(lines):
-                is_before_restart = self.clock.from_unix(logged_at) <= exit.t
-                if line.strip() and is_before_restart:
-                    return gate.mask(line.strip())[:MAX_BRIEF_LENGTH]
+            before_restart = [
+                (at, line) for at, line in lines if self.clock.from_unix(at) <= exit.t
+            ]
+            return gate.mask(cause_of_exit(before_restart))[:MAX_BRIEF_LENGTH]
         return ""
 
     # -- published ports ---------------------------------------------------------------------------
