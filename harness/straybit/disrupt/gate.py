@@ -17,7 +17,7 @@ from straybit.disrupt.results import (
     OrderVerdict,
     RetryOutcome,
 )
-from straybit.disrupt.rules.clients import HUNG_CLIENT
+from straybit.disrupt.rules.table import RULES
 from straybit.disrupt.text import describe_call
 from straybit.targets.compose.traffic import link_ends
 
@@ -61,7 +61,7 @@ class DisruptGate:
             return False
         if any(then.step for then in baseline.disruptions):
             return False
-        is_new_rule = now.verdict is OrderVerdict.CRASHED or now.rule == HUNG_CLIENT
+        is_new_rule = any(rule.name == now.rule and not rule.is_in_0_4 for rule in RULES)
         if is_new_rule or not planned.fault.is_in_0_4:
             return True
         ends = link_ends(planned.key.link)

@@ -134,10 +134,10 @@ def test_half_a_file_is_wrong_only_if_the_client_reported_success(judge, kind, v
 
 @pytest.mark.parametrize(
     ("has_hung", "goes_on", "verdict"),
-    [(True, False, "slow"), (False, False, "failed"), (True, True, "failed")],
+    [(True, False, "slow"), (False, False, "failed"), (True, True, "unclear")],
 )
 def test_a_client_that_hangs_at_a_failed_call_is_slow(judge, has_hung, goes_on, verdict):
-    """A slow test is not accused, nor is one that goes on to wait for something else."""
+    """A slow test is not accused. A hang at another call is no finding, and no all-clear."""
 
     def upload(app):
         app.step("upload", "503" if app.is_hit else "200")

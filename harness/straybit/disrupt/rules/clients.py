@@ -12,9 +12,6 @@ from straybit.disrupt.rules.usual import UsualRun
 from straybit.experiment.failure_kinds import FailureKind
 from straybit.targets.compose.traffic import TEST
 
-HUNG_CLIENT = "hung client"
-"""The name of a rule that version 0.4 did not have."""
-
 _CUTS = (CallFault.REPLY_CUT, CallFault.REQUEST_CUT)
 
 

@@ -9,7 +9,6 @@ from dataclasses import dataclass, replace
 from straybit.disrupt.faults import CallFault
 from straybit.disrupt.history import DisruptHistory
 from straybit.disrupt.results import OrderVerdict, RetryOutcome
-from straybit.disrupt.rules.clients import HUNG_CLIENT
 from straybit.disrupt.rules.evidence import StepEvidence
 from straybit.disrupt.rules.table import RULES, DisruptRule, Grounds
 from straybit.disrupt.rules.usual import UsualRun
@@ -65,7 +64,7 @@ def rule_on(facts: StepEvidence) -> Ruling:
     reason = f"{grounds.summary}: {differences[0]}" if grounds.deviations else grounds.summary
     has_recovered = facts.is_followed_up and not facts.trial.needed_restart
     has_recovered &= not facts.trial.fault.spec.wait_s  # that time is not held to the budget
-    has_recovered &= rule.name != HUNG_CLIENT
+    has_recovered &= grounds.has_recovered
     return Ruling(
         rule=rule,
         verdict=rule.verdict,

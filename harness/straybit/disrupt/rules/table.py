@@ -13,7 +13,7 @@ from typing import NamedTuple
 from straybit.disrupt.faults import CallFault
 from straybit.disrupt.history import WHOLE_COMMAND
 from straybit.disrupt.results import OrderVerdict, RetryOutcome
-from straybit.disrupt.rules.clients import HUNG_CLIENT, call_that_hangs, kind_of_failure
+from straybit.disrupt.rules.clients import call_that_hangs, kind_of_failure
 from straybit.disrupt.rules.differences import Deviation
 from straybit.disrupt.rules.evidence import StepEvidence
 from straybit.disrupt.rules.wording import describe_deviation, describe_quantity
@@ -28,15 +28,20 @@ class Grounds:
     deviations: Sequence[Deviation] = ()
     details: Sequence[str] = ()
     step: str = ""
+    has_recovered: bool = True
 
 
 class DisruptRule(NamedTuple):
-    """One row of the table. In `advice`, `{service}` is the one that has met the fault."""
+    """One row of the table. In `advice`, `{service}` is the one that has met the fault.
+
+    `is_in_0_4` says whether version 0.4 could make the rule's finding.
+    """
 
     name: str
     applies: Callable[[StepEvidence], Grounds | None]
     verdict: OrderVerdict
     advice: str = ""
+    is_in_0_4: bool = True
 
 
 def _doubled(facts: StepEvidence) -> Grounds | None:
@@ -188,7 +193,18 @@ def _hung_client(facts: StepEvidence) -> Grounds | None:
     waited_s = facts.run.ended - facts.trial.ended
     if not call or waited_s <= facts.budget_s:
         return None
-    return Grounds(f"hung after {call} had failed, and was stopped {waited_s:.0f} s later")
+    summary = f"hung after {call} had failed, and was stopped {waited_s:.0f} s later"
+    return Grounds(summary, has_recovered=False)
+
+
+def _unexplained_hang(facts: StepEvidence) -> Grounds | None:
+    if not (facts.usual.history.is_command_judged and facts.run.has_hung):
+        return None
+    return Grounds(
+        "the command did not end, and either the client or the test may have waited. "
+        "Give the test's own waiting a time limit",
+        has_recovered=False,
+    )
 
 
 def _recovery_unknown(facts: StepEvidence) -> Grounds | None:
@@ -378,6 +394,7 @@ RULES = (
         OrderVerdict.CRASHED,
         "A broken connection of {service} ends a process. Handle the error, "
         "also on idle connections, or add a restart policy that meets the budget.",
+        is_in_0_4=False,
     ),
     DisruptRule(
         "slow",
@@ -386,12 +403,14 @@ RULES = (
         "{service} recovers too slowly. Shorten its timeouts and its backoff.",
     ),
     DisruptRule(
-        HUNG_CLIENT,
+        "hung client",
         _hung_client,
         OrderVerdict.SLOW,
         "{service} neither finishes a failed call nor reports the error. "
         "Set a timeout, and do not retry with a stream that was read already.",
+        is_in_0_4=False,
     ),
+    DisruptRule("unexplained hang", _unexplained_hang, OrderVerdict.UNCLEAR),
     DisruptRule("recovery unknown", _recovery_unknown, OrderVerdict.UNCLEAR),
     DisruptRule("unknown report", _unknown_report, OrderVerdict.UNCLEAR),
     DisruptRule("next run differs", _next_run_differs, OrderVerdict.UNCLEAR),
