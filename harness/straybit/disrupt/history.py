@@ -80,7 +80,7 @@ class ServiceCrash(msgspec.Struct, frozen=True):
     is_restarted: bool
 
 
-class RunRecord(msgspec.Struct, kw_only=True, omit_defaults=True):
+class RunRecord(msgspec.Struct, eq=False, kw_only=True, omit_defaults=True):
     """One run of the test, or one request that straybit has sent again.
 
     `read_at` is when the stores were first read after its end.

@@ -13,7 +13,7 @@ import re
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from decimal import Decimal
-from enum import Enum, auto
+from enum import IntEnum, auto
 from typing import NamedTuple
 
 from straybit.state.rows import Cells, RowChange
@@ -26,11 +26,12 @@ TOKEN = re.compile(r"[A-Za-z0-9]{8,}")
 """A word that identifies a run, if the test has sent it in no other run."""
 
 _NUMBER = re.compile(r"-?[0-9]{1,26}(?:\.[0-9]+)?")
+_ZERO = Decimal(0)
 _ONE = Decimal(1)
 
 
-class Measure(Enum):
-    """What a quantity counts."""
+class Measure(IntEnum):
+    """What a quantity counts. Quantities are keys, and a plain Enum is slow to hash."""
 
     ROWS = auto()
     """New rows, less removed ones."""
@@ -111,7 +112,7 @@ class Effect:
                 self.rows[quantity].append(change)
 
     def __getitem__(self, quantity: Quantity) -> Decimal:
-        return self._numbers.get(quantity, Decimal(0))
+        return self._numbers.get(quantity, _ZERO)
 
     def __iter__(self) -> Iterator[Quantity]:
         """Yield the quantities that are not zero."""

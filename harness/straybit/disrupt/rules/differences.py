@@ -5,12 +5,15 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass
 from decimal import Decimal
+from functools import lru_cache
 
 from straybit.disrupt.history import RunRecord
 from straybit.disrupt.rules.usual import UsualRun
 from straybit.state.effects import Column, Effect, Measure, Quantity
 from straybit.state.rows import RowChange
 from straybit.state.usual import Interval
+
+MAX_REMEMBERED_COMPARISONS = 1024
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -45,11 +48,18 @@ def deviations_in(usual: UsualRun, run: RunRecord, *, done: int, tried: int) -> 
 
     Each quantity is compared at the end, and before each step that undoes it.
     """
+    return list(_deviations_in(usual, run, done, tried, len(run.readings)))
+
+
+@lru_cache(maxsize=MAX_REMEMBERED_COMPARISONS)
+def _deviations_in(
+    usual: UsualRun, run: RunRecord, done: int, tried: int, _reading_count: int
+) -> list[Deviation]:
+    """The judge asks after each look, but the answer only changes if the run gets a reading."""
     deviations = []
     for stage in range(1, tried):
-        if undone := _undone_after(usual, stage):
-            at_stage = compare(usual, usual.effect(run, stage), done=stage, tried=stage)
-            deviations += [deviation for deviation in at_stage if deviation.quantity in undone]
+        if undone := usual.undone_after[stage]:
+            deviations += _compare(usual, usual.effect(run, stage), undone, done=stage, tried=stage)
     # The test may go on with steps that it usually lacks. They are part of its last one.
     last_stage = max(tried, len(run.steps)) if done == len(usual.steps) else tried
     known = {deviation.quantity for deviation in deviations}
@@ -59,15 +69,22 @@ def deviations_in(usual: UsualRun, run: RunRecord, *, done: int, tried: int) -> 
 
 def compare(usual: UsualRun, effect: Effect, *, done: int, tried: int) -> list[Deviation]:
     """Return the quantities that are not between the usual effects of `done` and `tried` steps."""
+    quantities = (*usual.quantities, *_newly_filled(usual, effect, done))
+    return _compare(usual, effect, quantities, done=done, tried=tried)
+
+
+def _compare(
+    usual: UsualRun, effect: Effect, quantities: Sequence[Quantity], *, done: int, tried: int
+) -> list[Deviation]:
     deviations = []
-    for quantity in (*usual.quantities, *_newly_filled(usual, effect, done)):
+    for quantity in quantities:
         allowed = _allowed(usual, quantity, effect, done, tried)
         actual = effect[quantity]
         if allowed is None or allowed.holds(actual):
             continue
         if usual.stages[tried].is_cursor(quantity, effect):
             continue
-        direction = _direction(usual, quantity, tried)
+        direction = usual.direction(quantity, tried)
         if _is_early(usual, quantity, effect, tried):
             continue
         is_excess = (actual - allowed.middle) * direction >= 0
@@ -116,35 +133,13 @@ def _allowed(
     return None
 
 
-def _course(usual: UsualRun, quantity: Quantity) -> list[Decimal]:
-    """Return a quantity at each stage of the last baseline run."""
-    return [stage.effects[-1][quantity] for stage in usual.stages]
-
-
-def _direction(usual: UsualRun, quantity: Quantity, stage: int) -> int:
-    """Return the sign of a quantity's latest movement up to a stage, or 0 if it has not moved."""
-    *earlier, current = Decimal(0), *_course(usual, quantity)[: stage + 1]
-    movements = (int(current.compare(number)) for number in reversed(earlier))
-    return next(filter(None, movements), 0)
-
-
-def _undone_after(usual: UsualRun, stage: int) -> set[Quantity]:
-    """Return the quantities whose evidence the next step removes or overwrites."""
-    undone = set()
-    for quantity in filter(usual.stages[stage].is_steady, usual.quantities):
-        turns = _direction(usual, quantity, stage) * _direction(usual, quantity, stage + 1) < 0
-        if turns or not usual.stages[stage + 1].is_steady(quantity):
-            undone.add(quantity)
-    return undone
-
-
 def _is_early(usual: UsualRun, quantity: Quantity, effect: Effect, stage: int) -> bool:
     """Return whether a worker has done what it usually finishes during a later step."""
     related = [quantity]
     if quantity.measure is Measure.VALUE and usual.history.has_workers:
         related += effect.values_in(quantity.column)
     for candidate in related:
-        if effect[candidate] and not _direction(usual, candidate, stage):
+        if effect[candidate] and not usual.direction(candidate, stage):
             later = (one.expected(candidate, effect) for one in usual.stages[stage + 1 :])
             if any(abs(effect[candidate]) <= max(map(abs, allowed)) for allowed in later):
                 return True
@@ -154,7 +149,7 @@ def _is_early(usual: UsualRun, quantity: Quantity, effect: Effect, stage: int) -
 def _newly_filled(usual: UsualRun, effect: Effect, stage: int) -> Iterator[Quantity]:
     """Yield the columns of new rows that have a value, although they are always empty."""
     for quantity in effect:
-        is_new = quantity.measure is Measure.FILLED and not any(_course(usual, quantity))
+        is_new = quantity.measure is Measure.FILLED and not any(usual.course(quantity))
         if is_new and usual.stages[stage].has_fixed_columns(quantity.column.rows):
             yield quantity
 

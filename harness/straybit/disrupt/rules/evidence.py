@@ -205,13 +205,13 @@ class StepEvidence:
         """The deviations that late work could still remove."""
         return [one for one in self.deviations if not (one.is_excess and one.is_count)]
 
-    @property
+    @cached_property
     def lost_later(self) -> list[Deviation]:
         """The work that follow-up runs have reported as done, and that never came."""
         missing = [
             deviation
             for run, deviation in self.later_deviations
-            if not deviation.is_excess and not has_worked(self.usual, run)
+            if not deviation.is_excess and run in self.failed_follow_ups
         ]
         surplus = {one.quantity for _, one in self.later_deviations if one.is_excess}
         return self._steady(one for one in missing if one.quantity not in surplus)

@@ -10,6 +10,7 @@ import math
 import operator
 from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
+from decimal import Decimal
 from functools import reduce
 
 from straybit.disrupt.history import DisruptHistory, RunRecord, StepRecord, WriteKind
@@ -49,6 +50,8 @@ class UsualRun:
         steady = (quantity for stage in self.stages for quantity in stage.quantities)
         self.quantities = list(dict.fromkeys(steady))
         """Everything that can be predicted at some stage."""
+        self.undone_after = [list(self._undone_after(stage)) for stage in range(len(self.steps))]
+        """For each stage, the quantities whose evidence the next step removes or overwrites."""
         self.noise = self.stages[-1].noise() | self.idle.columns
         self.least_writes = reduce(operator.and_, map(count_writes, self.runs))
         self.most_writes = reduce(operator.or_, map(count_writes, self.runs))
@@ -84,6 +87,16 @@ class UsualRun:
         """Return what a run did during one stage."""
         since = end_of_stage(run, stage - 1) if stage else -math.inf
         return self.measure(run, self.changes(run, since=since, until=end_of_stage(run, stage)))
+
+    def course(self, quantity: Quantity) -> list[Decimal]:
+        """Return a quantity at each stage of the last baseline run."""
+        return [stage.effects[-1][quantity] for stage in self.stages]
+
+    def direction(self, quantity: Quantity, stage: int) -> int:
+        """Return the sign of a quantity's latest movement up to a stage; 0 if it has not moved."""
+        *earlier, current = Decimal(0), *self.course(quantity)[: stage + 1]
+        movements = (int(current.compare(number)) for number in reversed(earlier))
+        return next(filter(None, movements), 0)
 
     def has_fixed_count(self, write: WriteKind) -> bool:
         """Return whether each baseline run has executed a write equally often."""
@@ -135,6 +148,12 @@ class UsualRun:
         if not all(self.has_usual_status(index, step) for index, step in enumerate(run.steps)):
             return False
         return count_writes(run).keys() >= self.least_writes.keys()
+
+    def _undone_after(self, stage: int) -> Iterator[Quantity]:
+        for quantity in filter(self.stages[stage].is_steady, self.quantities):
+            turns = self.direction(quantity, stage) * self.direction(quantity, stage + 1) < 0
+            if turns or not self.stages[stage + 1].is_steady(quantity):
+                yield quantity
 
     def _updated_rows(self, run: RunRecord) -> set[RowId]:
         changes = net_changes(self.changes(run))
