@@ -2,9 +2,11 @@
 
 import json
 import socketserver
+import sqlite3
 import sys
 import threading
 import xml.etree.ElementTree as ET
+from contextlib import closing
 from http.server import BaseHTTPRequestHandler, HTTPServer, ThreadingHTTPServer
 
 import msgspec
@@ -48,7 +50,7 @@ for path in os.environ.get("PATHS", "/charges").split():
 class Bank(BaseHTTPRequestHandler):
     """Writes a line for each charge; `/once` only if it does not have that line.
 
-    `/forget` removes all lines.
+    `/forget` removes all lines. `/book` writes to SQLite instead, and logs each attempt there.
     """
 
     def do_POST(self):
@@ -57,6 +59,10 @@ class Bank(BaseHTTPRequestHandler):
         ledger = self.server.ledger
         if self.path == "/forget":
             ledger.write_text("")
+        elif self.path == "/book":
+            with closing(sqlite3.connect(ledger.with_name("bank.db"))) as db, db:
+                db.execute("INSERT INTO attempt VALUES (:id)", order)
+                db.execute("INSERT OR IGNORE INTO booking VALUES (:id, :cents)", order)
         elif self.path != "/once" or line not in ledger.read_text():
             with ledger.open("a") as file:
                 file.write(line)
@@ -141,6 +147,20 @@ def test_a_retry_without_a_key_is_a_finding_with_all_its_files(disrupt, tmp_path
     assert b"Messages and faults" in files["report.html"]
     history = msgspec.json.decode(files["history.json"], type=DisruptHistory)
     assert judge_history(history)[finding["id"]].reason == finding["reason"]
+
+
+@pytest.mark.slow
+def test_sqlite_is_read_and_the_printed_option_excludes_a_table(disrupt):
+    """The booking is idempotent, but a table of attempts grows with each retry."""
+    with closing(sqlite3.connect("bank.db")) as db:
+        db.executescript("CREATE TABLE attempt (id); CREATE TABLE booking (id PRIMARY KEY, cents)")
+    options = ["--sqlite", "bank=bank.db", "--only", "reply lost"]
+
+    (finding,) = disrupt(*options, state="", PATHS="/book", TRIES="2").report["disruptions"]
+    done = disrupt(*options, *finding["exclude"].split(), state="", PATHS="/book", TRIES="2")
+
+    assert finding["reason"] == "happened twice: attempt: 2 new rows instead of 1"
+    assert (done.exit_code, verdicts(done)) == (0, {"reply lost": "survived"})
 
 
 class Echo(socketserver.BaseRequestHandler):
