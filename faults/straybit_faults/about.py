@@ -154,6 +154,8 @@ class ProtocolInfo(msgspec.Struct, frozen=True, kw_only=True):
     `role` says what the server does with data.
     `operation` returns what a request does.
     Of a server's messages, it must know deliveries, and replies to a fetch that waits for its job.
+    `query_words` returns the keywords and names in a request, without its data.
+    They tell apart requests with one identity, such as two queries of the same table.
     `part` returns the place of a message in its call.
     `transaction` returns what a reply says about the transaction on its connection, if anything.
     `http_status` returns the HTTP status of a reply, or an empty string.
@@ -182,6 +184,7 @@ class ProtocolInfo(msgspec.Struct, frozen=True, kw_only=True):
     remedies: Mapping[str, str] = {}
     role: ServerRole = ServerRole.SERVICE
     operation: Callable[[WholeMessage], WireOperation] = _default_operation
+    query_words: Callable[[WholeMessage], frozenset[bytes]] = lambda _: frozenset()
     part: Callable[[WholeMessage], CallPart] = lambda _: CallPart()
     transaction: Callable[[WholeMessage], TransactionStatus | None] = lambda _: None
     http_status: Callable[[WholeMessage], str] = lambda _: ""

@@ -22,7 +22,7 @@ from straybit_faults.wire import FieldClass as C
 from straybit_faults.wires.framed import Expected, Framed, Frames, Kind, Kinds, Part, Repeat, number
 from straybit_faults.wires.mysql_session import LONGEST, MysqlSession
 from straybit_faults.wires.sql import data_in_sql
-from straybit_faults.wires.sql_operations import sql_operation
+from straybit_faults.wires.sql_operations import sql_operation, sql_words
 from straybit_faults.wires.tls import OPAQUE, RECORDS
 from straybit_faults.wires.tls import SETUP as TLS_SETUP
 
@@ -166,6 +166,7 @@ WIRE = Framed(
         remedy="MySQL has no checksum on the wire: use TLS",
         role=ServerRole.STORE,
         operation=sql_operation,
+        query_words=sql_words,
         part=lambda message: CallPart(is_optional=message.kind in _OPTIONAL),
         transaction=_transaction,
         has_tables=True,

@@ -40,7 +40,7 @@ from straybit_faults.wires.pg_values import (
     data_in_postgres,
     unread_in_postgres,
 )
-from straybit_faults.wires.sql_operations import sql_operation
+from straybit_faults.wires.sql_operations import sql_operation, sql_words
 from straybit_faults.wires.tls import OPAQUE, RECORDS
 from straybit_faults.wires.tls import SETUP as TLS_SETUP
 
@@ -297,6 +297,7 @@ WIRE = PostgresWire(
         remedy="PostgreSQL has no checksum on the wire: connect with sslmode=require",
         role=ServerRole.STORE,
         operation=_operation,
+        query_words=lambda message: sql_words(message, standard=True),
         part=_part,
         transaction=_transaction,
         has_tables=True,

@@ -92,6 +92,12 @@ def split_into_words(sql: bytes, *, standard: bool) -> Iterator[Iterator[str]]:
         )
 
 
+def keywords_and_names(sql: bytes, *, standard: bool) -> frozenset[bytes]:
+    """Return the words of a statement, without literals, parameters and comments."""
+    tokens = _TOKEN[standard].finditer(sql)
+    return frozenset(token[0] for token in tokens if token.lastgroup in ("word", "quoted"))
+
+
 def name_literals(sql: bytes, start: int, stop: int, *, standard: bool) -> dict[int, str]:
     """Return the names that one statement gives its literals, by the offsets of their content."""
     names = {}

@@ -16,7 +16,7 @@ from straybit_faults.operation import OperationKind, WireOperation
 from straybit_faults.wire import Direction
 from straybit_faults.wires.sql import MAX_PREPARED
 from straybit_faults.wires.sql_functions import READING_FUNCTIONS, SYNTAX
-from straybit_faults.wires.sql_names import split_into_words
+from straybit_faults.wires.sql_names import keywords_and_names, split_into_words
 
 _UNKNOWN = WireOperation()
 _WRITE = WireOperation(OperationKind.WRITE)
@@ -66,6 +66,12 @@ def sql_operation(message: WholeMessage, *, standard: bool = False) -> WireOpera
         return _UNKNOWN
     sql, is_complete = _statement_of(message)
     return _operation_of_text(sql, standard=standard, is_complete=is_complete)
+
+
+def sql_words(message: WholeMessage, *, standard: bool = False) -> frozenset[bytes]:
+    """Return the keywords and names in the statement of a request."""
+    sql, _ = _statement_of(message)
+    return keywords_and_names(sql[:MAX_PREPARED], standard=standard)
 
 
 @lru_cache(maxsize=256)

@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 
 from straybit.capture.calls import CapturedCall, CapturedTransaction, ReplyStatus
+from straybit.capture.long_bodies import BODY, body_size
 from straybit.capture.messages import CapturedMessage
 from straybit.capture.run_index import RunIndex
 from straybit_faults.operation import OperationKind, TransactionStatus
@@ -35,7 +36,17 @@ class ExecutedWrites:
                         self._undecided += call.requests + call.replies
                 elif not transaction.is_rolled_back:
                     writes += _writes_of(transaction)
-        return sorted(writes, key=lambda write: write[1])
+        for call, _ in writes:
+            if _awaits_body(call):
+                self._undecided += call.requests + call.replies
+        final = [(call, at) for call, at in writes if not _awaits_body(call)]
+        return sorted(final, key=lambda write: write[1])
+
+
+def _awaits_body(call: CapturedCall) -> bool:
+    """Return whether a request has announced a body, and has neither begun it nor got a result."""
+    lacks_body = body_size(call.head) > 0 and not call.head.content_of(BODY)
+    return lacks_body and all(reply.part.is_optional for reply in call.replies)
 
 
 def _is_open(transaction: CapturedTransaction) -> bool:

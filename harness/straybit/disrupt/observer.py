@@ -202,7 +202,8 @@ class RunObserver:
         for call, at in self._executed.add(messages):
             owner = self._owners.owner_of(self._words_in(call.requests))
             key = CallKey(call.head.link, general_name(call.head.identity))
-            if owner is None and key in self.background.writes:
+            is_background = key in self.background.writes and self.background.has_query(call.head)
+            if owner is None and is_background:
                 continue
             run = self._runs[-1 if owner is None else owner]
             passed_at = max(at, released.get(id(call.head), at))

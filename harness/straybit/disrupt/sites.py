@@ -5,7 +5,6 @@ This module does no I/O.
 
 from __future__ import annotations
 
-from collections import defaultdict
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from itertools import groupby, pairwise
@@ -100,35 +99,52 @@ class CallSite:
         return (self.key, self.is_write) == (other.key, other.is_write)
 
 
+class _Query(NamedTuple):
+    """What a request has in common with its repetitions."""
+
+    key: CallKey
+    words: frozenset[bytes]
+
+
+def _query_of(message: CapturedMessage) -> _Query:
+    return _Query(_key_of(message), message.protocol.query_words(message))
+
+
 class BackgroundTraffic:
     """What services send while no test runs."""
 
     def __init__(self, idle: Sequence[CapturedMessage]) -> None:
-        self._sizes: dict[tuple[str, str, str], int] = defaultdict(int)
-        self._polls = {(message.link, general_name(message.identity)) for message in idle}
-        for message in idle:
-            key = (message.link, general_name(message.identity), message.kind)
-            self._sizes[key] = max(self._sizes[key], len(message.data))
+        self._queries: set[_Query] = set()
+        self._empty_replies: dict[_Query, list[CapturedMessage]] = {}
+        for call in (call for calls in index_of(idle).connections() for call in calls.calls):
+            self._queries.update(map(_query_of, call.requests))
+            query = _query_of(call.head)
+            # A query that gets values without a test, such as the next id, asks for no job.
+            if not (query.words and any(reply.leaves for reply in call.replies)):
+                self._empty_replies.setdefault(query, []).extend(call.replies)
+        self._polled = {query.key for query in self._empty_replies}
         sites = [site for calls in index_of(idle).connections() for site in _requests_on(calls)]
         # An acknowledgement may come seconds after its job, and still belongs to it.
         sites = [site for site in sites if site.operation.kind is not OperationKind.ACKNOWLEDGE]
         self.keys = frozenset(site.key for site in sites)
         self.writes = frozenset(site.key for site in sites if site.is_write)
 
-    def largest_idle_reply(self, reply: CapturedMessage) -> int | None:
-        """Return the size of the reply to a poll that brings nothing; None if this is no poll."""
-        name = general_name(reply.identity)
-        if (reply.link, name) not in self._polls:
+    def has_query(self, request: CapturedMessage) -> bool:
+        """Return whether the same request is sent while idle, apart from its data."""
+        return _query_of(request) in self._queries
+
+    def empty_replies_to(self, call: CapturedCall) -> Sequence[CapturedMessage] | None:
+        """Return the replies that a poll gets if there is no job; None if the call is no poll."""
+        if _key_of(call.head) not in self._polled:  # this saves reading each statement
             return None
-        return self._sizes[reply.link, name, reply.kind]
+        return self._empty_replies.get(_query_of(call.head))
 
     def has(self, site: CallSite) -> bool:
         """Return whether a request is a poll, a heartbeat or a health check."""
         if site.operation.kind is OperationKind.FETCH:
             return True
-        if site.is_write:  # `SELECT charge(1999)` has the same name as a pool's `SELECT 1`
-            return site.key in self.writes
-        return site.key in self.keys
+        keys = self.writes if site.is_write else self.keys
+        return site.key in keys and self.has_query(site.requests[0])
 
 
 def sites_in(run: Sequence[CapturedMessage], background: BackgroundTraffic) -> list[CallSite]:
@@ -321,9 +337,12 @@ def _delivery_in(call: CapturedCall, background: BackgroundTraffic) -> CallSite 
     if kind is OperationKind.FETCH:
         return _delivery(call, call.replies) if call.status is ReplyStatus.SUCCESS else None
     # An application may also poll a table or a URL. Only its idle traffic shows what is empty.
+    empty = background.empty_replies_to(call)
+    if empty is None:
+        return None
     for reply in call.replies:
-        idle_size = None if is_setup(reply) else background.largest_idle_reply(reply)
-        if idle_size is not None and len(reply.data) > idle_size:
+        idle_size = max((len(idle.data) for idle in empty if idle.kind == reply.kind), default=0)
+        if len(reply.data) > idle_size and not is_setup(reply):
             return _delivery(call, [reply], min_size=idle_size + 1)
     return None
 

@@ -84,6 +84,33 @@ def test_a_health_check_does_not_hide_a_function_with_its_name():
     assert toxic_for(CallFault.REQUEST_LOST, step, run, ()).attributes["ordinal"] == 1
 
 
+@pytest.mark.parametrize(("condition", "is_job"), [(b"due < '12:01'", True), (b"owner = 7", False)])
+def test_only_the_same_query_as_an_idle_one_is_a_poll(condition, is_job):
+    """Another query of that table is an ordinary read, however many rows it gets."""
+    rows = frame(b"T", b"\0\1id\0" + bytes(18)) + frame(b"D", b"\0\1\0\0\0\4" + b"1999")
+    idle = capture("postgres", *query(b"SELECT id FROM task WHERE due < '12:00'"))
+    run = capture("postgres", *query(b"SELECT id FROM task WHERE " + condition, rows=rows))
+    assert [site.key.is_delivery for site in steps_of(run, idle)] == [is_job]
+
+
+def test_a_longer_id_than_a_timer_got_is_no_job():
+    """A poll of a table gets no values while no test runs."""
+
+    def next_id(number):
+        head = frame(b"T", b"\0\1id\0" + bytes(18))
+        row = frame(b"D", b"\0\1" + len(number).to_bytes(4) + number)
+        return capture("postgres", *query(b"SELECT nextval('ids')", rows=head + row))
+
+    assert steps_of(next_id(b"100"), idle=next_id(b"99")) == []
+
+
+def test_a_timer_does_not_hide_another_write_to_its_table():
+    """Both are called `UPDATE account`."""
+    idle = capture("postgres", *query(b"UPDATE account SET seen = 1"))
+    run = capture("postgres", *query(b"UPDATE account SET cents = cents - 1999"))
+    assert (len(steps_of(idle, idle)), len(steps_of(run, idle))) == (0, 1)
+
+
 def test_the_server_says_what_was_rolled_back():
     """A COMMIT may roll back, and a ROLLBACK does not undo what autocommit has stored."""
     failed = transaction(b"UPDATE stock", tag=b"ROLLBACK")
@@ -208,6 +235,14 @@ def test_a_write_is_executed_once_its_transaction_commits(end, count):
     executed = ExecutedWrites()
     assert executed.add(run[:6]) == []
     assert len(executed.add(run[6:])) == count
+
+
+@pytest.mark.parametrize(("body", "count"), [(b"hello", 1), (b"", 0)])
+def test_an_upload_is_not_executed_before_its_body_comes(body, count):
+    """`100 Continue` is no result."""
+    head = b"PUT /a HTTP/1.1\r\nExpect: 100-continue\r\nContent-Length: 5\r\n\r\n"
+    run = capture("http1", head, b"HTTP/1.1 100 Continue\r\n\r\n", body)
+    assert len(ExecutedWrites().add(run)) == count
 
 
 def test_a_passengers_fare_is_no_password():
