@@ -26,7 +26,7 @@ from straybit.disrupt.history import (
 )
 from straybit.disrupt.model import Observation
 from straybit.disrupt.owners import TokenOwners
-from straybit.disrupt.sites import BackgroundTraffic, CallKey, CallSite, all_sites_in, find_hit
+from straybit.disrupt.sites import BackgroundTraffic, CallSite, all_sites_in, find_hit
 from straybit.disrupt.steps import (
     Attempt,
     StepLayout,
@@ -201,9 +201,7 @@ class RunObserver:
         released = {id(sent): one.began for one in attempts for sent in one.site.requests}
         for call, at in self._executed.add(messages):
             owner = self._owners.owner_of(self._words_in(call.requests))
-            key = CallKey(call.head.link, general_name(call.head.identity))
-            is_background = key in self.background.writes and self.background.has_query(call.head)
-            if owner is None and is_background:
+            if owner is None and self.background.has_request(call.head):
                 continue
             run = self._runs[-1 if owner is None else owner]
             passed_at = max(at, released.get(id(call.head), at))

@@ -114,24 +114,24 @@ class BackgroundTraffic:
     """What services send while no test runs."""
 
     def __init__(self, idle: Sequence[CapturedMessage]) -> None:
-        self._queries: set[_Query] = set()
+        self._requests: set[tuple[_Query, OperationKind]] = set()
         self._empty_replies: dict[_Query, list[CapturedMessage]] = {}
         for call in (call for calls in index_of(idle).connections() for call in calls.calls):
-            self._queries.update(map(_query_of, call.requests))
+            self._requests.update((_query_of(one), one.operation.kind) for one in call.requests)
             query = _query_of(call.head)
             # A query that gets values without a test, such as the next id, asks for no job.
             if not (query.words and any(reply.leaves for reply in call.replies)):
                 self._empty_replies.setdefault(query, []).extend(call.replies)
         self._polled = {query.key for query in self._empty_replies}
         sites = [site for calls in index_of(idle).connections() for site in _requests_on(calls)]
-        # An acknowledgement may come seconds after its job, and still belongs to it.
-        sites = [site for site in sites if site.operation.kind is not OperationKind.ACKNOWLEDGE]
-        self.keys = frozenset(site.key for site in sites)
-        self.writes = frozenset(site.key for site in sites if site.is_write)
+        self.keys = frozenset(site.key for site in sites if self.has_request(site.requests[0]))
 
-    def has_query(self, request: CapturedMessage) -> bool:
+    def has_request(self, request: CapturedMessage) -> bool:
         """Return whether the same request is sent while idle, apart from its data."""
-        return _query_of(request) in self._queries
+        # An acknowledgement may come seconds after its job, and still belongs to it.
+        if request.operation.kind is OperationKind.ACKNOWLEDGE:
+            return False
+        return (_query_of(request), request.operation.kind) in self._requests
 
     def empty_replies_to(self, call: CapturedCall) -> Sequence[CapturedMessage] | None:
         """Return the replies that a poll gets if there is no job; None if the call is no poll."""
@@ -143,8 +143,7 @@ class BackgroundTraffic:
         """Return whether a request is a poll, a heartbeat or a health check."""
         if site.operation.kind is OperationKind.FETCH:
             return True
-        keys = self.writes if site.is_write else self.keys
-        return site.key in keys and self.has_query(site.requests[0])
+        return site.key in self.keys and self.has_request(site.requests[0])
 
 
 def sites_in(run: Sequence[CapturedMessage], background: BackgroundTraffic) -> list[CallSite]:

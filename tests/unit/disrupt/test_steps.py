@@ -3,6 +3,7 @@
 from types import SimpleNamespace
 
 import pytest
+from msgspec.structs import replace
 
 from straybit.capture.calls import ReplyStatus
 from straybit.capture.messages import Capture, TrafficReader
@@ -11,13 +12,16 @@ from straybit.disrupt.choice import Choice, choose, select
 from straybit.disrupt.executed import ExecutedWrites
 from straybit.disrupt.faults import CallFault, toxic_for
 from straybit.disrupt.gate import DisruptGate
-from straybit.disrupt.model import PlannedFault
+from straybit.disrupt.model import Observation, PlannedFault
+from straybit.disrupt.observer import RunObserver
 from straybit.disrupt.options import DisruptOptions
 from straybit.disrupt.planner import plan_faults
 from straybit.disrupt.results import OrderVerdict
 from straybit.disrupt.short_plan import find_stand_ins
 from straybit.disrupt.sites import BackgroundTraffic, CallKey, all_sites_in, sites_in
+from straybit.disrupt.steps import StepLayout, find_layout, writing_reads_in
 from straybit.follow.route.choice import values_of
+from straybit.state.masking import RowMasker
 from straybit_faults.traffic import TrafficEvent
 from straybit_faults.wire import Direction
 
@@ -102,6 +106,32 @@ def test_a_longer_id_than_a_timer_got_is_no_job():
         return capture("postgres", *query(b"SELECT nextval('ids')", rows=head + row))
 
     assert steps_of(next_id(b"100"), idle=next_id(b"99")) == []
+
+
+def observe(run, idle=()):
+    observer = RunObserver(RowMasker(), BackgroundTraffic(idle), StepLayout())
+    return observer.add_run(Observation(at=run[-1].at, messages=run))
+
+
+def test_no_write_in_a_timers_pipeline_is_expected_of_the_test():
+    """Otherwise a run without a heartbeat would seem to lack a write."""
+    commands = b"*2\r\n$4\r\nINCR\r\n$5\r\nbeats\r\n*2\r\n$4\r\nINCR\r\n$5\r\ntoday\r\n"
+    heartbeat = capture("resp", commands, b":1\r\n:1\r\n")
+    assert len(observe(heartbeat).record.writes) == 2
+    assert observe(heartbeat, idle=heartbeat).record.writes == []
+
+
+@pytest.mark.parametrize(("written_at", "steps"), [(0.5, ("GET /redeem",)), (1.5, ())])
+def test_a_get_is_a_step_if_its_service_writes_while_it_answers(written_at, steps):
+    """The request comes at the time 0, and its reply at 1."""
+    get = capture("http1", b"GET /redeem HTTP/1.1\r\n\r\n", b"HTTP/1.1 204 OK\r\n\r\n")
+    update = capture("postgres", *query(b"UPDATE coupon", b"I"))
+    run = observe(
+        [replace(message, link="test:web") for message in get]
+        + [replace(message, link="web:db", at=written_at) for message in update]
+    )
+    reads = frozenset(read.name for read in writing_reads_in(run.record, run.attempts))
+    assert find_layout([run.attempts], reads, is_command_judged=False).names == steps
 
 
 def test_a_timer_does_not_hide_another_write_to_its_table():
