@@ -8,6 +8,7 @@ import msgspec
 import pytest
 from pages import PAGES, ROOT, links
 
+from straybit.disrupt.faults import CallFault
 from straybit.disrupt.results import OrderVerdict
 from straybit.outcome import Outcome
 from straybit_faults.toxics import TOXICS
@@ -40,6 +41,12 @@ def first_cells(page):
 def test_every_wire_is_listed():
     """docs/wires.md has a row for each installed wire, and for no other."""
     assert first_cells("wires.md") == entry_points(group=GROUP).names
+
+
+def test_every_fault_of_disrupt_is_listed():
+    """Each is in the first column of a table in docs/disrupt.md."""
+    cells = " ".join(re.findall(r"^\| ([^|]+)", (DOCS / "disrupt.md").read_text(), re.MULTILINE))
+    assert [fault for fault in CallFault if f"`{fault}`" not in cells] == []
 
 
 def test_the_table_of_words_has_every_verdict():

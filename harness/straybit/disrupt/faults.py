@@ -60,7 +60,7 @@ class CallFault(StrEnum):
     @property
     def is_in_0_4(self) -> bool:
         """Whether version 0.4 had the fault. The others are tried later."""
-        return [*CallFault].index(self) <= [*CallFault].index(CallFault.REPLY_LATE)
+        return self in _FAULTS_OF_0_4
 
     @property
     def spec(self) -> FaultSpec:
@@ -73,9 +73,22 @@ class CallFault(StrEnum):
         return self.spec.label or self.value
 
 
+_FAULTS_OF_0_4 = (
+    CallFault.REPLY_LOST,
+    CallFault.REQUEST_LOST,
+    CallFault.ERROR_AFTER,
+    CallFault.KILLED,
+    CallFault.DOWN,
+    CallFault.REPLY_CUT,
+    CallFault.ERROR_BEFORE,
+    CallFault.THROTTLED,
+    CallFault.REPLY_LATE,
+)
+
+
 @dataclass(frozen=True)
 class FaultSpec:
-    """All that is known about one fault. To add a fault, add a row to `_SPECS`.
+    """All that is known about one fault. `_SPECS` has one for each member of `CallFault`.
 
     `target` returns the message of a call that the `toxic` is aimed at, or None if the fault
     cannot happen to that call. `attributes` returns those of the toxic, given that message.
