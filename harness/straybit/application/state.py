@@ -100,7 +100,7 @@ def open_state(
     sources += [f"{name} ({path})" for name, path in files.items()]
     sources += [f"{name} (its `state` command)" for name in hints.state]
     if sources:
-        say(f"Reading the data of {', '.join(sources)}. Only masked differences are saved.")
+        say(f"Reading the data of {', '.join(sources)}. Only changes are saved, secrets masked.")
 
     state = ApplicationState(hints, places)
     with clean_up_on_error(state.close):

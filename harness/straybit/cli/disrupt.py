@@ -175,7 +175,7 @@ def _run(
 ) -> None:
     allowance = TimeAllowance(options.time_s)
     progress = RunProgress()
-    progress.show("Running the test without a fault")
+    progress.show("Setting up the proxies, and recording the test")
     with Journal(folder / JOURNAL) as journal:
         recorder = DisruptRecorder(journal, options, baseline)
         if is_same_file(folder / REPORT_FILE, baseline_file):

@@ -168,7 +168,7 @@ def _follow(
     """Follow one value, and return the others that could be followed."""
     allowance = TimeAllowance(time_s)
     progress = RunProgress()
-    progress.show("Running the test without a flip")
+    progress.show("Setting up the proxies, and recording the test")
     recorder.on_progress = _hop_display(progress)
     try:
         with progress.shown(), ExitStack() as cleanup:

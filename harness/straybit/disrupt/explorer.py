@@ -22,7 +22,7 @@ from straybit.disrupt.model import PlannedFault, Turn
 from straybit.disrupt.options import DisruptOptions
 from straybit.disrupt.planner import describe_gaps, plan_faults
 from straybit.disrupt.recorder import DisruptRecorder
-from straybit.disrupt.results import describe_plan
+from straybit.disrupt.results import OrderVerdict, describe_plan
 from straybit.disrupt.runs import ApplicationRuns
 from straybit.disrupt.short_plan import find_stand_ins
 from straybit.disrupt.sites import all_sites_in
@@ -88,7 +88,8 @@ def explore(
         is_complete = True
     finally:
         recorder.conclude(history, is_complete=is_complete)
-    progress.say(f"The test ran {runs.count} times.")
+    others = "" if runs.session.services is None else ", plus the runs for attaching and detaching"
+    progress.say(f"The test ran {runs.count} times{others}.")
 
 
 def _plan(
@@ -142,8 +143,10 @@ def _plan(
 def _verdict_so_far(result: FaultResult) -> str:
     if result.ruling is None:
         return "not applied"
-    is_open = result.is_pending and not result.ruling.verdict.is_finding
-    return "watching for late work" if is_open else result.ruling.verdict
+    verdict = result.ruling.verdict
+    if result.is_pending and not verdict.is_finding:
+        return "watching for late work"
+    return f"{verdict} without harm" if verdict is OrderVerdict.FAILED else verdict
 
 
 def _announce(count: int, baseline: DisruptBaseline, time_s: float | None) -> str:

@@ -34,7 +34,7 @@ def open_subject(
 
         try:
             subject = session.record(record)
-            kills = "" if session.services is None else " Services are killed, too."
+            kills = "" if session.services is None else " Services may be killed."
             say(f"{_WARNING} {session.name_data()}.{kills}")
             if options.resends:
                 say("A step that fails and leaves work is sent again; --no-resend turns that off.")

@@ -10,7 +10,13 @@ from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
 from straybit.disrupt.history import WHOLE_COMMAND
-from straybit.disrupt.results import DisruptedCall, Disruption, DisruptReport, OrderVerdict
+from straybit.disrupt.results import (
+    DisruptedCall,
+    Disruption,
+    DisruptReport,
+    OrderVerdict,
+    RetryOutcome,
+)
 from straybit.targets.compose.unread import describe_unread
 
 MAX_MESSAGE_LENGTH = 40
@@ -55,8 +61,10 @@ def headline(report: DisruptReport) -> str:
     counts = [f"{harmless} of {len(tried)} {noun} did no harm"]
     if not harmless:
         counts = [f"{len(tried)} {noun} {'was' if len(tried) == 1 else 'were'} tried"]
+    if findings := len(report.findings):
+        counts.append(f"{findings} {'is a finding' if findings == 1 else 'are findings'}")
     if interrupted := len(report.with_verdict(OrderVerdict.INTERRUPTED)):
-        counts.append(f"{interrupted} interrupted a step")
+        counts.append(f"{interrupted} interrupted a step (no finding)")
     if unclear := sum(one.verdict is OrderVerdict.UNCLEAR for one in tried):
         counts.append(f"{unclear} {'is' if unclear == 1 else 'are'} unclear")
     if untried := len(report.skipped):
@@ -93,12 +101,16 @@ def _title_of(finding: Disruption) -> str:
 def describe_interruptions(report: DisruptReport) -> Iterator[str]:
     """Yield a note for each step that can report an error after it has stored something."""
     by_step: dict[str, Counter[str]] = defaultdict(Counter)
-    for one in report.with_verdict(OrderVerdict.INTERRUPTED):
+    interrupted = report.with_verdict(OrderVerdict.INTERRUPTED)
+    for one in interrupted:
         by_step[one.step][one.retry.phrase if one.retry else "was not tried"] += 1
     for step, counts in by_step.items():
         outcomes = [f"{phrase} ({count} of {counts.total()})" for phrase, count in counts.items()]
         retry = ", or ".join(outcomes if len(counts) > 1 else counts)
         yield f"Note: {step} can fail and leave work behind. A retry {retry}."
+    doubling = (one for one in interrupted if one.retry is RetryOutcome.DOUBLES)
+    if first := next(doubling, None):
+        yield f"If your callers retry, give them an idempotency key. To check it: {first.repeat}"
 
 
 def describe_recovery(report: DisruptReport) -> str:
@@ -131,7 +143,7 @@ def describe_untried(report: DisruptReport) -> Iterator[str]:
         rest = f", and {len(calls) - 1} more" if len(calls) > 1 else ""
         yield f"Not tried, because {reason}: {describe_call(calls[0])}{rest}."
     if similar := len(report.untried) - len(report.skipped):
-        yield f"The plan's disruptions stand for {similar} similar ones, which --all tries too."
+        yield f"The plan skips {similar} more that should end like these; --all tries them too."
     yield from describe_unread(report.unread)
     yield from report.limits
 

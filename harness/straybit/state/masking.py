@@ -17,6 +17,8 @@ from straybit.state.rows import Cells, RowChange
 MAX_CLOCK_ERROR_S = 120
 MAX_ZONE_OFFSET_S = 15 * 3600
 
+PSEUDONYM = re.compile(r"\*{3}([0-9a-f]{8})")
+
 _DATE_AND_TIME = re.compile(r"(\d{4}-\d\d-\d\d[T ]\d\d:\d\d)(?::\d\d(?:\.\d+)?)?")
 _UNIX_TIME = re.compile(r"(?<![\w.])(\d{10})(?:\d{3}){0,3}(?:\.\d+)?(?!\w)")
 """In seconds, milliseconds, microseconds or nanoseconds."""

@@ -281,6 +281,7 @@ def test_an_interrupted_step_is_sent_again(disrupt, path, options, retry):
     assert disruption["evidence"][0] == f"{path[1:]}: 1 new row"
     assert ("is sent again" in done.stderr) == (retry is not None)
     assert f"Note: POST {path} can fail and leave work behind." in done.stdout
+    assert ("idempotency key" in done.stdout) == (retry == "doubles")
     assert done.exit_code == 0
 
 
@@ -347,6 +348,7 @@ def test_a_key_in_a_row_reaches_no_file(disrupt, tmp_path):
     done = disrupt("--only", "reply lost", state="sh state.sh", TRIES="2")
 
     assert "row of charges" in done.stdout
+    assert "<masked, hash " in done.stdout
     outputs = [done.output, *(file.read_text() for file in (tmp_path / "out").iterdir())]
     assert not any(key in output for output in outputs)
 
@@ -405,7 +407,7 @@ def test_a_slow_state_shows_progress_and_is_stopped_by_the_time_limit(disrupt, m
     done = disrupt("--time", "2s", state="exec tail -f ledger")
 
     assert done.exit_code == 2
-    assert "Running the test without a fault (" in done.stderr
+    assert "recording the test (" in done.stderr
     assert "The time was over before the first fault" in done.stderr.splitlines()[-1]
 
 

@@ -413,7 +413,7 @@ def test_a_slow_test_shows_progress_in_a_log_and_is_stopped_by_the_time_limit(sh
     with shop() as run:
         done = run("--time", "2s", script="import signal; signal.pause()")
     assert done.returncode == 2
-    assert "Running the test without a flip (" in done.stderr
+    assert "recording the test (" in done.stderr
     assert "The time was over before the first fault" in done.stderr.splitlines()[-1]
 
 

@@ -133,7 +133,7 @@ def test_the_state_of_an_application(address, client, monkeypatch):
             assert changed(state) == [("orders", "1/orders", {"value": "1"}, {"value": "2"})]
             assert session.traffic.exchange().messages == ()
         assert (state.stores, state.unread) == ({"cache"}, {})
-        assert said == ["Reading the data of cache (resp). Only masked differences are saved."]
+        assert said == ["Reading the data of cache (resp). Only changes are saved, secrets masked."]
 
         without_login = messages[-2:]
         with closing(open_state(session, without_login, said.append)) as state:

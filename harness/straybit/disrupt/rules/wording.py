@@ -7,6 +7,7 @@ from decimal import Decimal
 
 from straybit.disrupt.rules.differences import Deviation
 from straybit.state.effects import Measure, Quantity
+from straybit.state.masking import PSEUDONYM
 from straybit.state.rows import RowChange
 
 MAX_VALUE_LENGTH = 80
@@ -55,7 +56,8 @@ def describe_rows(rows: Sequence[RowChange]) -> Iterator[str]:
         cells = row.after or row.before or {}
         filled = {name: value for name, value in cells.items() if value}
         parts = (value if name.isdigit() else f"{name}={value}" for name, value in filled.items())
-        yield _shorten(f"row of {row.table or row.store}: {', '.join(parts)}", MAX_ROW_LENGTH)
+        text = PSEUDONYM.sub(r"<masked, hash \1>", ", ".join(parts))
+        yield _shorten(f"row of {row.table or row.store}: {text}", MAX_ROW_LENGTH)
 
 
 def _excerpts(first: str, second: str) -> tuple[str, str]:
