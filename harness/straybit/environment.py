@@ -242,6 +242,13 @@ class Managed:
         """Return a context manager that is held for as long as a trial runs."""
         return nullcontext()
 
+    def sampling_in_background(self, keep: Callable[[Any], None]) -> AbstractContextManager[None]:
+        """Return a context manager in which another thread passes the `state` to `keep`.
+
+        So damage is seen while the test's own code runs. By default, nothing is sampled.
+        """
+        return nullcontext()
+
     def alarms(self) -> Iterable[tuple[str, str]]:
         """Return the name and the culprit of each alarm since the trial began."""
         return ()

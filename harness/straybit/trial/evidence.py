@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 import math
+from collections import deque
 from collections.abc import Collection, Mapping
 from weakref import WeakKeyDictionary
 
 import msgspec
 
 from straybit.journal.records import Detection
-from straybit.target import Answer, Backend, Exit, Notice, Step, System
+from straybit.target import Answer, Backend, Exit, Notice, State, Step, System
 from straybit.trial.answers import ClientAnswers, describe_damage
 from straybit.trial.attribution import attribute, names_of, receiver_of
 from straybit.trial.delivery import Delivery
@@ -19,6 +20,9 @@ from straybit_faults.clock import ClockOffset
 
 MAX_CLOCK_ERROR_S = 5.0
 """A receipt from this long before or after its trial is on a clock that was never measured."""
+
+MAX_SAMPLES = 1_000
+"""How many damaged states are kept between two comparisons."""
 
 _UNNOTICED_FLIPS: WeakKeyDictionary[Backend, list[str]] = WeakKeyDictionary()
 """The flips that have gone unnoticed so far, for each running user-defined system."""
@@ -59,6 +63,7 @@ class Collector:
         self.not_read_by: set[str] = set()
         """The receivers that report not having read their message, as of the last `all_read`."""
         self._notices: list[Notice] = []
+        self._samples: deque[tuple[float, State]] = deque()
         self.clock_jump = ""
         """How the engine's clock has jumped, as of the last `host_problems`."""
         self._start = _Start()
@@ -254,8 +259,19 @@ class Collector:
 
     # -- damage ------------------------------------------------------------------------------------
 
+    def keep_sample(self, state: State) -> None:
+        """Keep a state for the next comparison. Safe to call from another thread."""
+        if len(self._samples) < MAX_SAMPLES:
+            self._samples.append((self._backend.clock.now(), state))
+
     def compare_state(self, step: Step = None) -> tuple[Damage, ...]:
         """Compare the state with the baseline. Record the current damage, and return it."""
+        if self._samples:
+            self.refresh()
+        while self._samples:
+            at, sample = self._samples.popleft()
+            if at >= self.delivery.first_sent_at:
+                self.spread.look(sample, at=at)
         return self.spread.look(self._system.state(), step, at=self._backend.clock.now())
 
     def damage_handed_on(self) -> list[Damage]:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import threading
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from contextlib import contextmanager
+from contextlib import AbstractContextManager, contextmanager
 from copy import deepcopy
 from functools import partial
 from typing import TypeVar
@@ -134,6 +134,10 @@ class Guard(System):
     def state(self) -> State:
         """See System."""
         return self._unless_crashed(lambda: self._call_for_state(self._system.state), {})
+
+    def sampling_in_background(self, keep: Callable[[State], None]) -> AbstractContextManager[None]:
+        """See Managed."""
+        return self._system.sampling_in_background(keep)
 
     def felt(self, receipt: Receipt) -> float | None:
         """See System."""

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import ExitStack, contextmanager, suppress
 
 import msgspec
@@ -26,6 +26,8 @@ from straybit_faults.client import ProxyError
 from straybit_faults.flip import Flip
 
 POLL_INTERVAL_S = 0.02
+LOOK_INTERVAL_S = 0.2
+"""The pause between comparisons of a user's system while a trial waits for something else."""
 
 
 class _Options(msgspec.Struct, frozen=True, kw_only=True):
@@ -109,6 +111,7 @@ class Phases:
             self._system, self._toxics, self._collector, self._state, backend.watch_host()
         )
         self._cleanup = ExitStack()  # releases the system and stops watching the machine
+        self._sampling = ExitStack()
 
     @property
     def _clock(self) -> Time:
@@ -180,6 +183,10 @@ class Phases:
         try:
             self._toxics.arm()
             self._others.apply()
+            if self.flips:
+                self._cleanup.push(self._sampling)
+                sampling = self._system.sampling_in_background(self._collector.keep_sample)
+                self._sampling.enter_context(sampling)
         except BaseException:
             with self._cleanup, suppress(ProxyError):  # the last toxic may not have been added
                 self.revert()
@@ -207,6 +214,7 @@ class Phases:
         """Wait until every flip was delivered and read, then give the damage time to spread."""
         if not self.flips:
             return
+        self._sampling.close()  # from here on, the trial itself keeps comparing
         self._state.delivered_late = not self.wait_delivered(self._system.sent_within_s)
         if self._state.delivered_late:
             return
@@ -259,13 +267,28 @@ class Phases:
 
     def wait_felt(self, within_s: float) -> bool:
         """Return whether every receiver is known to have read its flipped message in time."""
-        return self._clock.wait_until(self._collector.all_read, within_s, every_s=POLL_INTERVAL_S)
+        return self._watch_until(self._collector.all_read, within_s)
 
     def wait_detected(self, within_s: float, by: str | None = None) -> bool:
         """Return whether the check `by` (default: any) noticed every flipped message in time."""
-        return self._clock.wait_until(
-            lambda: None not in self.noticed_after(by), within_s, every_s=POLL_INTERVAL_S
-        )
+        return self._watch_until(lambda: None not in self.noticed_after(by), within_s)
+
+    def _watch_until(self, condition: Callable[[], bool], within_s: float) -> bool:
+        """Wait, and compare the state meanwhile: the next message may overwrite the damage.
+
+        The reference cluster reports at once that it has read a message, so it needs no looks.
+        """
+        needs_looks = not (self._system.is_own or self._system.is_stepped)
+        look_at = self._clock.now() + LOOK_INTERVAL_S
+
+        def look_and_check() -> bool:
+            nonlocal look_at
+            if needs_looks and self._clock.now() >= look_at:
+                self.look()
+                look_at = self._clock.now() + LOOK_INTERVAL_S
+            return condition()
+
+        return self._clock.wait_until(look_and_check, within_s, every_s=POLL_INTERVAL_S)
 
     def noticed_after(self, by: str | None = None) -> tuple[float | None, ...]:
         """Return, for each sent flip, the seconds until the check `by` (default: any) noticed it.

@@ -129,11 +129,11 @@ def expect_recovery(
     earlier_exits = len(backend.exits())
     problem = await_symptom(probes, backend.clock, budget_s)
     if not problem:  # any budget would be met
+        reason = f"so there is no recovery to measure. {probes.advice}".strip()
         raise InvalidTrial(
             f"INVALID: nothing went wrong within {probes.symptom_timeout_s(budget_s):g} s, "
-            "so there is no recovery to measure; "
-            "apply the fault before `expect_recovery`, and repair it inside the block. "
-            f"{probes.advice}".strip()
+            f"{reason} Also check that the fault begins before `expect_recovery`, "
+            "and is repaired inside the block."
         )
     budget = format_duration(budget_s)
     if probes.slow_motion > 1:

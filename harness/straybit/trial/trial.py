@@ -370,8 +370,8 @@ class Trial(Phases):
         earlier_flips = self._collector.earlier_unnoticed_flips
         if record.outcome in DANGEROUS and earlier_flips:
             lines.append(
-                "An earlier flip in the same system may be the cause: "
-                f"nobody noticed {earlier_flips[-1]}."
+                f"Earlier on the same system, nobody noticed {earlier_flips[-1]}. "
+                "To rule that flip out, run this trial alone."
             )
         if self._depends_on_timing(record.outcome):
             self._fail_time_limit("\n".join(lines), merely_late=bool(self._state.excused_by))
@@ -437,7 +437,10 @@ def _find_check(name: str, checks: Collection[str]) -> str:
         suggestion = f"did you mean {choices}? It has {', '.join(known)}"
     else:
         suggestion = suggest_alternatives(name, known)
-    raise UnknownCheckError(f"there is no check {name!r}; {suggestion}")
+    raise UnknownCheckError(
+        f"there is no check {name!r}; {suggestion}\n"
+        "To add a check of your own nodes, name it in `checks` of x-straybit, or of your System."
+    )
 
 
 def _traceback_from(frame: FrameType | None) -> TracebackType | None:

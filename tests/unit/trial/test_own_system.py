@@ -106,6 +106,20 @@ def test_damage_that_later_traffic_overwrites_counts(shop):
     assert prices == [5, 7, 5]
 
 
+@pytest.mark.parametrize("wait", [Trial.settle, Trial.expect_detected])
+def test_damage_that_ends_while_the_trial_waits_counts(shop, wait):
+    """It waits in vain for a sign that the message was read, or rejected."""
+    clock, book = shop.backend.clock, shop.backend.proxy.book
+
+    def state():
+        is_wrong = bool(book) and clock.now() < book[0].sent + 1
+        return {"gossip-2": {"price": 7 if is_wrong else 5}}
+
+    shop.state = state
+    with pytest.raises(TrialFailed, match="price = 7 instead of 5"), Trial(shop, FLIP) as one:
+        wait(one)
+
+
 def test_damage_proves_that_the_message_was_read(shop):
     """The trial is valid even if the receiver does not show that it read the message."""
     shop.steady_s = 0.0
@@ -513,7 +527,7 @@ def test_an_earlier_flip_that_nobody_noticed_is_a_suspect(shop):
     shop.drive = lambda _: shop.backend.proxy.flow() or shop.backend.ended.append("till") or []
     with pytest.raises(
         TrialFailed,
-        match=r"\(CRASH\)(.|\n)*may be the cause: nobody noticed 1/gossip-1:gossip-2/up/",
+        match=r"\(CRASH\)(.|\n)*same system, nobody noticed 1/gossip-1:gossip-2/up/",
     ):
         with trial(shop):
             pass

@@ -27,13 +27,22 @@ class CachedState:
 
     def get(self, *, is_exact: bool) -> State:
         """Return the state. Missing and repeated lines are damage only if `is_exact` is true."""
-        if time.monotonic() - self._read_at > STATE_CACHE_S:
-            names = list(self._services.baseline_states)
-            reads = [partial(self._differences, name, is_exact=is_exact) for name in names]
-            results = LIVE.together(reads, at_once=MAX_COMMANDS_AT_ONCE)
-            self._state = dict(zip(names, results, strict=True))
+        if self.is_stale:
+            self._state = self.read(is_exact=is_exact)
             self._read_at = time.monotonic()
         return self._state
+
+    @property
+    def is_stale(self) -> bool:
+        """Whether `get` would run the commands."""
+        return time.monotonic() - self._read_at > STATE_CACHE_S
+
+    def read(self, *, is_exact: bool) -> State:
+        """Like `get`, but without the cache. Thread-safe."""
+        names = list(self._services.baseline_states)
+        reads = [partial(self._differences, name, is_exact=is_exact) for name in names]
+        results = LIVE.together(reads, at_once=MAX_COMMANDS_AT_ONCE)
+        return dict(zip(names, results, strict=True))
 
     def invalidate(self) -> None:
         """Let the next `get` run the commands again."""

@@ -14,9 +14,11 @@ The nodes of a *cluster* also talk by themselves, so trials wait longer for mess
 
 from __future__ import annotations
 
+import threading
 import time
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
-from contextlib import suppress
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field
 
 from straybit.backends import BackendError
@@ -24,7 +26,7 @@ from straybit.backends.clock import LIVE
 from straybit.experiment.runner import BASELINE_RUNS
 from straybit.target import Answer, Late, Notice, State, Step, System
 from straybit.targets.announce import announce
-from straybit.targets.compose.cached_state import CachedState
+from straybit.targets.compose.cached_state import STATE_CACHE_S, CachedState
 from straybit.targets.compose.errors import FailingTestError
 from straybit.targets.compose.health import ContainerHealth
 from straybit.targets.compose.host import ComposeHost
@@ -96,6 +98,8 @@ class ComposeSystem(System):
         self._state = CachedState(host.services)
         self._status = _TrafficStatus()
         self._last_run_at = 0.0
+        self._sending = threading.Lock()
+        """Held from a reset to the end of its traffic, since the state may differ in between."""
 
     def learn(self) -> None:
         """Send the traffic without a fault, as a baseline. Raises TargetError and BackendError."""
@@ -226,6 +230,10 @@ class ComposeSystem(System):
         # Before its first trial, a campaign cuts connections, which may make a service exit.
         if link and not self._observed_links and not self.backend.away():
             self._services.revive()
+        with self._sending:
+            return self._reset_and_run()
+
+    def _reset_and_run(self) -> list[Answer]:
         is_reset = False
         if not self._services.hints.reset:
             is_reset = self._status.is_settled and not self._status.was_disturbed
@@ -248,6 +256,27 @@ class ComposeSystem(System):
     def state(self) -> State:
         """See System. Return the lines that differ from those of baseline runs."""
         return self._state.get(is_exact=self._status.is_exact)
+
+    @contextmanager
+    def sampling_in_background(self, keep: Callable[[State], None]) -> Iterator[None]:
+        """See Managed. The nodes of a cluster may overwrite a wrong value at any time."""
+        has_ended = threading.Event()
+
+        def sample() -> None:
+            while self._is_cluster and not has_ended.wait(STATE_CACHE_S):
+                with self._sending:
+                    state = self._state.read(is_exact=False) if self._state.is_stale else {}
+                # Nodes rightly see a peer differently while it is down.
+                if any(state.values()) and not self._status.was_disturbed:
+                    keep(state)
+
+        with ThreadPoolExecutor(1, "straybit-state") as thread:
+            sampling = thread.submit(sample)
+            try:
+                yield
+            finally:
+                has_ended.set()
+            sampling.result()
 
     def go_on(self) -> Iterator[Step]:
         """See System. An application's traffic is synchronous, so one look is enough for it."""

@@ -62,7 +62,7 @@ def start_compose(target: Compose, seed: int) -> Iterator[System]:
         application = Application(engine, [str(file)])
         hints = read_hints(application, Hints(), announce)
         if not (target.traffic or hints.traffic or hints.state or hints.s3):
-            announce("x-straybit has no `traffic`, `state` or `s3`, so no wrong value can show.")
+            announce("x-straybit has no `traffic`, `state` or `s3`, so damage cannot be seen.")
         with behind_proxies(
             application, hints, _as_test(target, hints), say=announce, show_progress=LOG.info
         ) as session:

@@ -47,9 +47,9 @@ class _Gossip:
 
 _UNKNOWN_GOSSIP = _Gossip(
     aim='value="19.99"',
-    comment='A value that the `traffic` sends. If it travels in replies, add direction="down".',
+    comment='Replace 19.99 by a value that this node sends. For a reply, add direction="down".',
     pattern="PATTERN  # the line that a node logs when it rejects a message",
-    traffic="makes the node send 19.99 to the others",
+    traffic="sends the flip's value; omit this if the nodes send it by themselves",
 )
 _KNOWN_GOSSIP = {
     "memberlist": _Gossip(
