@@ -94,6 +94,8 @@ class RunRecord(msgspec.Struct, eq=False, kw_only=True, omit_defaults=True):
     read_at: float = 0.0
     failure: str = ""
     tokens: frozenset[str] = frozenset()
+    assigned: frozenset[str] = frozenset()
+    """The tokens that the test got in a reply before it sent them, such as the id of a new row."""
     sent: dict[str, Decimal] = {}
     steps: list[StepRecord] = []
     requests: list[RequestRecord] = []

@@ -92,6 +92,8 @@ class RunObserver:
             tokens = retry_of.tokens
             self._owners.add_retry(tokens)
         attempts = attempts_in(run, sites, hit, tokens)
+        assigned = self._assigned(tokens, attempts) if retry_of is None else retry_of.assigned
+        is_accepted = _has_handed_over(sites, hit)
         record = RunRecord(
             began=run.began,
             ended=run.ended,
@@ -100,8 +102,9 @@ class RunObserver:
             failure_kind=run.failure_kind,
             has_hung=run.has_hung,
             tokens=tokens,
+            assigned=assigned,
             sent=dict(self._sent_numbers(attempts)),
-            steps=self._steps_of(run, attempts, tokens, is_accepted=_has_handed_over(sites, hit)),
+            steps=self._steps_of(run, attempts, tokens - assigned, is_accepted=is_accepted),
             requests=list(map(_request_record, attempts)),
         )
         self._runs.append(record)
@@ -148,8 +151,23 @@ class RunObserver:
         for message in messages:
             leaves = (leaf for leaf in message.leaves if not leaf.field.startswith("header."))
             texts = [leaf.text for leaf in leaves if not is_secret_name(leaf.name)]
-            for text in [message.identity, *texts[:MAX_FIELDS]]:
-                yield from TOKEN.findall(self._masker.text(text[:MAX_SEARCHED_LENGTH]))
+            yield from self._masked_words([message.identity, *texts[:MAX_FIELDS]])
+
+    def _masked_words(self, texts: Iterable[str]) -> Iterator[str]:
+        for text in texts:
+            yield from TOKEN.findall(self._masker.text(text[:MAX_SEARCHED_LENGTH]))
+
+    def _assigned(self, tokens: frozenset[str], attempts: Sequence[Attempt]) -> frozenset[str]:
+        """Return the tokens that were first seen in a reply."""
+        unsent = set(tokens)
+        assigned: set[str] = set()
+        for attempt in attempts:
+            unsent.difference_update(self._words_in(attempt.site.requests))
+            for reply in attempt.replies:
+                texts = [leaf.text for leaf in reply.leaves]
+                location = reply.content_of("header.location").decode("latin-1")
+                assigned |= unsent.intersection(self._masked_words([location, *texts[:MAX_FIELDS]]))
+        return frozenset(assigned)
 
     def _sent_numbers(self, attempts: Sequence[Attempt]) -> Iterator[tuple[str, Decimal]]:
         for attempt in reversed(attempts):

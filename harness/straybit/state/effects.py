@@ -90,6 +90,8 @@ class Effect:
     """The net result of changes, in a run with these `tokens` and `sent` numbers.
 
     Each of the `regular_rows` gets amounts of its own.
+    The `assigned` tokens are ids from the application, which a test that ends early never sends.
+    So values that contain them count as generated, rather than as constant.
     """
 
     def __init__(
@@ -99,9 +101,11 @@ class Effect:
         *,
         sent: Mapping[str, Decimal],
         regular_rows: Collection[RowId] = (),
+        assigned: Collection[str] = (),
     ) -> None:
         self.sent = sent
         self._tokens = tokens
+        self._own_tokens = frozenset(tokens).difference(assigned)
         self._regular_rows = regular_rows
         self._numbers: dict[Quantity, Decimal] = defaultdict(Decimal)
         self.rows: dict[Quantity, list[RowChange]] = defaultdict(list)
@@ -143,7 +147,7 @@ class Effect:
             if not text:
                 continue
             column = table._replace(name=self._general(name))
-            value = self._general(text)
+            value = without_tokens(text, self._own_tokens, SENT)
             yield Quantity(Measure.VALUE, column, value), _ONE
             yield Quantity(Measure.FILLED, column), _ONE
             if (number := as_number(value)) is not None:
@@ -154,7 +158,7 @@ class Effect:
     ) -> Iterator[tuple[Quantity, Decimal]]:
         for name in changed_columns(before, after):
             column = table._replace(name=self._general(name))
-            value = self._general(after.get(name, ""))
+            value = without_tokens(after.get(name, ""), self._own_tokens, SENT)
             old, new = as_number(before.get(name, "0")), as_number(value)
             if old is not None and new is not None:
                 direction = 0 if row else int(new.compare(old))

@@ -12,16 +12,20 @@ from straybit.disrupt.choice import Choice, choose, select
 from straybit.disrupt.executed import ExecutedWrites
 from straybit.disrupt.faults import CallFault, toxic_for
 from straybit.disrupt.gate import DisruptGate
+from straybit.disrupt.history import DisruptHistory, Reading
 from straybit.disrupt.model import Observation, PlannedFault
 from straybit.disrupt.observer import RunObserver
 from straybit.disrupt.options import DisruptOptions
 from straybit.disrupt.planner import plan_faults
 from straybit.disrupt.results import OrderVerdict
+from straybit.disrupt.rules.differences import deviations_in
+from straybit.disrupt.rules.usual import UsualRun
 from straybit.disrupt.short_plan import find_stand_ins
 from straybit.disrupt.sites import BackgroundTraffic, CallKey, all_sites_in, sites_in
 from straybit.disrupt.steps import StepLayout, find_layout, writing_reads_in
 from straybit.follow.route.choice import values_of
 from straybit.state.masking import RowMasker
+from straybit.state.rows import RowChange
 from straybit_faults.traffic import TrafficEvent
 from straybit_faults.wire import Direction
 
@@ -111,6 +115,26 @@ def test_a_longer_id_than_a_timer_got_is_no_job():
 def observe(run, idle=()):
     observer = RunObserver(RowMasker(), BackgroundTraffic(idle), StepLayout())
     return observer.add_run(Observation(at=run[-1].at, messages=run))
+
+
+@pytest.mark.parametrize("reply", ['\r\n{"id": "%s"}', "Location: /carts/%s\r\n\r\n" + " " * 18])
+def test_an_id_from_the_application_is_not_expected_to_come_back(reply):
+    """A test that ends after its first step never sends that id, and the row is still right."""
+
+    def run(number, *, pays=True):
+        owner, cart = f"owner00{number}", f"cart000{number}"
+        chunks = [f"POST /{owner} HTTP/1.1\r\n\r\n"]
+        chunks += ["HTTP/1.1 201 OK\r\nContent-Length: 18\r\n" + reply % cart]
+        if pays:
+            chunks += [f"POST /pay/{cart} HTTP/1.1\r\n\r\n", "HTTP/1.1 204 OK\r\n\r\n"]
+        record = observe(capture("http1", *map(str.encode, chunks))).record
+        row = RowChange("db", "cart", cart, None, {"id": cart, "owner": owner})
+        record.readings.append(Reading(1.0, (row,)))
+        return record
+
+    usual = UsualRun(DisruptHistory(budget_s=5, baseline=[run(1), run(2), run(3)]))
+    assert [one.column.name for one in usual.quantities if one.value] == ["owner"]
+    assert deviations_in(usual, run(4, pays=False), done=1, tried=1) == []
 
 
 def test_no_write_in_a_timers_pipeline_is_expected_of_the_test():

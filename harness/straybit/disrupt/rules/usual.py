@@ -77,7 +77,13 @@ class UsualRun:
 
     def measure(self, run: RunRecord, changes: Iterable[RowChange]) -> Effect:
         """Return the effect of some changes that belong to a run."""
-        return Effect(changes, run.tokens, sent=run.sent, regular_rows=self._regular_rows)
+        return Effect(
+            changes,
+            run.tokens,
+            assigned=run.assigned,
+            sent=run.sent,
+            regular_rows=self._regular_rows,
+        )
 
     def effect(self, run: RunRecord, stage: int) -> Effect:
         """Return what a run had done by the end of a stage."""
