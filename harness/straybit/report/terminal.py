@@ -72,7 +72,7 @@ def _details(result: RunResult) -> Iterator[Text]:
     for expectation in result.expectations:
         if not expectation.met:
             detail = f" ({expectation.detail})" if expectation.detail else ""
-            yield _text(("not met: ", "red"), f"{expectation.text}{detail}")
+            yield _text(("expected, but not met: ", "red"), f"{expectation.text}{detail}")
     for alarm in result.alarms:
         yield _text(f"{alarm.name} named {alarm.culprit} {facts.seconds(alarm.at_s)} into the run")
     if not result.runs and facts.tally(result):
