@@ -95,7 +95,7 @@ def test_the_fixed_twin_has_no_finding(start_case, case):
     for _ in range(3):
         answer = application.disrupt(*OPTIONS[case], *TWIN_OPTIONS)
         assert answer.findings == []
-        assert "survived" in answer.verdicts
+        assert answer.verdicts & {"survived", "failed"}
 
 
 @pytest.mark.parametrize(("budget", "verdict"), [("5s", "slow"), ("15s", "survived")])

@@ -131,21 +131,13 @@ class UsualRun:
 
     def unusual_fields(self, index: int, step: StepRecord) -> list[str]:
         """Return the fields of a reply that are missing, or that differ although they never do."""
-        replies = self._replies_without_fault(index)
-        unusual = []
-        for name in replies[0]:
-            values = {reply.get(name) for reply in replies}
-            if None in values:
-                continue
-            if name not in step.fields or (len(values) == 1 and step.fields[name] not in values):
-                unusual.append(name)
-        return unusual
-
-    def _replies_without_fault(self, index: int) -> Sequence[dict[str, str]]:
+        replies = [run.steps[index].fields for run in self.runs]
+        if not _unusual_fields(step, replies):
+            return []
         # A field may be equal in a few runs by chance, so later runs count as well.
         later = (run for trial in self.history.trials for run in trial.follow_ups)
-        complete = [run for run in later if self.has_usual_calls(run)]
-        return [run.steps[index].fields for run in (*self.runs, *complete)]
+        replies += [run.steps[index].fields for run in later if self.has_usual_calls(run)]
+        return _unusual_fields(step, replies)
 
     def has_usual_calls(self, run: RunRecord) -> bool:
         """Return whether a run passed, with the usual steps and at least the usual writes."""
@@ -178,3 +170,14 @@ class UsualRun:
             for quantity in set(self.quantities) - self.untraceable:
                 if prompt[quantity] != final[quantity]:
                     yield quantity
+
+
+def _unusual_fields(step: StepRecord, replies: Sequence[dict[str, str]]) -> list[str]:
+    unusual = []
+    for name in replies[0]:
+        values = {reply.get(name) for reply in replies}
+        if None in values:
+            continue
+        if name not in step.fields or (len(values) == 1 and step.fields[name] not in values):
+            unusual.append(name)
+    return unusual
