@@ -54,9 +54,16 @@ def _connections(link: str, calls: Sequence[CallSite]) -> set[int]:
     return {call.messages[0].connection for call in calls if call.key.link == link}
 
 
-def _rank(fault: CallFault, call: CallSite) -> tuple[bool, bool]:
-    """Prefer writes. A pool leaks at BEGIN, which is often outside the block that cleans up."""
-    return _is_begin(call) != (fault is CallFault.REPEATED), not call.is_likely_write
+def _rank(fault: CallFault, call: CallSite) -> tuple[bool, ...]:
+    """Prefer writes, except for `repeated`.
+
+    A consumer may survive only its first reconnect.
+    A pool leaks at BEGIN, which is often outside the block that cleans up.
+    """
+    if fault is not CallFault.REPEATED:
+        return _is_begin(call), not call.is_likely_write
+    is_from_queue = call.operation.kind in (OperationKind.FETCH, OperationKind.DELIVER)
+    return not is_from_queue, not _is_begin(call), not call.is_likely_write
 
 
 def _is_begin(call: CallSite) -> bool:

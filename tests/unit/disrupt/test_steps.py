@@ -13,6 +13,7 @@ from straybit.disrupt.executed import ExecutedWrites
 from straybit.disrupt.faults import CallFault, toxic_for
 from straybit.disrupt.gate import DisruptGate
 from straybit.disrupt.history import DisruptHistory, Reading
+from straybit.disrupt.link_plan import plan_link_faults
 from straybit.disrupt.model import Observation, PlannedFault
 from straybit.disrupt.observer import RunObserver
 from straybit.disrupt.options import DisruptOptions
@@ -326,3 +327,15 @@ def test_a_pipelined_pop_after_multi_is_not_taken_for_a_poll():
 
     assert not steps_of(idle, idle)
     assert [site.key for site in steps_of(run, idle)] == [CallKey(LINK, "EXEC", is_delivery=True)]
+
+
+def test_a_consumer_loses_its_jobs_repeatedly_rather_than_its_heartbeat():
+    """That heartbeat begins a transaction, which is preferred on other links."""
+    run = capture(
+        "resp",
+        *(b"*2\r\n$4\r\nRPOP\r\n$4\r\njobs\r\n", b"$1\r\n7\r\n"),
+        *(b"*1\r\n$5\r\nMULTI\r\n", b"+OK\r\n"),
+    )
+    calls = all_sites_in([replace(one, link="worker:db") for one in run], BackgroundTraffic(()))
+    (planned,) = plan_link_faults([calls], resends=False)
+    assert (planned.fault, planned.key.name) == (CallFault.REPEATED, "RPOP jobs")
