@@ -5,6 +5,7 @@ from __future__ import annotations
 import math
 import time
 from collections.abc import Iterator, Sequence
+from itertools import accumulate
 
 from straybit.disrupt.baseline import (
     HOLDS_BLOCK_STATE,
@@ -13,7 +14,7 @@ from straybit.disrupt.baseline import (
 )
 from straybit.disrupt.choice import choose
 from straybit.disrupt.errors import DisruptError
-from straybit.disrupt.faults import LATE_S
+from straybit.disrupt.faults import LATE_S, MAX_REPEATS, CallFault
 from straybit.disrupt.judge import DisruptionJudge, FaultResult
 from straybit.disrupt.kills import memory_keepers, refused_kills
 from straybit.disrupt.link_driver import LinkDriver
@@ -50,7 +51,7 @@ def explore(
     """Try the planned faults. None begins after `time_s`. Raises DisruptError."""
     history = baseline.usual.history
     chosen = _plan(runs, baseline, options, recorder)
-    progress.say(_announce(len(chosen), baseline, time_s))
+    progress.say(announce_plan(chosen, baseline.max_took_s + baseline.settle_s, time_s))
     runs.network.late_s = baseline.late_s
     runs.runner.limit_s = SLOWDOWN_FACTOR * baseline.max_took_s + LATE_S + options.patience_s
 
@@ -149,14 +150,23 @@ def _verdict_so_far(result: FaultResult) -> str:
     return f"{verdict} without harm" if verdict is OrderVerdict.FAILED else verdict
 
 
-def _announce(count: int, baseline: DisruptBaseline, time_s: float | None) -> str:
-    """Return a line that says how long the disruptions take if there is no finding."""
-    each_s = RUNS_PER_FAULT * (baseline.max_took_s + baseline.settle_s)
-    noun = "disruption" if count == 1 else "disruptions"
-    text = f"Trying {count} {noun}. That takes about {math.ceil(count * each_s / 60)} min."
-    if time_s is not None and time_s < count * each_s:
-        text += f" About {math.ceil(time_s / each_s)} of them fit into the time limit."
+def announce_plan(chosen: Sequence[PlannedFault], run_s: float, time_s: float | None) -> str:
+    """Return a line that says how long the disruptions take, if a run takes `run_s`."""
+    ends_s = list(accumulate(_estimate_s(planned.fault, run_s) for planned in chosen))
+    total_s = max(ends_s, default=0.0)
+    noun = "disruption" if len(chosen) == 1 else "disruptions"
+    minutes = math.ceil(total_s / 60)
+    text = f"Trying {len(chosen)} {noun}. That takes about {minutes} min, and longer with findings."
+    if time_s is not None and time_s < total_s:
+        begun = 1 + sum(end_s < time_s for end_s in ends_s)
+        text += f" About {begun} of them fit into the time limit."
     return text
+
+
+def _estimate_s(fault: CallFault, run_s: float) -> float:
+    if fault is CallFault.REPEATED:
+        return MAX_REPEATS * run_s
+    return RUNS_PER_FAULT * run_s + fault.spec.duration_s + fault.spec.wait_s
 
 
 def describe_progress(done: int, count: int, elapsed_s: float, time_s: float | None) -> str:

@@ -7,6 +7,7 @@ import pytest
 from simulated_application import Simulation
 
 from straybit.disrupt.choice import Choice, select
+from straybit.disrupt.explorer import announce_plan
 from straybit.disrupt.faults import TIMEOUT_WAIT_S, CallFault
 from straybit.disrupt.gate import DisruptGate
 from straybit.disrupt.history import RequestRecord, ServiceCrash
@@ -194,3 +195,11 @@ def test_only_selects_a_newer_fault_by_its_own_words(words, fault):
     plan = [PlannedFault(KEY, one) for one in CallFault]
     (chosen,) = select(plan, DisruptOptions(test=["true"], only=[words]))
     assert chosen.fault == fault
+
+
+def test_the_estimate_includes_the_time_of_faults_on_a_link():
+    """With runs of 5 s, these faults take 15, 80 and 50 s."""
+    faults = (CallFault.REPLY_LOST, CallFault.REPEATED, CallFault.SILENT)
+    line = announce_plan([PlannedFault(KEY, fault) for fault in faults], 5, 60)
+    assert "about 3 min" in line
+    assert "About 2 of them" in line
