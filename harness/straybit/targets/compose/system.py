@@ -17,7 +17,6 @@ from __future__ import annotations
 import threading
 import time
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
-from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field
 
@@ -270,13 +269,13 @@ class ComposeSystem(System):
                 if any(state.values()) and not self._status.was_disturbed:
                     keep(state)
 
-        with ThreadPoolExecutor(1, "straybit-state") as thread:
-            sampling = thread.submit(sample)
-            try:
-                yield
-            finally:
-                has_ended.set()
-            sampling.result()
+        thread = threading.Thread(target=sample, name="straybit-state", daemon=True)
+        thread.start()
+        try:
+            yield
+        finally:
+            has_ended.set()
+            thread.join()
 
     def go_on(self) -> Iterator[Step]:
         """See System. An application's traffic is synchronous, so one look is enough for it."""
