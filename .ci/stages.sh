@@ -66,13 +66,3 @@ wait_for_background() {
     wait "$background" || touch "$work/failed"
     cat "$work/background.log"
 }
-
-# Run a command with a Docker engine. Engine 20.10 can deadlock when containers leave a network
-# (moby 46661). That says nothing about straybit, so the command is then repeated on a new engine.
-with_engine() {
-    local status=0 deadlocked=75
-    .ci/engine .ci/detect-deadlock "$@" || status=$?
-    [ "$status" -eq "$deadlocked" ] || return "$status"
-    printf '== the Docker engine deadlocked; repeating on a new one: %s\n' "$*"
-    .ci/engine "$@"
-}

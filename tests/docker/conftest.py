@@ -92,7 +92,6 @@ def shop(docker_engine):
         with socket.create_server(("127.0.0.1", 0)) as free:
             patch.setenv("PORT", str(free.getsockname()[1]))
         patch.setenv("COMPOSE_PROJECT_NAME", "straybit-shop")
-        patch.setenv("DOCKER_BUILDKIT", "0")
         patch.setenv("PATH", str(Path(sys.executable).parent), prepend=os.pathsep)
         try:
             subprocess.run(["docker", "compose", "up", "--wait", "--build"], cwd=folder, check=True)

@@ -93,10 +93,16 @@ class App:
 
     def rules(self, service):
         """The tables of straybit in the network namespace of a service."""
-        network = f"--network=container:{self.container(service)}"
-        listing = ["python:3.12-slim", "nft", "list", "tables"]
-        tables = self.docker("run", "--rm", network, "--cap-add=NET_ADMIN", *listing)
+        tables = self.nft(service, "list tables")
         return [line for line in tables.splitlines() if "straybit" in line]
+
+    def nft(self, service, command):
+        """Run nft, from the proxy's image, in the network namespace of a service."""
+        with closing(find_engine()) as engine:
+            image = proxy_image(engine, print)
+        network = f"--network=container:{self.container(service)}"
+        options = ["--rm", network, "--cap-add=NET_ADMIN", "--user=0", "--entrypoint=nft"]
+        return self.docker("run", *options, image, command)
 
     def start_straybit(self, *words, env=None):
         return subprocess.Popen(
@@ -237,7 +243,7 @@ def altered_image(app):
         engine.close()
         (app.folder / "Dockerfile").write_text(f"FROM {base}\nUSER 0\nRUN {command}\nUSER 10001\n")
         words = ["build", "--quiet", "--network=none", "."]
-        built.append(app.docker(*words, env={"DOCKER_BUILDKIT": "0"}))
+        built.append(app.docker(*words))
         return {"STRAYBIT_PROXY_IMAGE": built[-1]}
 
     yield build

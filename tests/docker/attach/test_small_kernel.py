@@ -126,8 +126,7 @@ def test_a_port_that_opens_after_a_restart_is_proxied(trio, attachment):
 def test_a_port_that_the_container_redirects_itself_is_named_as_unproxied(trio, attachment):
     """Its connections still arrive."""
     chain = "chain own { type nat hook prerouting priority -100; tcp dport 80 redirect to :7000; }"
-    options = ["--rm", f"--network=container:{trio.container('c')}", "--cap-add=NET_ADMIN"]
-    trio.docker("run", *options, "python:3.12-slim", "nft", f"table ip own {{ {chain}; }}")
+    trio.nft("c", f"table ip own {{ {chain}; }}")
     trio.tell("a", "call", trio.address("c"), "hello", 10, 80)
     assert trio.texts("c") == ["hello"]
     unproxied = [link for link in attachment.unproxied_links() if link.callee == "c"]

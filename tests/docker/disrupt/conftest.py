@@ -86,7 +86,6 @@ def start_application(docker_engine, tmp_path, until):
             **variables,
             "PORT": str(port),
             "COMPOSE_PROJECT_NAME": f"straybit-disrupt-{port}",
-            "DOCKER_BUILDKIT": "0",
         }
         application = Application(folder, environment, tmp_path / "out")
         started.append(application)
