@@ -1,12 +1,24 @@
-# A node or proxy of straybit, from wheels that were fetched outside: the build needs no network, and there is no compiler in it.
-#   make image       in a checkout
-#   straybit image   from an installation
+# A node or proxy of straybit. It is installed from wheels, so there is no compiler in it.
+#   make image          in a checkout; brings the wheels, so the build needs no network
+#   straybit image      the same from an installation
+#   docker compose up   in a checkout; sets FROM_SOURCE, so the build makes the wheels itself
 ARG BASE=python:3.11-slim-bookworm
 
+FROM ${BASE} AS wheels
+ARG FROM_SOURCE
+ARG PIP_INDEX_URL
+WORKDIR /source
+COPY . .
+RUN if [ -n "$FROM_SOURCE" ]; then \
+      rm -rf build/wheels \
+      && python3 -m pip download --only-binary :all: -c constraints.txt -r nodes/requirements.txt -d build/wheels/needed \
+      && python3 -m pip wheel --no-deps -w build/wheels/own .; \
+    fi
+
 FROM ${BASE} AS installed
-COPY build/wheels/needed /wheels/needed
+COPY --from=wheels /source/build/wheels/needed /wheels/needed
 RUN python3 -m pip install --no-index --no-deps --root-user-action=ignore --target /opt/straybit /wheels/needed/*.whl
-COPY build/wheels/own /wheels/own
+COPY --from=wheels /source/build/wheels/own /wheels/own
 RUN python3 -m pip install --no-index --no-deps --root-user-action=ignore --target /opt/straybit /wheels/own/*.whl
 
 FROM ${BASE}

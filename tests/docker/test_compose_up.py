@@ -80,18 +80,20 @@ def project_in(folder, name, **settings):
 
 @pytest.fixture(scope="module")
 def by_hand(docker_engine, tmp_path_factory):
-    """The cluster after the header's commands have run.
+    """The cluster after the header's commands have run in a fresh clone, without an image.
 
     Its timeouts are longer, since the machine may be busy.
     """
     folder = tmp_path_factory.mktemp("compose-up")
-    (folder / "nodes").mkdir()
-    for name in ("compose.yaml", "nodes/links.yaml"):
-        shutil.copy(ROOT / name, folder / name)
-    with project_in(
-        folder, PROJECT, STRAYBIT_RULES=msgspec.json.encode(Rules().slowed(4)).decode()
-    ) as shell:
+    ignored = [line.strip("/") for line in (ROOT / ".gitignore").read_text().split()]
+    left_out = shutil.ignore_patterns(".git", *ignored)
+    shutil.copytree(ROOT, folder, ignore=left_out, dirs_exist_ok=True)
+    assert not (folder / "build").exists()
+    image = f"{PROJECT}:{os.getpid()}"
+    rules = msgspec.json.encode(Rules().slowed(4)).decode()
+    with project_in(folder, PROJECT, STRAYBIT_RULES=rules, STRAYBIT_IMAGE=image) as shell:
         yield SimpleNamespace(shell=shell, output=shell(header_commands()).stdout)
+    shell(f"docker rmi {image}")
 
 
 def status(shell):
