@@ -8,7 +8,8 @@ import click
 
 from straybit.backends.containers.engine import ask_docker, find_engine
 from straybit.backends.containers.images import image_problems, images
-from straybit.backends.containers.node_image import BASE, BASE_PYTHON, DOWNLOAD_S, build_node_image
+from straybit.backends.containers.node_image import BASE, BASE_PYTHON, build_node_image
+from straybit.backends.containers.wheels import DOWNLOAD_S
 from straybit.cli._options import option
 from straybit.cli._screen import busy
 

@@ -6,7 +6,7 @@ from unittest.mock import Mock
 import pytest
 from packaging.requirements import Requirement
 
-from straybit.backends.containers import node_image
+from straybit.backends.containers import building, wheels
 from straybit.backends.containers.engine import Engine, EngineError
 from straybit.backends.containers.node_image import BASE, build_node_image, node_requirements
 
@@ -34,7 +34,6 @@ def test_the_base_is_that_of_the_dockerfile():
 
 def engine_on(system, architecture):
     api = Mock(version=lambda: {"Os": system, "Arch": architecture})
-    api.build.return_value = []
     return Engine(api, "unix:///somewhere.sock")
 
 
@@ -42,13 +41,15 @@ def engine_on(system, architecture):
 def test_the_image_is_built_for_the_engine(tmp_path, monkeypatch, architecture, machine):
     """Neither this machine's processor nor its Python decides which wheels are downloaded."""
     record = tmp_path / "arguments"
-    monkeypatch.setattr(node_image, "_find_pip", lambda: ["sh", "-c", 'echo "$@" >"$0"', record])
+    monkeypatch.setattr(wheels, "find_pip", lambda: ["sh", "-c", 'echo "$@" >"$0"', record])
+    client = Mock()
+    monkeypatch.setattr(building, "ask_docker", client)
     engine = engine_on("linux", architecture)
     build_node_image(engine, "nodes")
     arguments = record.read_text().split()
     assert f"--platform=manylinux_2_28_{machine}" in arguments
     assert "typing-extensions" in arguments
-    assert engine.api.build.call_args.kwargs["platform"] == f"linux/{architecture}"
+    assert f"--platform=linux/{architecture}" in client.call_args.args[0]
 
 
 def test_an_engine_for_windows_containers_is_refused():

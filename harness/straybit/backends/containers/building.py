@@ -9,14 +9,22 @@ from collections.abc import Mapping
 from importlib.metadata import distribution
 from importlib.resources import files
 from pathlib import Path
-from typing import Any
+from tempfile import TemporaryFile
 
-from docker import APIClient
-
-from straybit.backends.containers.engine import Engine, EngineError
+from straybit.backends.containers.engine import Engine, EngineError, ask_docker
 
 MAX_ERROR_LINES = 3
 """Lines of a failed build's output to include in the error."""
+BUILD_S = 1200.0
+"""Time limit for one build, which may have to download its base image."""
+
+_BUILD_SETTINGS = {
+    "BUILDKIT_PROGRESS": "plain",
+    "BUILDX_BUILDER": "",  # another builder would neither see the engine's images nor add to them
+    "BUILDX_NO_DEFAULT_ATTESTATIONS": "1",  # they give every build another image ID
+}
+_ERROR_LINE = re.compile(r"^(?:#\d+ [\d.]+ )?((?:ERROR|E):[^\r\n]*)", re.MULTILINE)
+"""An error of the builder, pip or apt. BuildKit puts a step's number and time before its output."""
 
 
 def requirements(names: tuple[str, ...]) -> list[str]:
@@ -85,31 +93,34 @@ def build_image(
     arguments: Mapping[str, str] = {},
     network: str | None = None,
 ) -> None:
-    """Build the image `name` from a tar archive, with these build arguments. Raises EngineError."""
+    """Build the image `name` from a tar archive, with these build arguments. Raises EngineError.
+
+    The docker client builds it. The SDK has no BuildKit, and fails if any of the user's logins has
+    expired, even one that the build does not need (docker-py issue 3379).
+    """
     failure = f"the image {name} cannot be built"
     # Otherwise the engine would use a base image that was once pulled for another architecture.
     platform = f"linux/{engine_architecture(engine)}"
+    command = ["build", "--force-rm", f"--tag={name}", f"--platform={platform}"]
+    command += [f"--build-arg={key}={value}" for key, value in arguments.items()]
+    if network:
+        command.append(f"--network={network}")
+    env = dict(_BUILD_SETTINGS)
+    if engine.is_podman():
+        env["DOCKER_BUILDKIT"] = "0"
+    with TemporaryFile() as archive:
+        archive.write(context)
+        archive.seek(0)
+        try:
+            ask_docker([*command, "-"], env=env, budget_s=BUILD_S, what=failure, stdin=archive)
+        except EngineError as error:
+            if error_lines := _error_lines(error.output):
+                raise EngineError(f"{failure}: {'; '.join(error_lines)}", error.reason) from None
+            raise
 
-    def build(api: APIClient) -> list[dict[str, Any]]:
-        steps = api.build(
-            fileobj=io.BytesIO(context),
-            custom_context=True,
-            tag=name,
-            buildargs=dict(arguments),
-            network_mode=network,
-            platform=platform,
-            rm=True,
-            forcerm=True,
-            decode=True,
-        )
-        return list(steps)
 
-    steps = engine.ask(build, failure)
-    # Newer engines deprecate `error` in favour of `errorDetail`.
-    messages = [step.get("error") or step.get("errorDetail", {}).get("message") for step in steps]
-    errors = [message for message in messages if message]
-    if not errors:
-        return
-    output = "".join(step.get("stream", "") for step in steps)
-    error_lines = re.findall(r"ERROR[^\r\n]*", output)
-    raise EngineError("; ".join([f"{failure}: {errors[0]}", *error_lines[-MAX_ERROR_LINES:]]))
+def _error_lines(output: str) -> list[str]:
+    """Return the last errors in the output of a build, each of them once."""
+    plain = re.sub(r"\x1b\[[0-9;]*m", "", output)
+    lines = list(dict.fromkeys(_ERROR_LINE.findall(plain)))
+    return lines[-MAX_ERROR_LINES:]

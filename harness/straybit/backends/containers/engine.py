@@ -11,7 +11,7 @@ import subprocess
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import ExitStack, suppress
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import IO, Any, TypeVar
 
 import docker
 import docker.errors
@@ -76,11 +76,15 @@ T = TypeVar("T")
 
 
 class EngineError(BackendError):
-    """The engine or compose is missing, failed, or timed out. `reason` is the original message."""
+    """The engine or compose is missing, failed, or timed out.
 
-    def __init__(self, message: str, reason: str = "") -> None:
+    `reason` is the original message, and `output` is all that a failed docker client printed.
+    """
+
+    def __init__(self, message: str, reason: str = "", *, output: str = "") -> None:
         super().__init__(message)
         self.reason = reason
+        self.output = output
 
 
 class EngineAddress(msgspec.Struct, frozen=True):
@@ -148,6 +152,10 @@ class Engine:
         """Return the versions of the engine, its components and its API."""
         return self.ask(lambda api: api.version(), "the engine does not report its version")
 
+    def is_podman(self) -> bool:
+        """Return whether the engine is Podman, which has most of Docker's API."""
+        return "podman" in str(self.version()).lower()
+
     def close(self) -> None:
         """Close the connections."""
         self.api.close()
@@ -175,7 +183,7 @@ def find_engine() -> Engine:
 
 def explain_no_proxies(engine: Engine) -> str:
     """Return why this engine cannot create services again behind proxies; empty if it can."""
-    if "podman" in str(engine.version()).lower():
+    if engine.is_podman():
         return "Podman has no `links`, which lead services to the proxies; use Docker"
     return ""
 
@@ -292,13 +300,14 @@ def ask_docker(
     env: Mapping[str, str] = {},
     budget_s: float = COMPOSE_TIMEOUT_S,
     what: str = "",
+    stdin: IO[bytes] | None = None,
 ) -> str:
     """Run the docker client on the engine that `find_engine` finds; return its output.
 
     Raises EngineError.
     """
     what = what or f"docker {' '.join(arguments[:2])} failed"
-    return _run_client(["docker", *arguments], client_environment(env), budget_s, what)
+    return _run_client(["docker", *arguments], client_environment(env), budget_s, what, stdin)
 
 
 def client_environment(extra: Mapping[str, str] = {}) -> dict[str, str]:
@@ -307,7 +316,13 @@ def client_environment(extra: Mapping[str, str] = {}) -> dict[str, str]:
     return {name: value for name, value in merged.items() if value is not None}
 
 
-def _run_client(argv: Sequence[str], env: dict[str, str], budget_s: float, what: str) -> str:
+def _run_client(
+    argv: Sequence[str],
+    env: dict[str, str],
+    budget_s: float,
+    what: str,
+    stdin: IO[bytes] | None = None,
+) -> str:
     """Run the docker client and return its output. Ctrl-C does not reach it directly."""
     if shutil.which(argv[0]) is None:
         raise EngineError("there is no docker client on the path; install Docker")
@@ -317,7 +332,7 @@ def _run_client(argv: Sequence[str], env: dict[str, str], budget_s: float, what:
                 client = subprocess.Popen(
                     argv,
                     env=env,
-                    stdin=subprocess.DEVNULL,
+                    stdin=stdin or subprocess.DEVNULL,
                     stdout=subprocess.PIPE,
                     stderr=subprocess.PIPE,
                     errors="replace",
@@ -332,7 +347,7 @@ def _run_client(argv: Sequence[str], env: dict[str, str], budget_s: float, what:
         raise EngineError(f"{what}: {error.strerror}") from None
     if client.returncode:
         reason = last_error_line(stderr or stdout)
-        raise EngineError(_format_error(what, reason), reason)
+        raise EngineError(_format_error(what, reason), reason, output=stdout + stderr)
     return stdout
 
 
