@@ -24,8 +24,10 @@ from importlib.metadata import distribution
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from types import ModuleType
+from typing import get_args
 from xml.etree import ElementTree
 
+import msgspec
 import outputs
 from programs import STORED, STRAYBIT, serve_shop
 from shapes import TYPE_NAMES, describe_file, keys_of
@@ -44,6 +46,7 @@ MODULES = (
 """The modules that the documentation shows to users."""
 
 NAMES = {
+    "straybit.follow.history.replay": ("judge_history",),
     "straybit.systems.clients": ("HOST", "RespClient"),
     "straybit.systems.history": ("StoredValue",),
     "straybit.systems.programs": ("Program",),
@@ -242,9 +245,19 @@ def python_facts() -> Iterator[str]:
     with suppress(ModuleNotFoundError):
         from straybit.targets.compose.hints import Hints
 
-        yield from (f"x-straybit has {key}" for key in Hints.__struct_encode_fields__)
+        yield from describe_keys("x-straybit", Hints)
     for entry in distribution("straybit").entry_points:
         yield f"entry point {entry.group} {entry.name}"
+
+
+def describe_keys(name: str, annotation: object) -> Iterator[str]:
+    """Yield the keys that a section of a file accepts, with those of the sections inside it."""
+    for argument in get_args(annotation):
+        yield from describe_keys(name, argument)
+    if isinstance(annotation, type) and issubclass(annotation, msgspec.Struct):
+        for field in msgspec.structs.fields(annotation):
+            yield f"{name} has {field.encode_name}"
+            yield from describe_keys(f"{name} {field.encode_name}", field.type)
 
 
 def exported_names(module: ModuleType) -> list[str]:

@@ -9,8 +9,9 @@
 | `baseline.json` | `pytest --straybit-check --straybit-baseline` on `suite/` |
 | `pytest/` | `pytest --straybit-report pytest`, with the trial of `replay.txt` |
 | `system/` | `straybit check valkey_pair:ValkeyPair --bits 1 --field arg3 --out system` |
+| `pytest-compose/` | pytest on a compose file, with flips, a partition, a kill, a failure and a skip |
 
-The run of 0.4 is one of `flip-under-latency`, and its `pytest/` also has a recovery.
+Since 0.4, the run is one of `flip-under-latency`, and `pytest/` also has a recovery.
 `test_stored_checks.py` and `test_stored_experiments.py` open what checks, `follow` and `disrupt` stored.
 """
 
@@ -29,7 +30,7 @@ from straybit_faults.client import ProxyServer
 
 pytestmark = pytest.mark.slow
 
-VERSIONS = ("0.1", "0.2", "0.3", "0.4")
+VERSIONS = ("0.1", "0.2", "0.3", "0.4", "0.5")
 REPLAY_LINES = sorted(
     {(STORED / version / "replay.txt").read_text().strip() for version in VERSIONS}
 )
@@ -79,7 +80,9 @@ def test_a_run_says_the_same_when_its_report_is_written_again(stored):
     assert lacking(then, json.loads((stored / "run/result.json").read_bytes())) == []
 
 
-@pytest.mark.parametrize("folder", ["0.3/pytest", "0.3/system", "0.4/pytest"])
+@pytest.mark.parametrize(
+    "folder", ["0.3/pytest", "0.3/system", "0.4/pytest", "0.5/pytest", "0.5/pytest-compose"]
+)
 def test_a_run_with_findings_fails_again_when_its_report_is_written_again(
     folder, straybit, tmp_path
 ):
@@ -91,7 +94,15 @@ def test_a_run_with_findings_fails_again_when_its_report_is_written_again(
     assert straybit("report", ".").ret == 1
     now = json.loads((tmp_path / "result.json").read_bytes())
     assert set(describe_json("result", then)) - set(describe_json("result", now)) == set()
-    keys = then.keys() & {"verdict", "outcomes", "controls", "trials", "recoveries"}
+    keys = then.keys() & {
+        "verdict",
+        "outcomes",
+        "controls",
+        "trials",
+        "recoveries",
+        "tests",
+        "counts",
+    }
     kept = {key: then[key] for key in keys}
     assert lacking(kept, now) == []
     assert {"junit.xml", "report.html", "summary.md"} <= {path.name for path in tmp_path.iterdir()}

@@ -1,13 +1,14 @@
-"""What checks, `straybit follow` and `straybit disrupt` of 0.4 stored still works.
+"""What checks, `straybit follow` and `straybit disrupt` of 0.4 and 0.5 stored still works.
 
-The files are in `stored/0.4/`, and the programs that they are about in its folder `suite/`.
+The files are in `stored/VERSION/`, and the programs that they are about in `stored/0.4/suite/`.
 
 | file | command |
 |---|---|
 | `check/`, `baseline.json` | `pytest suite/test_shop.py --straybit-check --straybit-baseline` |
 | `follow/`, `way.json` | `straybit follow --follow 19.99 --json`, with `suite/shop.py order` |
 | `disrupt/`, `disruptions.json` | `straybit disrupt --only 'reply lost' --json`, with `order.sh` |
-| `disruptions-compose.json` | `straybit disrupt --json` in `examples/shop` |
+| `disruptions-compose.json` | `straybit disrupt --json` in `examples/shop`; only 0.4 |
+| `shard-1/`, `shard-2/` | the command of `disrupt/` with `--shard N/2`; since 0.5 |
 """
 
 import json
@@ -17,24 +18,35 @@ import shutil
 import subprocess
 from pathlib import Path
 
+import msgspec
 import pytest
 from programs import DISRUPT, ORDER, STORED, STRAYBIT, serve, serve_ledger, system_variables
 from shapes import describe_json
 
-THEN = STORED / "0.4"
+from straybit.disrupt.history import DisruptHistory
+from straybit.disrupt.rules import rulings
+from straybit.follow.history.replay import judge_history
+
+SUITE = STORED / "0.4/suite"
+
+
+@pytest.fixture(params=["0.4", "0.5"])
+def then(request):
+    """The folder with the files of one version."""
+    return STORED / request.param
 
 
 @pytest.fixture(autouse=True)
 def _in_a_copy(tmp_path, monkeypatch):
     """Work in a folder with the programs."""
-    shutil.copytree(THEN / "suite", tmp_path / "suite")
+    shutil.copytree(SUITE, tmp_path / "suite")
     monkeypatch.chdir(tmp_path)
 
 
 @pytest.fixture
 def store_url():
     """The URL of the shop's server."""
-    with serve(THEN / "suite/shop.py", "serve", "0") as port:
+    with serve(SUITE / "shop.py", "serve", "0") as port:
         yield f"http://127.0.0.1:{port}"
 
 
@@ -55,37 +67,39 @@ def pick(entries, *keys):
     ("folder", "exit_code", "reports"),
     [("check", 0, []), ("follow", 0, ["way.json"]), ("disrupt", 1, ["disruptions.json"])],
 )
-def test_a_report_is_written_again(straybit, folder, exit_code, reports):
+def test_a_report_is_written_again(then, straybit, folder, exit_code, reports):
     """The journal alone gives the same exit code and outcomes, and files with the same keys."""
-    shutil.copy(THEN / folder / "journal.ndjson", ".")
+    shutil.copy(then / folder / "journal.ndjson", ".")
     assert straybit("report", ".").ret == exit_code
-    result = THEN / folder / "result.json"
-    for stored in (result, *(THEN / name for name in reports)):
+    result = then / folder / "result.json"
+    for stored in (result, *(then / name for name in reports)):
         assert set(describe_json("", read(stored))) <= set(describe_json("", read(stored.name)))
     outcomes = pick(read(result)["trials"], "id", "outcome")
     assert pick(read("result.json")["trials"], "id", "outcome") == outcomes
 
 
 @pytest.mark.parametrize(("seal", "exit_code"), [("yes", 0), ("no", 1)])
-def test_the_baseline_of_a_check_still_protects(warm_pytest, tmp_path, store_url, seal, exit_code):
+def test_the_baseline_of_a_check_still_protects(
+    then, warm_pytest, tmp_path, store_url, seal, exit_code
+):
     """The gate fails only if the client no longer verifies the checksum."""
-    shutil.copy(THEN / "baseline.json", ".")
+    shutil.copy(then / "baseline.json", ".")
     options = ("suite/test_shop.py", "--straybit-check", "--straybit-baseline=baseline.json")
     assert warm_pytest.run(tmp_path, *options, STORE_URL=store_url, SEAL=seal).ret == exit_code
 
 
-def test_a_flip_of_a_check_is_repeated(warm_pytest, tmp_path, store_url):
+def test_a_flip_of_a_check_is_repeated(then, warm_pytest, tmp_path, store_url):
     """The stored command applies the same flip, with the same outcome."""
-    trial = read(THEN / "check/result.json")["trials"][0]
+    trial = read(then / "check/result.json")["trials"][0]
     options = shlex.split(trial["replay"])[1:]
     assert warm_pytest.run(tmp_path, *options, STORE_URL=store_url).ret == 0
     again = read("straybit-out/check/repeat/result.json")["trials"]
     assert [trial["flips"], trial["outcome"]] in pick(again, "flips", "outcome")
 
 
-def test_a_way_still_protects(store_url, capfd):
+def test_a_way_still_protects(then, store_url, capfd):
     """The baseline finds that the client no longer verifies the checksum."""
-    follow = ("follow", "--through=STORE_URL", f"--baseline={THEN}/way.json")
+    follow = ("follow", "--through=STORE_URL", f"--baseline={then}/way.json")
     order = ("python", "-S", "suite/shop.py", "order")
     assert run(*follow, "--", *order, STORE_URL=store_url, SEAL="no") == 1
     complaint = capfd.readouterr().err.splitlines()[-1]
@@ -93,30 +107,56 @@ def test_a_way_still_protects(store_url, capfd):
     assert "PUT /order" not in complaint
 
 
-def test_a_hop_is_repeated(store_url):
+def test_a_hop_is_repeated(then, store_url):
     """The stored command names the same hop, which gets the same verdict."""
-    hop = read(THEN / "way.json")["hops"][0]
+    hop = read(then / "way.json")["hops"][0]
     options = shlex.split(hop["repeat"])[2:]
     assert run("follow", "--out=again", *options, STORE_URL=store_url) == 0
     again = read("again/way.json")["hops"]
     assert [hop["message"], hop["verdict"]] in pick(again, "message", "verdict")
 
 
-def test_a_disruption_is_repeated():
+def test_a_disruption_is_repeated(then):
     """The stored command finds the duplicate again; another application's baseline lacks it."""
-    finding = read(THEN / "disruptions.json")["disruptions"][1]
+    disruptions = read(then / "disruptions.json")["disruptions"]
+    (finding,) = (entry for entry in disruptions if entry["verdict"] == "duplicated")
     options = shlex.split(finding["repeat"])[2:]
-    baseline = f"--baseline={THEN}/disruptions-compose.json"
+    baseline = f"--baseline={STORED}/0.4/disruptions-compose.json"
     with serve_ledger() as url:
         assert run("disrupt", baseline, *options, LEDGER_URL=url) == 1
     again = read("straybit-out/disrupt-repeat/disruptions.json")["disruptions"]
     assert pick(again, "id", "verdict") == [[finding["id"], "duplicated"]]
 
 
-def test_a_stored_finding_does_not_fail_the_run():
+def test_a_stored_finding_does_not_fail_the_run(then):
     """disruptions.json is a baseline."""
-    options = ("--only=charges reply lost", f"--baseline={THEN}/disruptions.json")
+    options = ("--only=charges reply lost", f"--baseline={then}/disruptions.json")
     with serve_ledger() as url:
         assert run(*DISRUPT, *options, "--", *ORDER, LEDGER_URL=url) == 0
     again = read("straybit-out/disrupt/disruptions.json")["disruptions"]
     assert pick(again, "verdict") == [["duplicated"]]
+
+
+def test_stored_shards_are_joined(straybit):
+    """The joined report has the finding of one shard."""
+    for name in ("shard-1", "shard-2"):
+        shutil.copytree(STORED / "0.5" / name, name)
+    result = straybit("report", "shard-1", "shard-2")
+    assert result.ret == 1
+    assert "duplicated" in result.stdout.str().lower()
+
+
+def test_the_history_of_follow_is_judged_again():
+    """Each hop gets the verdict that was stored."""
+    way = judge_history(STORED / "0.5/follow/history.ndjson.gz")
+    stored = read(STORED / "0.5/way.json")["hops"]
+    assert [hop.verdict for hop in way.hops] == [hop["verdict"] for hop in stored]
+
+
+def test_the_history_of_disrupt_is_judged_again():
+    """Each disruption gets the verdict that was stored."""
+    content = (STORED / "0.5/disrupt/history.json").read_bytes()
+    history = msgspec.json.decode(content, type=DisruptHistory)
+    verdicts = {id_: ruling.verdict for id_, ruling in rulings.judge_history(history).items()}
+    stored = read(STORED / "0.5/disruptions.json")["disruptions"]
+    assert verdicts == dict(pick(stored, "id", "verdict"))
