@@ -28,6 +28,7 @@ from straybit.pytest_plugin.reports import (
     UNREAD,
     ClusterTest,
 )
+from straybit.pytest_plugin.suite_target import require_suite_target
 
 if TYPE_CHECKING:
     from straybit.capture.proxy_links import ProxyLinks
@@ -235,8 +236,11 @@ def straybit_slow_motion(pytestconfig: pytest.Config) -> str | int:
 
 
 @pytest.fixture
-def straybit_target(pytestconfig: pytest.Config) -> Topology | Target | Compose:
+def straybit_target(
+    request: pytest.FixtureRequest, pytestconfig: pytest.Config
+) -> Topology | Target | Compose:
     """System under test: a compose file, your own target, or the reference cluster's `Topology`."""
+    require_suite_target(pytestconfig, request.path)
     if name := setting(pytestconfig, "target"):
         from straybit.pytest_plugin import starting  # noqa: PLC0415 - as above
         from straybit.targets.start import find_target  # noqa: PLC0415 - as above

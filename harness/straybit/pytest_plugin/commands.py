@@ -14,6 +14,7 @@ from pathlib import Path
 import pytest
 
 from straybit.check.pytest.options import SEED, setting
+from straybit.pytest_plugin.suite_target import is_target_explicit
 
 _KEPT_OPTIONS = (
     "-c",
@@ -44,6 +45,8 @@ def repeat_command(
         for name, default in (("defences", "all"), ("backend", "process")):
             if values[name] == default:  # it would suggest that the option applies
                 del values[name]
+    if not settings and not is_target_explicit(config):
+        del values["target"]  # the test never got it, and its own suite may name another
     options = [f"--straybit-{name}={value}" for name, value in values.items() if value]
 
     # A node id begins at the folder of the configuration file, not where pytest was started.

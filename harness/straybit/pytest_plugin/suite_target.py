@@ -1,0 +1,135 @@
+"""Refuse to run a test on another target than its suite names.
+
+pytest reads one configuration file per run. Started in a project's root, it collects the tests
+in `chaos-tests/` but ignores the `pytest.ini` there, so they would pass on the reference cluster.
+Taking only the target from that file would still ignore its budgets, paths and other options.
+"""
+
+from __future__ import annotations
+
+import os
+import shlex
+from argparse import ArgumentParser
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+from pathlib import Path
+
+import pytest
+from _pytest.config.findpaths import load_config_dict_from_file  # pytest has no public reader
+
+from straybit.check.pytest.options import dest, setting
+
+_REFERENCE = "reference"
+_CONFIG_NAMES = (
+    "pytest.toml",
+    ".pytest.toml",
+    "pytest.ini",
+    ".pytest.ini",
+    "pyproject.toml",
+    "tox.ini",
+    "setup.cfg",
+)
+"""pytest's configuration files, in its order of precedence."""
+
+
+@dataclass(frozen=True)
+class _SuiteConfig:
+    """A configuration file of pytest. `target` is empty if it names none."""
+
+    path: Path
+    target: str
+
+
+def require_suite_target(config: pytest.Config, test_file: Path) -> None:
+    """Fail the test if a configuration file that pytest has not read gives it another target."""
+    if is_target_explicit(config):
+        return
+    suite = _find_unread_config(config, test_file)
+    if suite is None:
+        return
+    target = setting(config, "target")
+    actual = _identify(config, target, config.inipath)
+    expected = _identify(config, suite.target, suite.path)
+    if actual == expected:
+        return
+
+    path = Path(os.path.relpath(suite.path, config.invocation_params.dir))
+    command = shlex.join(["pytest", str(path.parent)])
+    pytest.fail(
+        f"straybit: pytest did not read {path}, so this test would run on {actual} "
+        f"instead of {expected}. Run `{command}`, or pass --straybit-target.",
+        pytrace=False,
+    )
+
+
+def is_target_explicit(config: pytest.Config) -> bool:
+    """Return whether the command line names a target, or a configuration file that has one."""
+    if config.getoption("inifilename") and setting(config, "target"):
+        return True
+    arguments = shlex.split(os.environ.get("PYTEST_ADDOPTS", ""))
+    arguments += map(str, config.invocation_params.args)
+    return bool(_target_in(arguments))
+
+
+def _target_in(arguments: Sequence[str]) -> str:
+    """Return the target that these arguments of pytest name, or an empty string."""
+    parser = ArgumentParser(add_help=False, allow_abbrev=False)
+    parser.add_argument("--straybit-target", dest="target", nargs="?")
+    parser.add_argument("-o", "--override-ini", action="append", default=[])
+    options, _ = parser.parse_known_args(arguments)
+    overrides: dict[str, str] = {}
+    for override in options.override_ini:
+        name, _, value = override.partition("=")
+        overrides[name] = value
+    return options.target or overrides.get(dest("target"), "")
+
+
+def _find_unread_config(config: pytest.Config, test_file: Path) -> _SuiteConfig | None:
+    """Return the file that should decide a test's target, unless pytest has read it.
+
+    That is the nearest one with a target. A suite without any is meant for the reference cluster.
+    """
+    nearest = None
+    for suite in _configs_above(test_file):
+        if suite.path == config.inipath:
+            return None
+        if suite.target:
+            return suite
+        nearest = nearest or suite
+    return nearest
+
+
+def _configs_above(test_file: Path) -> Iterator[_SuiteConfig]:
+    """Yield the configuration of each folder that contains a file, beginning with the nearest."""
+    for folder in test_file.parents:
+        for name in _CONFIG_NAMES:
+            if suite := _read_config(folder / name):
+                yield suite
+                break
+
+
+def _read_config(path: Path) -> _SuiteConfig | None:
+    entries = load_config_dict_from_file(path) if path.is_file() else None
+    if entries is None:
+        return None
+    # Since version 9, pytest wraps each value in a record.
+    values: dict[str, object] = {
+        name: getattr(entry, "value", entry) for name, entry in entries.items()
+    }
+    addopts = values.get("addopts", "")
+    arguments = addopts if isinstance(addopts, list) else shlex.split(str(addopts))
+    target = _target_in(arguments) or str(values.get(dest("target"), ""))
+    return _SuiteConfig(path, target)
+
+
+def _identify(config: pytest.Config, target: str, named_in: Path | None) -> str:
+    """Return a description of a target that does not depend on which file names it."""
+    if target in ("", _REFERENCE):
+        return "the reference cluster"
+    start = config.invocation_params.dir
+    folders = [start] if named_in is None else [named_in.parent, start]
+    for folder in folders:
+        compose_file = folder / target
+        if compose_file.is_file():
+            return os.path.relpath(compose_file.resolve(), start)
+    return target
