@@ -1,10 +1,14 @@
 # Repeats your tests with flipped bits on every push. Copy this file to .github/workflows/integrity.yml.
+# Set the repository variable STRAYBIT_SOURCE to the path of a wheel or a checkout of straybit, or to a git+https URL.
 name: Data integrity
 
 on: [push]
 
 permissions:
   contents: read
+
+env:
+  STRAYBIT_SOURCE: ${{ vars.STRAYBIT_SOURCE }}
 
 jobs:
   integrity:
@@ -19,11 +23,12 @@ jobs:
       - uses: actions/setup-python@v5
         with:
           python-version: "3.13"
-          cache: pip
-      - run: pip install straybit -r requirements.txt
+      - run: pip install "${STRAYBIT_SOURCE:?set this CI variable to the path or URL of straybit}"
+      # Install what your tests need.
+      - run: if [ -f requirements.txt ]; then pip install -r requirements.txt; fi
       - run: pytest --straybit-check --straybit-baseline=integrity.json --straybit-forbid-skip
       - run: cat straybit-out/check/summary.md >> "$GITHUB_STEP_SUMMARY"
-        if: always()
+        if: always() && hashFiles('straybit-out/check/summary.md') != ''
       - uses: actions/upload-artifact@v4
         if: always()
         with:

@@ -1,4 +1,6 @@
 # Fails when damage to a value is no longer detected. Copy this file to .github/workflows/follow.yml.
+# Set the repository variable STRAYBIT_SOURCE to the path of a wheel or a checkout of straybit, or to a git+https URL.
+# Replace `npm ci` and `npm run e2e` if your test has other commands.
 # Write the baseline once: straybit follow --json -- npm run e2e > way.json
 name: Follow a value
 
@@ -6,6 +8,9 @@ on: [push]
 
 permissions:
   contents: read
+
+env:
+  STRAYBIT_SOURCE: ${{ vars.STRAYBIT_SOURCE }}
 
 jobs:
   follow:
@@ -16,8 +21,8 @@ jobs:
       - uses: actions/setup-python@v5
         with:
           python-version: "3.13"
-          cache: pip
-      - run: pip install straybit
+      - run: pip install "${STRAYBIT_SOURCE:?set this CI variable to the path or URL of straybit}"
+      - run: npm ci
       - run: docker compose up --wait
       - run: straybit follow --baseline way.json -- npm run e2e
       - uses: actions/upload-artifact@v4

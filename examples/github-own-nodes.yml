@@ -1,4 +1,5 @@
 # Runs a chaos suite on the services of your compose file. Copy this file to .github/workflows/chaos.yml.
+# Set the repository variable STRAYBIT_SOURCE to the path of a wheel or a checkout of straybit, or to a git+https URL.
 # It expects the suite in chaos-tests/, where `straybit init --file compose.yaml` writes it.
 name: Chaos
 
@@ -6,6 +7,9 @@ on: [push]
 
 permissions:
   contents: read
+
+env:
+  STRAYBIT_SOURCE: ${{ vars.STRAYBIT_SOURCE }}
 
 jobs:
   chaos:
@@ -16,7 +20,7 @@ jobs:
       - uses: actions/setup-python@v5
         with:
           python-version: "3.13"
-      - run: pip install straybit
+      - run: pip install "${STRAYBIT_SOURCE:?set this CI variable to the path or URL of straybit}"
       - run: docker compose up --wait
       # pytest is stopped before the job's time limit, so that it can write its report.
       - run: timeout 20m pytest chaos-tests --straybit-forbid-skip --straybit-report="$PWD/straybit-out/chaos"

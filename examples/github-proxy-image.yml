@@ -1,4 +1,5 @@
 # Publishes the image of straybit's proxy for amd64 and arm64. Copy this file to .github/workflows/proxy-image.yml.
+# Set the repository variable STRAYBIT_SOURCE to the path of a wheel or a checkout of straybit, or to a git+https URL.
 # Set the variables REGISTRY, REGISTRY_USER and IMAGE (with the registry, without a tag), and the secret REGISTRY_TOKEN.
 # Other jobs then set STRAYBIT_PROXY_IMAGE to IMAGE:VERSION, with the version of straybit that they install.
 name: Publish the proxy's image
@@ -8,11 +9,15 @@ on: [workflow_dispatch]
 permissions:
   contents: read
 
+env:
+  STRAYBIT_SOURCE: ${{ vars.STRAYBIT_SOURCE }}
+
 jobs:
   image:
     runs-on: ubuntu-latest
     timeout-minutes: 20
     steps:
+      - uses: actions/checkout@v4
       - uses: actions/setup-python@v5
         with:
           python-version: "3.13"
@@ -23,7 +28,7 @@ jobs:
           registry: ${{ vars.REGISTRY }}
           username: ${{ vars.REGISTRY_USER }}
           password: ${{ secrets.REGISTRY_TOKEN }}
-      - run: pip install straybit
+      - run: pip install "${STRAYBIT_SOURCE:?set this CI variable to the path or URL of straybit}"
       - run: |
           version=$(python -c 'from importlib.metadata import version; print(version("straybit"))')
           straybit compose --proxy-context | docker buildx build --platform linux/amd64,linux/arm64 --push -t "$IMAGE:$version" -

@@ -1,10 +1,14 @@
 # Fails when an order can newly happen twice or get lost. Add this job to .gitlab-ci.yml; it needs a runner with a shell and Docker.
+# Set the CI/CD variable STRAYBIT_SOURCE to the path of a wheel or a checkout of straybit, or to a git+https URL.
+# Replace `npm ci` and `npm run e2e` if your test has other commands.
 # Write the baseline once: straybit disrupt --json -- npm run e2e > disruptions.json
 disrupt:
   tags: [shell]
   timeout: 30 minutes
   script:
-    - python3 -m venv .venv && .venv/bin/pip install straybit
+    - python3 -m venv .venv
+    - .venv/bin/pip install "${STRAYBIT_SOURCE:?set this CI variable to the path or URL of straybit}"
+    - npm ci
     - docker compose up --wait
     - .venv/bin/straybit disrupt --baseline disruptions.json --time 20m -- npm run e2e
   after_script:

@@ -30,6 +30,18 @@ def test_order():
         raise Corrupt(price)
 """
 
+RECIPES = sorted((ROOT / "examples").glob("git*.yml"))
+INSTALLS_BY_NAME = re.compile(r"""pip install( [\w=.-]+)* ["']?straybit\b|(?<!/)straybit\[""")
+
+
+@pytest.fixture(autouse=True)
+def _source(monkeypatch):
+    """Let recipes install this checkout, without an index and without changing the environment."""
+    monkeypatch.setenv("STRAYBIT_SOURCE", str(ROOT))
+    monkeypatch.setenv("PIP_DRY_RUN", "1")
+    monkeypatch.setenv("PIP_NO_INDEX", "1")
+    monkeypatch.setenv("PIP_NO_BUILD_ISOLATION", "0")  # pip reads this one inverted
+
 
 def github(recipe, job="integrity"):
     """The commands of all steps, as a step runs them."""
@@ -51,14 +63,42 @@ def test_the_recipes_are_valid(host, schema, tmp_path):
     )
 
 
+def test_nothing_tells_users_to_install_straybit_by_name():
+    """No page, example or message sends pip to a name that anybody could register."""
+    paths = [*ROOT.glob("*.md"), *RECIPES]
+    for folder in ("docs", "examples", "faults", "harness", "nodes"):
+        paths += [*(ROOT / folder).rglob("*.md"), *(ROOT / folder).rglob("*.py")]
+    assert [path for path in paths if INSTALLS_BY_NAME.search(path.read_text())] == []
+
+
+@pytest.mark.parametrize("path", RECIPES, ids=lambda path: path.stem)
+def test_a_recipe_stops_without_a_source(path, tmp_path, monkeypatch):
+    """Its first installation fails, and names the variable to set."""
+    monkeypatch.setenv("STRAYBIT_SOURCE", "")
+    recipe = YAML(typ="safe").load(path)
+    (job,) = recipe.get("jobs", recipe)
+    commands = github(recipe, job) if "jobs" in recipe else gitlab(recipe, job)
+    install = next(command for command in commands if "pip install" in command)
+    assert "STRAYBIT_SOURCE: set this CI variable" in call(install, tmp_path, exit_code=1)
+
+
+@pytest.mark.parametrize("path", sorted(ROOT.glob("examples/github-*")), ids=lambda path: path.stem)
+def test_a_workflow_needs_only_its_variable_to_install(path):
+    """It can use a path in the repository, and has no cache that needs a dependency file."""
+    recipe = YAML(typ="safe").load(path)
+    (job,) = recipe["jobs"].values()
+    assert recipe["env"]["STRAYBIT_SOURCE"] == "${{ vars.STRAYBIT_SOURCE }}"
+    assert job["steps"][0]["uses"].startswith("actions/checkout@")
+    assert not any("cache" in step.get("with", {}) for step in job["steps"])
+
+
 @pytest.mark.parametrize(("file", "commands"), [("github-actions", github), ("gitlab-ci", gitlab)])
 def test_the_commands_of_a_recipe_work(file, commands, tmp_path, monkeypatch, warm_pytest):
     """A recipe's commands produce the summary,
-    the report and the baseline in a project with one test.
+    the report and the baseline in a project with one test and no requirements.txt.
     """
     monkeypatch.setenv("GITHUB_STEP_SUMMARY", str(tmp_path / "step-summary.md"))
     monkeypatch.setenv("PYTEST_ADDOPTS", "--straybit-flips=20", prepend=" ")
-    (tmp_path / "requirements.txt").write_text("redis\n")
     recipe = YAML(typ="safe").load(ROOT / "examples" / f"{file}.yml")
     with ValkeyServer(port=free_port()) as server:
         (tmp_path / "test_shop.py").write_text(SHOP.replace("URL", server.connection_url))

@@ -126,7 +126,7 @@ class Dask(ProcessLanes):
         try:
             from distributed import Client  # noqa: PLC0415 - an extra
         except ImportError:
-            raise ExecutorError("--scheduler needs Dask: install straybit[dask]") from None
+            raise ExecutorError("--scheduler needs Dask: pip install distributed") from None
         try:
             self._client: Any = Client(address, timeout=connect_s, set_as_default=False)
         except (OSError, ValueError) as error:
