@@ -8,6 +8,8 @@ from __future__ import annotations
 import re
 from collections import Counter
 from collections.abc import Collection
+from itertools import zip_longest
+from typing import NamedTuple
 
 from straybit.state.effects import changed_columns
 from straybit.state.pairing import pair_rows
@@ -33,6 +35,22 @@ def number_lines(text: str) -> dict[str, str]:
     }
 
 
+class _Pattern(NamedTuple):
+    """The fixed text of a line, as in `_row_of`, and its cells, with `*` for those that vary."""
+
+    table: str
+    cells: tuple[str, ...]
+
+    def __str__(self) -> str:
+        texts = self.table.split("\n")
+        return "".join(text + cell for text, cell in zip_longest(texts, self.cells, fillvalue=""))
+
+
+def _pattern_of(row: StoredRow, varying: Collection[str]) -> _Pattern:
+    cells = ("*" if column in varying else cell for column, cell in row.cells.items())
+    return _Pattern(row.table, tuple(cells))
+
+
 class BaselineLines:
     """The lines that two baseline runs printed, in any order.
 
@@ -45,7 +63,10 @@ class BaselineLines:
     """
 
     def __init__(self, before: str, after: str, *, is_reset: bool) -> None:
-        self._patterns: dict[str, str] = {}
+        self._patterns: dict[_Pattern, int] = {}
+        """The patterns, each with its rank. A line takes the first one that matches."""
+        self._varying_columns: dict[str, set[frozenset[str]]] = {}
+        """For each fixed text, the sets of columns that its patterns leave out."""
         if is_reset:
             self._learn_patterns(before, after)
         self.lines = self.count(after)
@@ -64,25 +85,28 @@ class BaselineLines:
                 self._add_pattern(old, generated=changed_columns(old.cells, new.cells))
 
     def _add_pattern(self, row: StoredRow, *, generated: Collection[str]) -> None:
-        general_line, *texts = row.table.split("\n")
-        pattern = re.escape(general_line)
-        for (column, cell), text in zip(row.cells.items(), texts, strict=True):
-            # Two runs may have happened in the same second.
-            varies = column in generated or TIME.fullmatch(cell)
-            general_line += ("*" if varies else cell) + text
-            pattern += (f"(?:{_VARYING})" if varies else re.escape(cell)) + re.escape(text)
-        if "*" in general_line and re.search(r"\w", general_line):
-            self._patterns[general_line] = pattern
+        # Two runs may have happened in the same second.
+        times = [column for column, cell in row.cells.items() if TIME.fullmatch(cell)]
+        varying = frozenset([*generated, *times])
+        pattern = _pattern_of(row, varying)
+        if varying and re.search(r"\w", str(pattern)):
+            self._patterns.setdefault(pattern, len(self._patterns))
+            self._varying_columns.setdefault(row.table, set()).add(varying)
 
     def count(self, text: str) -> Counter[str]:
         """Count the lines of another run in the same way."""
         return Counter(self._general_form(line) for line in _bare_lines(text) if line)
 
     def _general_form(self, line: str) -> str:
-        for general_line, pattern in self._patterns.items():
-            if re.fullmatch(pattern, line):
-                return general_line
-        return line
+        if not self._patterns:
+            return line
+        row = _row_of(line)
+        column_sets = self._varying_columns.get(row.table, ())
+        candidates = [_pattern_of(row, varying) for varying in column_sets]
+        matches = [pattern for pattern in candidates if pattern in self._patterns]
+        if not matches:
+            return line
+        return str(min(matches, key=self._patterns.__getitem__))
 
     def compare(self, found: Counter[str], *, is_exact: bool) -> dict[str, str]:
         """Return an example of each way in which counted lines differ from the baseline.

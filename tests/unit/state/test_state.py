@@ -68,3 +68,11 @@ def test_amounts_are_compared_in_rows_with_random_ids_and_order():
     usual = BaselineLines(before, after, is_reset=True)
     assert usual.count(rows(("e", 1999), ("f", 2450))) == usual.lines
     assert usual.count(rows(("e", 9999), ("f", 2450))) != usual.lines
+
+
+def test_many_lines_with_times_are_learned():
+    """Trying every pattern on every line would take hours, far beyond the limit of a test."""
+    text = "".join(f"object {number} 09:00:01\n" for number in range(10_000))
+    usual = BaselineLines(text, text, is_reset=True)
+    later = text.replace(":01", ":02").replace("object 7 ", "object 70000 ")
+    assert usual.lines - usual.count(later) == {"object 7 *": 1}
