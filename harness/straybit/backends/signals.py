@@ -11,6 +11,7 @@ import time
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
 from types import FrameType
+from typing import NoReturn
 
 STOP_SIGNALS = (signal.SIGTERM, signal.SIGHUP)
 SAME_REQUEST_S = 1.0
@@ -20,7 +21,7 @@ SAME_REQUEST_S = 1.0
 """
 
 _requests: list[KeyboardInterrupt] = []
-"""The exceptions that signals have raised in the current block of `raise_on_termination`."""
+"""The exceptions that signals have raised so far. `raise_on_termination` clears it at its end."""
 
 
 class Terminated(KeyboardInterrupt):
@@ -38,6 +39,19 @@ class TimeLimitReached(KeyboardInterrupt):
         super().__init__(f"the run was stopped at its time limit of {limit_s:g} s")
 
 
+def request_stop(number: int) -> NoReturn:
+    """Raise the exception for a signal, and let other threads know; see `is_stopping`."""
+    __tracebackhide__ = True
+    request = KeyboardInterrupt() if number == signal.SIGINT else Terminated(number)
+    _requests.append(request)
+    raise request
+
+
+def is_stopping() -> bool:
+    """Return whether a signal has told the run to stop. Any thread may ask."""
+    return bool(_requests)
+
+
 @contextmanager
 def raise_on_termination() -> Iterator[list[KeyboardInterrupt]]:
     """Raise Terminated on SIGTERM and SIGHUP, and KeyboardInterrupt on Ctrl-C, during the block.
@@ -53,9 +67,7 @@ def raise_on_termination() -> Iterator[list[KeyboardInterrupt]]:
         if now - last_request_at < SAME_REQUEST_S:
             return
         last_request_at = now
-        request = KeyboardInterrupt() if number == signal.SIGINT else Terminated(number)
-        _requests.append(request)
-        raise request
+        request_stop(number)
 
     with ExitStack() as cleanup:
         cleanup.callback(_requests.clear)

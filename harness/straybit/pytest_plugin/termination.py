@@ -12,7 +12,7 @@ from types import FrameType
 
 import pytest
 
-from straybit.backends.signals import SAME_REQUEST_S, Terminated
+from straybit.backends.signals import SAME_REQUEST_S, request_stop
 
 
 class TerminationHandler:
@@ -39,7 +39,7 @@ class TerminationHandler:
         elif self._received_at is None:
             self._received_at = time.monotonic()
             self._session.shouldstop = "SIGTERM"  # in case the test swallows the exception
-            raise Terminated(number)
+            request_stop(number)
         elif time.monotonic() - self._received_at > SAME_REQUEST_S:
             _die()
 

@@ -4,19 +4,20 @@ from __future__ import annotations
 
 import re
 import signal
-import textwrap
 import threading
 import time
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from contextlib import suppress
+from contextlib import closing, suppress
 from datetime import datetime
 from functools import partial
-from typing import Any
+from typing import Any, Literal
 
 from docker.types import CancellableStream
 
 from straybit.backends import BackendError
-from straybit.backends.containers.engine import Engine, EngineError
+from straybit.backends.containers.command_run import COMMAND_TIMEOUT_S, CommandRun
+from straybit.backends.containers.engine import Engine, EngineError, last_error_line
+from straybit.backends.containers.exec_stream import ExecStream
 from straybit.backends.containers.route import HOST, PortRoute
 from straybit.backends.exit_tracker import ENGINE, ExitTracker
 from straybit.target import Exit
@@ -24,7 +25,6 @@ from straybit_faults.clock import RemoteClock
 
 GRACE_S = 3
 """Grace period between SIGTERM and SIGKILL."""
-MAX_QUOTED_COMMAND = 200
 KILL_TIMEOUT_S = 10.0
 """How long to wait after SIGKILL for the engine to report the container's exit."""
 EXIT_POLL_INTERVAL_S = 1.0
@@ -37,7 +37,11 @@ NUMBER = "com.docker.compose.container-number"
 ONE_OFF = "com.docker.compose.oneoff"
 """The label that is `True` for a container of `docker compose run`."""
 MAX_LOG_LINES = 10_000
-"""Maximum number of lines of a log that are read at a time."""
+"""How many lines `log` reads by default."""
+LOG_TAILS: tuple[int | Literal["all"], ...] = (200, 20_000, "all")
+"""How far back to look for new lines, in turn. The engine parses all of a tail, however old."""
+LOG_OVERLAP_S = 0.001
+"""How much earlier a read of a log begins, so that it includes the last line of the one before."""
 
 
 def service_of(name: str) -> str:
@@ -66,6 +70,10 @@ class Containers(ExitTracker):
 
     def __iter__(self) -> Iterator[str]:
         return iter(self._containers)
+
+    def id_of(self, name: str) -> str:
+        """Return the engine's id of a container."""
+        return self._containers[name]
 
     def find(self) -> None:
         """Find the containers and their published ports. Raises EngineError."""
@@ -213,40 +221,45 @@ class Containers(ExitTracker):
         self, name: str, *, after: float = 0.0, tail: int = MAX_LOG_LINES
     ) -> list[tuple[float, str]]:
         """Return the last lines of a container's output, each with the engine's Unix time."""
+        return [(at, line) for at, line in self._read_log(name, after, tail) if at > after]
+
+    def whole_log(self, name: str, *, after: float) -> list[tuple[float, str]]:
+        """Like `log`, but return all lines after the one that was logged at `after`."""
+        for tail in LOG_TAILS:
+            lines = self._read_log(name, after, tail)
+            if not lines or lines[0][0] <= after:
+                break
+        return [(at, line) for at, line in lines if at > after]
+
+    def _read_log(
+        self, name: str, after: float, tail: int | Literal["all"]
+    ) -> list[tuple[float, str]]:
         id = self._containers[name]
+        since = after - LOG_OVERLAP_S if after else None
         data: bytes = self._engine.ask(
-            lambda api: api.logs(id, since=int(after) or None, tail=tail, timestamps=True),
-            f"{name} has no log",
+            lambda api: api.logs(id, since=since, tail=tail, timestamps=True), f"{name} has no log"
         )
-        text = data.decode(errors="replace")
-        lines = []
-        for timestamp, line in re.findall(r"^(\d{4}-\S+Z) (.*)", text, re.MULTILINE):
-            at = datetime.fromisoformat(timestamp).timestamp()
-            if at > after:
-                lines.append((at, line))
-        return lines
+        lines = re.findall(r"^(\d{4}-\S+Z) (.*)", data.decode(errors="replace"), re.MULTILINE)
+        return [(datetime.fromisoformat(stamp).timestamp(), line) for stamp, line in lines]
 
     def execute(self, name: str, words: Sequence[str], *, check: bool = True) -> str:
-        """Run a command in a container and return its output.
+        """Run one of straybit's own commands in a container, and return its output.
 
-        If `check` is true, raises EngineError when the command fails.
+        Raises EngineError if it cannot start or times out, and, if `check` is true, if it fails.
         """
-        is_script = len(words) == 3 and words[1] == "-c"
-        typed = words[-1] if is_script else " ".join(words)
-        command = textwrap.shorten(typed, MAX_QUOTED_COMMAND, placeholder=" ...")
-        failure = f"{command!r} failed in {name}"
+        failure = f"`{words[0]}` failed in {name}"
         if name not in self._containers:
             raise EngineError(f"{failure}: it has no container; start it")
-        id = self._containers[name]
-        exec_id = self._engine.ask(lambda api: api.exec_create(id, list(words)), failure)["Id"]
-        output: bytes = self._engine.ask(lambda api: api.exec_start(exec_id), failure)
-        text = output.decode(errors="backslashreplace")
-        if check:
-            result = self._engine.ask(lambda api: api.exec_inspect(exec_id), failure)
-            if result["ExitCode"]:
-                end_of_output = " ".join(text.split()[-30:])
-                raise EngineError(f"{failure}: {end_of_output}")
-        return text
+        run = CommandRun(COMMAND_TIMEOUT_S)
+        try:
+            stream = ExecStream(self._engine, self._containers[name], words, environment={})
+            with closing(stream):
+                exit_code = run.read_until_exit(stream)
+        except EngineError as error:
+            raise EngineError(f"{failure}: {error}", error.reason) from None
+        if check and exit_code:
+            raise EngineError(f"{failure}: {last_error_line(run.text())}")
+        return run.text()
 
     # -- Services ----------------------------------------------------------------------------------
 

@@ -6,17 +6,18 @@ takes several failures to change. That is too slow to time a recovery, so the co
 
 from __future__ import annotations
 
-from collections.abc import Callable
 from functools import partial
 
 from straybit.backends import BackendError
 from straybit.backends.clock import LIVE
 from straybit.backends.containers.containers import service_of
-from straybit.quoting import gate
 from straybit.targets.compose.services import ComposeServices
+from straybit.targets.compose.shells import UserCommand
 
 MAX_COMMANDS_AT_ONCE = 8
 """The Docker SDK keeps ten connections to the engine."""
+HEALTH_TIMEOUT_S = 10.0
+"""The time limit of `healthy`, and of a `healthcheck` without a `timeout`."""
 
 
 class ContainerHealth:
@@ -24,7 +25,7 @@ class ContainerHealth:
 
     def __init__(self, services: ComposeServices) -> None:
         self._services = services
-        self._commands: dict[str, Callable[[], object]] = {}
+        self._commands: dict[str, UserCommand] = {}
         # A node that is meant to be healthy counts even if it has exited before the first test.
         for name in dict.fromkeys([*services.names, *services.hints.healthy]):
             if command := self._find_command(name):
@@ -40,7 +41,7 @@ class ContainerHealth:
         return lines
 
     def failures(self) -> list[str]:
-        """Return a line for each command that fails."""
+        """Return a line for each command that fails or times out."""
         calls = [partial(self._run, name) for name in self._commands]
         results = LIVE.together(calls, at_once=MAX_COMMANDS_AT_ONCE)
         return [failure for failure in results if failure]
@@ -50,22 +51,26 @@ class ContainerHealth:
         if name not in services.names and service_of(name) not in services.hints.healthy:
             return ""  # a job that has finished
         try:
-            self._commands[name]()
+            services.shells.run(name, self._commands[name])
         except BackendError as error:
             if not services.running(name):
                 return f"{name} is not running"
-            return gate.mask(f"{name} is unhealthy: {error}").rstrip(": ")
+            return f"{name} is unhealthy: {error}"
         return ""
 
-    def _find_command(self, name: str) -> Callable[[], object] | None:
+    def _find_command(self, name: str) -> UserCommand | None:
         services = self._services
-        if command := services.hints.healthy.get(service_of(name)):
-            return partial(services.shell, name, command)
-        healthcheck = services.inspect(name)["Config"].get("Healthcheck") or {}
+        config = services.inspect(name)["Config"] if name in services.names else {}
+        healthcheck = config.get("Healthcheck") or {}
+        timeout_ns = healthcheck.get("Timeout") or 0
+        timeout_s = timeout_ns / 1e9 or HEALTH_TIMEOUT_S
+        if script := services.hints.healthy.get(service_of(name)):
+            # A short `timeout` was chosen for another command, which may do much less.
+            return UserCommand("healthy", script, max(timeout_s, HEALTH_TIMEOUT_S))
         match healthcheck.get("Test"):
             case ["CMD", *words]:
-                return partial(services.execute, name, words)
+                return UserCommand("healthcheck", words, timeout_s)
             case ["CMD-SHELL", line]:
-                shell = services.inspect(name)["Config"].get("Shell") or ["/bin/sh", "-c"]
-                return partial(services.execute, name, [*shell, line])
+                shell = config.get("Shell") or ["/bin/sh", "-c"]
+                return UserCommand("healthcheck", [*shell, line], timeout_s)
         return None

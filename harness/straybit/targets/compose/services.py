@@ -8,6 +8,7 @@ from contextlib import suppress
 from functools import partial
 
 from straybit.backends.clock import LIVE
+from straybit.backends.containers.command_run import COMMAND_TIMEOUT_S
 from straybit.backends.containers.containers import Containers, service_of
 from straybit.backends.containers.engine import EngineError
 from straybit.backends.containers.ports import PortKeeper
@@ -19,13 +20,15 @@ from straybit.target import Exit
 from straybit.targets.compose.group import READY_S, ContainerGroup, Summary, container_name
 from straybit.targets.compose.hints import Hints
 from straybit.targets.compose.proxies import ApplicationProxies
-from straybit.targets.compose.shells import ContainerShells
+from straybit.targets.compose.shells import ContainerShells, UserCommand
 from straybit.targets.compose.stopping import StopRefusal, StopRules, find_stop_effects
 from straybit_faults.flip import FlipIdError
 from straybit_faults.names import suggest_alternatives
 
 MAX_LINES_AFTER_EXIT = 200
 """How many lines to read from the end of a log to find the last line before an exit."""
+RESET_TIMEOUT_S = 300.0
+"""The time limit of `reset`, which may build a whole database."""
 
 
 class ComposeServices(Containers):
@@ -34,6 +37,9 @@ class ComposeServices(Containers):
     `names` lists the containers under test. It excludes finished jobs.
     `say` announces restarts that the user has not asked for.
     """
+
+    covers_replicas = False
+    """Whether `state` and `reset` run in every container of a service, or only in its first."""
 
     def __init__(
         self,
@@ -49,8 +55,8 @@ class ComposeServices(Containers):
         self.proxies = proxies
         self.clock = proxies.server.clock
         self.baseline_states: dict[str, BaselineLines] = {}
-        """The output of each service's `state` command after a baseline run."""
-        self._shells = ContainerShells(self)
+        """The output of each container's `state` command after a baseline run."""
+        self.shells = ContainerShells(application.engine, self)
         self._say = say
         self._signalled: set[str] = set()
         self.use_route(route)
@@ -148,7 +154,8 @@ class ComposeServices(Containers):
                 self.lose(name, str(error).removesuffix("."))
 
     def close(self) -> None:
-        """Stop following the engine's events, and release the ports that were kept."""
+        """End the shells, stop following the engine's events, and release the kept ports."""
+        self.shells.close()
         for keeper in self._keepers.values():
             keeper.close()
         super().close()
@@ -322,7 +329,7 @@ class ComposeServices(Containers):
     def new_lines(self) -> Iterator[tuple[str, float, str]]:
         """Yield the service, the Unix time and the text of each line since the last call."""
         for name in self.names:
-            for at, line in self.log(name, after=self._read_until[name]):
+            for at, line in self.whole_log(name, after=self._read_until[name]):
                 self._read_until[name] = max(at, self._read_until[name])
                 yield service_of(name), at, line
 
@@ -333,13 +340,21 @@ class ComposeServices(Containers):
 
     def reset(self) -> None:
         """Run the commands that prepare a run of the test."""
-        for service, command in self.hints.reset.items():
-            self.shell(service, command)
+        for name, command in self._by_container(self.hints.reset).items():
+            self.shell(name, command, key="reset")
 
     def print_state(self) -> dict[str, str]:
-        """Return the output of each `state` command."""
-        commands = self.hints.state
-        return {service: self.shell(service, command) for service, command in commands.items()}
+        """Return the output of each `state` command, by container."""
+        commands = self._by_container(self.hints.state)
+        return {name: self.shell(name, command) for name, command in commands.items()}
+
+    def _by_container(self, commands: Mapping[str, str]) -> dict[str, str]:
+        """Return the command of each container. The first has the name of its service."""
+        by_container: dict[str, str] = {}
+        for service, command in commands.items():
+            replicas = self._containers_of(service) if self.covers_replicas else []
+            by_container |= dict.fromkeys(replicas or [service], command)
+        return by_container
 
     def learn_state(self, before: Mapping[str, str], after: Mapping[str, str]) -> None:
         """Set `baseline_states` from the output after two runs without a fault.
@@ -351,14 +366,12 @@ class ComposeServices(Containers):
             name: BaselineLines(before[name], after[name], is_reset=is_reset) for name in after
         }
 
-    def read_state(self, service: str) -> Counter[str]:
-        """Run a service's `state` command, and count its lines in the same way as the baseline."""
-        output = self.shell(service, self.hints.state[service])
-        return self.baseline_states[service].count(output)
+    def read_state(self, name: str) -> Counter[str]:
+        """Run `state` in a container, and count its lines in the same way as the baseline."""
+        output = self.shell(name, self.hints.state[service_of(name)])
+        return self.baseline_states[name].count(output)
 
-    def shell(self, service: str, command: str) -> str:
-        """Run a command in a service and return its output."""
-        try:
-            return self._shells.run(service, command)
-        except EngineError as error:
-            raise EngineError(gate.mask(str(error))) from None
+    def shell(self, name: str, command: str, *, key: str = "state") -> str:
+        """Run the command of a key of x-straybit in a container, and return its output."""
+        timeout_s = RESET_TIMEOUT_S if key == "reset" else COMMAND_TIMEOUT_S
+        return self.shells.run(name, UserCommand(key, command, timeout_s))

@@ -12,6 +12,7 @@ from straybit.backends.containers.engine import EngineError
 from straybit.backends.containers.guardian import Guardian, Removal
 from straybit.backends.containers.reach import open_route
 from straybit.backends.containers.route import PortRoute
+from straybit.backends.signals import is_stopping
 from straybit.experiment.command import CommandRunner
 from straybit.quoting import gate
 from straybit.targets.compose import ownership
@@ -216,7 +217,7 @@ class _Setup:
                 tls,
                 await_stranded_jobs=lambda: reconnection.await_stranded_jobs(self.say),
             )
-            if self.route.failure:
+            if self.route.failure or is_stopping():
                 return  # the test cannot run; the guardian restores the services without it
             try:
                 reconnection.end()

@@ -66,6 +66,7 @@ def start_compose(target: Compose, seed: int) -> Iterator[System]:
         with behind_proxies(
             application, hints, _as_test(target, hints), say=announce, show_progress=LOG.info
         ) as session:
+            session.services.covers_replicas = True
             host = ComposeHost(session.services, session.proxies.server, seed)
 
             def learn() -> ComposeSystem:
@@ -131,7 +132,7 @@ def _run_in_containers(services: ComposeServices, commands: Mapping[str, str]) -
     """Run each service's command in turn, and return an answer for the first that fails."""
     for service, command in commands.items():
         try:
-            services.shell(service, command)
+            services.shell(service, command, key="traffic")
         except BackendError as error:
             return [Answer(request=f"the traffic ({error})", lost=True)]
     return []

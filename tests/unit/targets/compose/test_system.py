@@ -33,7 +33,7 @@ class Shop(ComposeServices):
         self.hints = Hints(reset={"db": "reset"}, state={"db": "state"})
         self.names, self.rows, self.waiting, self.answers = [], [], [], []
 
-    def shell(self, service, command):
+    def shell(self, service, command, key="state"):
         if command == "reset":
             self.rows = []
         return "\n".join(self.rows)
