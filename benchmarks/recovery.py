@@ -100,7 +100,7 @@ def compare_in_trial(cluster: Cluster, fault: Kill | Pause, probe: Probe) -> lis
                 independent = pool.submit(working_since, probe, stop)
         finally:
             stop.set()
-    return [trial.record.phases.recovered_s, independent.result() - trial._state.reverted]
+    return [trial.record.phases.recovered_s, independent.result() - trial.history.reverted]
 
 
 def main() -> int:

@@ -19,7 +19,7 @@ if TYPE_CHECKING:
         SlowDisk,
         WrongClock,
     )
-    from straybit.chaos.partition import Partition
+    from straybit.chaos.partition import Isolate, Partition
     from straybit.outcome import DANGEROUS, Outcome
     from straybit.scenarios.run import Run
     from straybit.scenarios.scenario import scenario
@@ -39,6 +39,7 @@ __all__ = [
     "Flip",
     "FullDisk",
     "InvalidTrial",
+    "Isolate",
     "Kill",
     "Outcome",
     "Partition",
@@ -62,6 +63,7 @@ _MODULE_OF = {
     "FaultyBalancer": "straybit.chaos.faulty_balancer",
     "Flip": "straybit_faults.flip",
     "InvalidTrial": "straybit.trial.errors",
+    "Isolate": "straybit.chaos.partition",
     "Outcome": "straybit.outcome",
     "Partition": "straybit.chaos.partition",
     "Run": "straybit.scenarios.run",

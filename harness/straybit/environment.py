@@ -29,6 +29,7 @@ class Exit(msgspec.Struct, frozen=True):
     `host` describes an external cause, such as a lack of memory; it is empty for a crash.
     An exit with an external cause proves nothing about a flip.
     `words` is the last line of the service's log, if known.
+    `was_signalled` means that the external cause is another program's request or signal.
     """
 
     t: float
@@ -36,6 +37,7 @@ class Exit(msgspec.Struct, frozen=True):
     status: int
     host: str = ""
     words: str = ""
+    was_signalled: bool = False
 
 
 class Watch(AbstractContextManager["Watch"], Protocol):
@@ -43,6 +45,8 @@ class Watch(AbstractContextManager["Watch"], Protocol):
 
     late_s: float
     """The longest stall of the machine so far."""
+    taken: float
+    """The largest share of the processors that other programs took, from 0 to 1."""
 
     @property
     def excuse(self) -> str:
@@ -217,7 +221,9 @@ class Managed:
     check_advice: Mapping[str, str] = {}
     """What to look into if a check seems to have missed a flip, by the name of the check."""
     first_probe_s = 0.0
-    """How much longer than later ones the first good `steady` after a fault usually takes."""
+    """Unused. The duration of a probe separates the bounds of a recovery time."""
+    stalls_change_state = False
+    """Whether a stall of the machine can change `state`, for example by an election."""
     trials: Callable[..., Any] | None = None
     """The function that creates trials for `trial`; set by the code that started the system."""
 

@@ -208,7 +208,7 @@ class OwnContract(Contract):
 
     def test_a_service_that_no_probe_misses_has_no_recovery(self, cluster, monkeypatch):
         """That its process runs again says nothing about when it works."""
-        monkeypatch.setattr("straybit.trial.recovery.PROBLEM_TIMEOUT_S", 0.1)
+        monkeypatch.setattr("straybit.trial.prober.PROBLEM_TIMEOUT_S", 0.1)
         with cluster.trial(Pause("bystander")) as trial:
             trial.budgets["recovered"] = 1.0
         with pytest.raises(InvalidTrial, match="nothing went wrong without bystander"):

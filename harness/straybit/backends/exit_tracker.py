@@ -200,9 +200,11 @@ class ExitTracker:
             if state is None or t < state.since or state.exit is not None:
                 return
             external_cause = self.cause(name, status)
+            was_signalled = bool(external_cause) and name not in self._harness
             if status == -signal.SIGKILL and (oom or state.short_of_memory):
                 external_cause = "killed for memory"
-            state.exit = Exit(t, name, status, external_cause)
+                was_signalled = False
+            state.exit = Exit(t, name, status, external_cause, was_signalled=was_signalled)
             if not state.exit_expected:
                 self._exits.append(state.exit)
             self._changed.notify_all()

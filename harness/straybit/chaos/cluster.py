@@ -7,18 +7,19 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, ExitStack, contextmanager
 
 from straybit.chaos.faulty_balancer import FaultyBalancer
-from straybit.chaos.host_faults import HostFault, HostReceipt
+from straybit.chaos.host_faults import HostFault, HostReceipt, Kill, Pause
 from straybit.chaos.hosts import ClusterHosts, Machines
-from straybit.chaos.network import ClusterNetwork
+from straybit.chaos.network import ClusterNetwork, NetworkToxic
 from straybit.chaos.network_toxics import ListedToxic
-from straybit.chaos.partition import LinkChooser, Partition
-from straybit.chaos.timeline import FaultTimeline
-from straybit.chaos.trial_faults import TrialFaults
-from straybit.journal.records import Recovery
-from straybit.target import System, Time
-from straybit.trial.budgets import budgets_with
+from straybit.chaos.partition import Isolate, Partition
+from straybit.chaos.site import FaultDescription, FaultSite
+from straybit.chaos.unjudged import UnjudgedFaults
+from straybit.target import State, System, Time
+from straybit.trial.budgets import budgets_with, find_budget, to_seconds
 from straybit.trial.errors import UnsupportedError
-from straybit.trial.recovery import Probes, expect_recovery, find_budget, to_seconds
+from straybit.trial.fault import Fault, FaultLog
+from straybit.trial.history import FaultPeriod
+from straybit.trial.instruments import HealthProbe
 from straybit.trial.slow_motion import slow_down_toxic
 from straybit.trial.trial import Trial
 from straybit.trial.trials import Trials
@@ -65,44 +66,55 @@ class Cluster(ABC):
     ) -> None:
         self._machines = machines
         self._network = network
-        self._groups = groups
-        self._clock = clock
-        self._timeline = FaultTimeline(clock, self._note_disturbance)
-        self._partitions: list[str] = []
-        """A description of each partition that has not healed."""
-        self._hosts = ClusterHosts(machines, self._timeline)
+        self._site = FaultSite(machines, network, groups)
+        self._fault_log = FaultLog(clock, self._before_change)
+        self._hosts = ClusterHosts(machines, self._fault_log)
+        self._unjudged = UnjudgedFaults(self._fault_log, self._baseline)
+
+    def _before_change(self) -> None:
+        self._unjudged.begin_recording(self._trials)
+        self._note_disturbance()
+
+    def _forget_faults(self) -> None:
+        self._fault_log.clear()
+        self._unjudged.clear()
 
     # -- trials and recovery -----------------------------------------------------------------------
 
     def trial(
         self,
-        *flips: Flip | FaultyBalancer | HostFault,
+        *flips: Flip | FaultyBalancer | HostFault | FaultDescription,
         title: str = "",
         aftershock: bool = False,
         checksum: str | None = DEFAULT_CHECKSUM,
     ) -> Trial:
         """Return a trial of these faults, for use in a `with` block.
 
-        A fault is a `BitFlip`, a `Toxic`, a `FaultyBalancer`, or a host fault such as `Kill`.
+        A fault is a `BitFlip`, a `Toxic`, a `FaultyBalancer`, an `Isolate`,
+        or a host fault such as `Kill`.
         `checksum` is what the trial's own S3 clients send with their uploads, as for `s3`.
         With `aftershock`, the trial ends with an ordinary event that reveals latent damage,
         such as a restart.
         """
         on_links: list[Flip] = []
-        on_hosts: list[HostFault] = []
+        others: list[Fault] = []
         for fault in flips:
             if isinstance(fault, FaultyBalancer):
                 on_links += self._flips_of(fault)
             elif isinstance(fault, HostFault):
-                on_hosts.append(fault)
+                others.append(self._hosts.bind(fault))
+            elif isinstance(fault, FaultDescription):
+                others.append(fault.bind(self._site))
             else:
                 on_links.append(fault)
-        others = TrialFaults(
-            on_hosts, self._hosts, timeline=self._timeline, probes=self._probes(), clock=self._clock
-        )
         system = self._system_for(checksum_name(checksum))
         trial = self._trials(
-            *on_links, title=title, aftershock=aftershock, on=system, other_faults=others
+            *on_links,
+            title=title,
+            aftershock=aftershock,
+            on=system,
+            other_faults=others,
+            fault_log=self._fault_log,
         )
         self._announce_limits(on_links, aftershock=aftershock)
         return trial
@@ -117,6 +129,7 @@ class Cluster(ABC):
         It raises TrialFailed if that took longer than `within_s`,
         which defaults to the budget called `budget`.
         If the last fault has ended before the block, the time counts from that end.
+        Wrong data that stays, or a crash since the first fault, also raises TrialFailed.
         """
         budget_s = find_budget(budget, budgets_with(self._trials.budgets or {}))
         if within_s is not None:
@@ -125,21 +138,16 @@ class Cluster(ABC):
 
     @contextmanager
     def _time_recovery(self, budget_s: float) -> Iterator[None]:
-        def keep(recovery: Recovery) -> None:
-            repair.recovery = recovery
-            self._trials.add_recovery(recovery)
-
-        measurement = expect_recovery(
-            self._trials.system.backend,
-            self._probes(),
-            test=self._trials.id,
+        repair = self._unjudged.judged_by_repair(
+            self._trials,
+            self._system_for(DEFAULT_CHECKSUM),
             budget_s=budget_s * self.slow_motion,
-            fault_ended=self._timeline.recovering_since,
-            on_measured=keep,
+            extra=self._repair_probes(),
         )
-        with measurement, self._hosts.timed(), self._timeline.repairing() as repair:
+        self._note_disturbance()  # the test may break and repair the system by its own means
+        with repair, self._hosts.timed():
             yield
-        self._timeline.settle()
+            self._note_disturbance()
 
     # -- faults of the network ---------------------------------------------------------------------
 
@@ -154,15 +162,10 @@ class Cluster(ABC):
 
     @contextmanager
     def _cut(self, names: Sequence[str]) -> Iterator[Partition]:
-        chooser = LinkChooser(self._network.links(), self._machines.names(), self._groups)
-        links = chooser.choose(names)
+        cut = Isolate(*names).bind(self._site)
         with ExitStack() as undo:
-            count_drops = undo.enter_context(self._network.cut(links))
-            description = f"the partition of {', '.join(names)}"
-            self._partitions.append(description)
-            undo.callback(self._partitions.remove, description)
-            undo.enter_context(self._timeline.lasting(description))
-            partition = Partition(links, count_drops, undo)
+            undo.enter_context(self._fault_log.lasting(cut))
+            partition = Partition(cut.cut_links, cut.count_drops, undo)
             yield partition
             partition.heal()
 
@@ -177,11 +180,9 @@ class Cluster(ABC):
 
         @contextmanager
         def applied() -> Iterator[tuple[ListedToxic, ...]]:
-            with (
-                self._network.toxic(kind, attributes, links, stream) as listed,
-                self._timeline.lasting(f"the toxic {kind}"),
-            ):
-                yield listed
+            toxic = NetworkToxic(kind, self._network.toxic(kind, attributes, links, stream))
+            with self._fault_log.lasting(toxic):
+                yield toxic.listed
 
         return self._trials.with_blocks.track("toxic", applied())
 
@@ -193,11 +194,11 @@ class Cluster(ABC):
 
     def kill(self, name: str) -> None:
         """Kill a service immediately, as SIGKILL does, and wait until it has exited."""
-        self._hosts.kill(name)
+        self._hosts.interrupt(Kill(name))
 
     def pause(self, name: str) -> None:
         """Suspend a service; its connections stay open, but it does not answer."""
-        self._hosts.pause(name)
+        self._hosts.interrupt(Pause(name))
 
     def unpause(self, name: str) -> None:
         """Resume a paused service."""
@@ -266,8 +267,8 @@ class Cluster(ABC):
         """Return the system for one trial, whose uploads carry `checksum`."""
 
     @abstractmethod
-    def _probes(self) -> Probes:
-        """Return the probes that time a recovery."""
+    def _baseline(self, *, is_undamaged: bool) -> State:
+        """Return the state to which a repair must lead. It may be read now if `is_undamaged`."""
 
     @abstractmethod
     def _flips_of(self, balancer: FaultyBalancer) -> tuple[Flip, ...]:
@@ -277,6 +278,10 @@ class Cluster(ABC):
     def _connect(self, service: str, mode: Mode) -> S3:
         """Return a new S3 client."""
 
+    def _repair_probes(self) -> Sequence[HealthProbe]:
+        """Return the probes that a repair must pass, besides those of the system."""
+        return ()
+
     def _announce_limits(self, flips: Sequence[Flip], *, aftershock: bool) -> None:  # noqa: B027 - optional
         """Tell the user if a new trial will do less than it was asked to."""
 
@@ -284,9 +289,9 @@ class Cluster(ABC):
         """React to the beginning or the end of a fault."""
 
 
-def timeline_of(cluster: Cluster) -> FaultTimeline:
-    """Return the faults and repairs of the current test.
+def faults_of(cluster: Cluster) -> list[FaultPeriod]:
+    """Return the faults of the current test.
 
     This is not a method, because an attribute of a user's system would hide it.
     """
-    return cluster._timeline
+    return list(cluster._fault_log.periods)

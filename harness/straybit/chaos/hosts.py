@@ -1,19 +1,24 @@
-"""Kill, pause and restart the services of any cluster, and record when each fault ends."""
+"""Kill, pause and restart the services of any cluster, and disturb their disks and clocks."""
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator
-from contextlib import contextmanager, nullcontext
+import time
+from collections.abc import Callable, Collection, Iterator
+from contextlib import contextmanager
 from typing import Protocol
 
 from straybit.chaos.host_faults import (
     HostFault,
     HostReceipt,
+    Kill,
+    Pause,
+    Restart,
     StorageControl,
     StorageFault,
-    inject_host_fault,
+    apply_fault,
+    heal,
 )
-from straybit.chaos.timeline import FaultTimeline
+from straybit.trial.fault import Fault, FaultLog
 from straybit_faults.flip import FlipIdError
 from straybit_faults.names import suggest_alternatives
 
@@ -43,39 +48,125 @@ class Machines(Protocol):
         """Resume a paused service."""
 
 
+class _DirectHosts:
+    """`Hosts` that act at once and record nothing. `waits` says whether a restart waits."""
+
+    def __init__(self, machines: Machines, waits: Callable[[], bool]) -> None:
+        self._machines = machines
+        self._waits = waits
+        self.controls: dict[str, StorageControl] = {}
+
+    def control(self, name: str) -> StorageControl:
+        return self.controls[name]
+
+    def kill(self, name: str) -> None:
+        self._machines.kill(name)
+
+    def pause(self, name: str) -> None:
+        self._machines.pause(name)
+
+    def unpause(self, name: str) -> None:
+        self._machines.unpause(name)
+
+    def restart(self, name: str) -> None:
+        self._machines.stop(name)
+        self._machines.start(name, wait=self._waits())
+
+
+class _FaultOnHost(Fault):
+    """One `HostFault`. Its receipt is also passed to `keep`."""
+
+    def __init__(
+        self, fault: HostFault, hosts: _DirectHosts, keep: Callable[[HostReceipt], None]
+    ) -> None:
+        self.name = repr(fault)
+        self.services = (fault.host,)
+        self.is_outage = not isinstance(fault, StorageFault)
+        if self.is_outage:
+            kind = "pause" if isinstance(fault, Pause) else "outage"
+            self.description = f"the {kind} of {fault.host}"
+        self._fault = fault
+        self._hosts = hosts
+        self._keep = keep
+        self._changes: list[str] = []
+
+    def apply(self) -> None:
+        receipt = apply_fault(self._hosts, self._fault)
+        self._changes.append(f"{self._fault.host}: {receipt.before} became {receipt.after}")
+        self._keep(receipt)
+
+    def receipts(self) -> list[str]:
+        return self._changes
+
+    def revert(self) -> None:
+        heal(self._hosts, self._fault)
+
+
+class _Stop(Fault):
+    """An ordinary stop. In a trial, it is the `Restart`, whose recovery must be watched."""
+
+    is_outage = True
+    comes_last = True
+
+    def __init__(self, service: str, machines: Machines) -> None:
+        self.name = repr(Restart(service))
+        self.description = f"the outage of {service}"
+        self.services = (service,)
+        self._service = service
+        self._machines = machines
+        self._changes: list[str] = []
+
+    def apply(self) -> None:
+        self._machines.stop(self._service)
+        self._changes.append(f"{self._service} has stopped")
+
+    def receipts(self) -> list[str]:
+        return self._changes
+
+    def revert(self) -> None:
+        self._machines.start(self._service, wait=False)
+
+
 class ClusterHosts:
     """Applies host faults through `machines`. Methods raise FlipIdError for an unknown service.
 
-    `receipts` has those of all faults that were applied with `inject`.
+    `receipts` has those of all faults from `bind` and `inject`.
     """
 
-    def __init__(self, machines: Machines, timeline: FaultTimeline) -> None:
+    def __init__(self, machines: Machines, log: FaultLog) -> None:
         self._machines = machines
-        self._timeline = timeline
-        self._controls: dict[str, StorageControl] = {}
+        self._log = log
         self._is_timed = False
         self.receipts: list[HostReceipt] = []
 
-    def check(self, fault: HostFault) -> None:
-        """Raise FlipIdError if the cluster cannot have this fault."""
-        if not isinstance(fault, HostFault):
-            raise FlipIdError(
-                f"{fault!r} is not a host fault, such as Kill or Pause; pass it to cluster.trial"
-            )
-        if isinstance(fault, StorageFault):
-            self._controls[fault.host] = self._machines.storage_control(fault)
-        self._check_name(fault.host)
+    def bind(self, fault: HostFault) -> Fault:
+        """Return the fault for a trial. Raises FlipIdError if the cluster cannot have it."""
+        if isinstance(fault, Restart):
+            return _Stop(self._checked(fault.host), self._machines)
+        return _FaultOnHost(fault, self._hosts_for(fault, lambda: False), self.receipts.append)
 
     @contextmanager
     def inject(self, fault: HostFault) -> Iterator[HostReceipt]:
         """Apply a fault for the duration of the block."""
-        self.check(fault)
-        # The other faults go through `kill`, `pause` and `restart`, which record them.
-        is_storage_fault = isinstance(fault, StorageFault)
-        recorded = self._timeline.lasting(repr(fault)) if is_storage_fault else nullcontext()
-        with inject_host_fault(self, fault) as receipt, recorded:
-            self.receipts.append(receipt)
-            yield receipt
+        if not isinstance(fault, HostFault):
+            raise FlipIdError(
+                f"{fault!r} is not a host fault, such as Kill or Pause; pass it to cluster.trial"
+            )
+        if isinstance(fault, Restart):  # it is over before the block
+            self.restart(fault.host)
+            self.receipts.append(HostReceipt(fault, time.monotonic(), "running", "running"))
+            yield self.receipts[-1]
+            return
+        hosts = self._hosts_for(fault, lambda: not self._is_timed)
+        with self._log.lasting(_FaultOnHost(fault, hosts, self.receipts.append)):
+            yield self.receipts[-1]
+
+    def _hosts_for(self, fault: HostFault, waits: Callable[[], bool]) -> _DirectHosts:
+        hosts = _DirectHosts(self._machines, waits)
+        if isinstance(fault, StorageFault):
+            hosts.controls[fault.host] = self._machines.storage_control(fault)
+        self._checked(fault.host)
+        return hosts
 
     @contextmanager
     def timed(self) -> Iterator[None]:
@@ -91,59 +182,40 @@ class ClusterHosts:
         finally:
             self._is_timed = was_timed
 
-    def control(self, name: str) -> StorageControl:
-        """See Hosts. Call `check` first."""
-        return self._controls[name]
-
-    def kill(self, name: str) -> None:
-        """See Hosts."""
-        self._check_name(name)
-        self._machines.kill(name)
-        self._begin(_outage(name))
+    def interrupt(self, fault: Kill | Pause) -> None:
+        """Kill or pause a service until `restart` or `unpause`."""
+        self._log.apply(_FaultOnHost(fault, self._hosts_for(fault, lambda: True), lambda _: None))
 
     def stop(self, name: str) -> None:
         """Stop a service in the ordinary way, whatever its state."""
-        self._check_name(name)
-        self._machines.stop(name)
-        self._begin(_outage(name))
+        if self._outages_of(self._checked(name)):
+            self._machines.stop(name)
+        else:
+            self._log.apply(_Stop(name, self._machines))
 
     def restart(self, name: str) -> None:
-        """See Hosts. The fault ends when the service is told to start."""
+        """Stop a service and start it again. The fault ends when the service is told to start."""
         self.stop(name)
-        self._end(_pause(name))
-        self._end(_outage(name))
+        self._end_outages(name)
         self._machines.start(name, wait=not self._is_timed)
 
-    def pause(self, name: str) -> None:
-        """See Hosts."""
-        self._check_name(name)
-        self._machines.pause(name)
-        self._begin(_pause(name))
-
     def unpause(self, name: str) -> None:
-        """See Hosts."""
-        self._check_name(name)
-        self._end(_pause(name))
+        """Resume a paused service."""
+        self._end_outages(self._checked(name))
         self._machines.unpause(name)
 
-    def _begin(self, fault: str) -> None:
-        if not self._timeline.is_active(fault):
-            self._timeline.begin(fault)
+    def _outages_of(self, name: str) -> list[Fault]:
+        active = tuple(self._log.active)
+        on_hosts = [fault for fault in active if isinstance(fault, _FaultOnHost | _Stop)]
+        return [fault for fault in on_hosts if fault.is_outage and name in fault.services]
 
-    def _end(self, fault: str) -> None:
-        if self._timeline.is_active(fault):
-            self._timeline.end(fault)
+    def _end_outages(self, name: str) -> None:
+        for fault in self._outages_of(name):
+            self._log.end(fault)
 
-    def _check_name(self, name: str) -> None:
+    def _checked(self, name: str) -> str:
         names = self._machines.names()
         if name not in names:
             suggestion = suggest_alternatives(name, names, "there are")
             raise FlipIdError(f"there is no service {name!r}; {suggestion}")
-
-
-def _outage(name: str) -> str:
-    return f"the outage of {name}"
-
-
-def _pause(name: str) -> str:
-    return f"the pause of {name}"
+        return name

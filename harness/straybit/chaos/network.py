@@ -8,6 +8,7 @@ from typing import Any, Protocol
 
 from straybit.chaos.network_toxics import ListedToxic, network_toxic
 from straybit.target import Links
+from straybit.trial.fault import Fault
 from straybit_faults.client import STREAMS, ProxyServer, Stream
 
 DropCounter = Callable[[], int | None]
@@ -27,6 +28,28 @@ class ClusterNetwork(Protocol):
         self, kind: str, attributes: Mapping[str, Any], links: Sequence[str], stream: Stream
     ) -> AbstractContextManager[tuple[ListedToxic, ...]]:
         """Keep a toxic on these links during a block."""
+
+
+class NetworkToxic(Fault):
+    """The toxic of `cluster.toxic`. `applied` comes from `ClusterNetwork.toxic`."""
+
+    def __init__(self, kind: str, applied: AbstractContextManager[tuple[ListedToxic, ...]]) -> None:
+        self.name = f"the toxic {kind}"
+        self.listed: tuple[ListedToxic, ...] = ()
+        self._applied = applied
+        self._undo = ExitStack()
+
+    def apply(self) -> None:
+        """See Fault."""
+        self.listed = self._undo.enter_context(self._applied)
+
+    def receipts(self) -> list[str]:
+        """See Fault. Toxiproxy only confirms that it has a toxic."""
+        return [" ".join(toxic) for toxic in self.listed]
+
+    def revert(self) -> None:
+        """See Fault."""
+        self._undo.close()
 
 
 class ProxyPerLink:

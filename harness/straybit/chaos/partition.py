@@ -9,8 +9,69 @@ from difflib import get_close_matches
 
 from straybit.backends.processes.shared_links import ANY
 from straybit.chaos.network import DropCounter
+from straybit.chaos.site import FaultSite
 from straybit.trial.errors import InvalidTrial, UnsupportedError
+from straybit.trial.fault import Fault
 from straybit_faults.flip import FlipIdError
+
+
+@dataclass(frozen=True, init=False, repr=False)
+class Isolate:
+    """A partition as the fault of a trial. It takes the same names as `cluster.partition`."""
+
+    names: tuple[str, ...]
+
+    def __init__(self, *names: str) -> None:
+        object.__setattr__(self, "names", names)
+
+    def __repr__(self) -> str:
+        return f"Isolate({', '.join(map(repr, self.names))})"
+
+    def bind(self, site: FaultSite) -> NetworkCut:
+        """Return the fault for one trial. Raises FlipIdError for an unknown name."""
+        return NetworkCut(self, site)
+
+
+class NetworkCut(Fault):
+    """Lets nothing pass on `cut_links`."""
+
+    is_outage = True
+
+    def __init__(self, partition: Isolate, site: FaultSite) -> None:
+        chooser = LinkChooser(site.network.links(), site.machines.names(), site.groups)
+        self.cut_links = chooser.choose(partition.names)
+        self.name = repr(partition)
+        self.description = f"the partition of {', '.join(partition.names)}"
+        self.services = chooser.cut_off(partition.names)
+        self.count_drops: DropCounter = lambda: 0
+        self._network = site.network
+        self._undo = ExitStack()
+
+    def apply(self) -> None:
+        """See Fault."""
+        self.count_drops = self._undo.enter_context(self._network.cut(self.cut_links))
+
+    def receipts(self) -> list[str]:
+        """See Fault."""
+        dropped = self.count_drops()
+        if dropped is None:
+            return [f"links that were closed: {len(self.cut_links)}"]
+        return [f"packets that were dropped: {dropped}"] if dropped else []
+
+    def revert(self) -> None:
+        """See Fault."""
+        self._undo.close()
+
+    def explain_miss(self) -> str:
+        """See Fault."""
+        return _describe_unfelt(self.cut_links)
+
+
+def _describe_unfelt(links: Sequence[str]) -> str:
+    return (
+        "the partition dropped no packet, so no service felt it; "
+        f"nothing was sent on {', '.join(links)} while it lasted"
+    )
 
 
 class Partition:
@@ -36,10 +97,7 @@ class Partition:
         """
         self._undo.close()
         if self.dropped == 0:
-            raise InvalidTrial(
-                "INVALID: the partition dropped no packet, so no service felt it; "
-                f"nothing was sent on {', '.join(self.links)} while it lasted"
-            )
+            raise InvalidTrial(f"INVALID: {_describe_unfelt(self.links)}")
 
 
 @dataclass(frozen=True)
@@ -67,6 +125,11 @@ class LinkChooser:
                 raise FlipIdError(self._explain_no_links(name, example))
             chosen += links
         return list(dict.fromkeys(chosen))
+
+    def cut_off(self, names: Sequence[str]) -> tuple[str, ...]:
+        """Return the services that no longer get messages: for a link, its callee."""
+        members = (self._members(name.rpartition(":")[2]) for name in names)
+        return tuple(sorted(set[str]().union(*members)))
 
     def _links_for(self, name: str) -> list[str]:
         if name in self.links:

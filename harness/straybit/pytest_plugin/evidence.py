@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from contextlib import contextmanager
 
-from straybit.chaos.cluster import Cluster, timeline_of
+from straybit.chaos.cluster import Cluster, faults_of
 from straybit.journal.records import ServiceLine
 from straybit.pytest_plugin.reports import ClusterTest
 from straybit.report.suite.logs import LogFiles, choose_lines
@@ -27,7 +27,7 @@ def watch_test(test: ClusterTest, cluster: Cluster) -> Iterator[None]:
     began = backend.clock.now()
     files = None if test.folder is None else LogFiles(test.folder / "logs")
     yield
-    spans = list_spans(test.trials.made, timeline_of(cluster))
+    spans = list_spans(test.trials, faults_of(cluster))
     if not spans and not test.has_failed:
         return
     lines: list[ServiceLine] = []

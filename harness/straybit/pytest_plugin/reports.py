@@ -88,7 +88,7 @@ USES_STRAYBIT = "straybit_used"
 
 @pytest.hookimpl(wrapper=True)
 def pytest_runtest_call(item: pytest.Item) -> Generator[None, object, object]:
-    """Fail a test if a trial had a dangerous outcome that the test did not explicitly expect."""
+    """Fail a test if a trial saw harm that the test did not explicitly expect."""
     trials = item.stash.get(CLUSTER_TEST, ClusterTest({})).trials
     try:
         result = yield
@@ -200,6 +200,7 @@ def _attach_evidence(
         trials=tuple(records_of(trials).values()),
         alarms=tuple(alarm for trial in trials for alarm in trial.alarms),
         recoveries=test.trials.recoveries if test.trials else (),
+        histories=tuple(test.trials.histories) if test.trials else (),
         spans=test.spans,
         log=test.log,
     )

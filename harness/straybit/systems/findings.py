@@ -10,7 +10,7 @@ from straybit.experiment.trials import UNCONFIRMED_HANG
 from straybit.journal.records import Error, Expectation, JournalRecord, Table, Trial, TrialKind
 from straybit.outcome import DANGEROUS, Outcome, in_words
 from straybit.systems.plan import aim_of, name_message
-from straybit.trial.attribution import receiver_of
+from straybit.trial.checkers.attribution import receiver_of
 from straybit_faults.flip import Flip
 
 HARMFUL = DANGEROUS | {Outcome.NOTICED}

@@ -37,6 +37,8 @@ class Replicated(System, ABC):
     The methods of a subclass may raise OSError.
     """
 
+    stalls_change_state = True
+
     program: ClassVar[Program]
     servers: ClassVar[Sequence[str]]
     usual: ClassVar[Sequence[str]]

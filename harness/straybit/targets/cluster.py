@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from abc import abstractmethod
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass
 from functools import partial
 from typing import ClassVar, NoReturn
@@ -15,11 +16,11 @@ from straybit.chaos.hosts import Machines
 from straybit.chaos.network import ClusterNetwork
 from straybit.compat.systems import SystemAttributes
 from straybit.compat.traffic import today
-from straybit.target import System
+from straybit.target import State, System
 from straybit.targets.announce import announce
-from straybit.trial.errors import UnsupportedError
-from straybit.trial.recovery import HealthCheck, Probes
-from straybit.trial.spread import Spread
+from straybit.trial.errors import TargetError, UnsupportedError
+from straybit.trial.instruments import HealthProbe
+from straybit.trial.states import silent_services
 from straybit.trial.target_view import TargetView
 from straybit.trial.trials import Trials
 from straybit.workload.endpoints import S3Endpoint, S3Endpoints
@@ -60,7 +61,6 @@ class TargetCluster(Cluster, SystemAttributes):
     """
 
     _HOW_TO_DECLARE_S3: ClassVar[str]
-    _HOW_TO_SEE_FAULTS: ClassVar[str]
 
     def __init__(
         self,
@@ -126,31 +126,24 @@ class TargetCluster(Cluster, SystemAttributes):
         identity = S3_UPLOAD if self._s3_endpoints.by_service else "*"
         return balancer.flips(callers, identity=identity)
 
-    def _probes(self) -> Probes:
-        steady_s = self._target_system.steady_s
+    def _baseline(self, *, is_undamaged: bool) -> State:
+        if is_undamaged:  # the test may have stored more data since it began
+            with suppress(TargetError):
+                state = TargetView(self._target_system).golden()
+                if not silent_services(self._baseline_state, state):
+                    return state
+        return self._baseline_state
+
+    def _repair_probes(self) -> list[HealthProbe]:
         if self._custom_probe is not None:
-            return Probes(self._custom_probe, steady_s=steady_s)
-        return Probes(
-            *self._health_checks(),
-            self._state_problems,
-            absent=self._out_of_reach,
-            steady_s=steady_s,
-            advice=self._HOW_TO_SEE_FAULTS,
-        )
+            return []
+        return [HealthProbe("faults", self._unrepaired, is_symptom=False)]
 
-    def _out_of_reach(self) -> list[str]:
+    def _unrepaired(self) -> list[str]:
         """Return a line for each partition and stopped service. The others may work without it."""
-        unhealed = [f"{partition} has not healed" for partition in self._partitions]
-        return [*unhealed, *self._absent_services()]
-
-    def _state_problems(self) -> list[str]:
-        """Return a line for each node whose state is not what it was when the test began."""
-        spread = Spread(self._baseline_state, ())
-        problems = list(map(str, spread.look(TargetView(self._target_system).state())))
-        for service in spread.silent:
-            problem = "is behind" if service in spread.lagging else "does not tell its state"
-            problems.append(f"{service} {problem}")
-        return problems
+        outages = [fault for fault in self._fault_log.active if fault.is_outage]
+        lines = [f"{fault.description} has not ended" for fault in outages]
+        return list(self._target_system.backend.away()) or lines
 
     def _announce_limits(self, flips: Sequence[Flip], *, aftershock: bool) -> None:
         if aftershock and type(self._target_system).aftershock is System.aftershock:
@@ -162,14 +155,6 @@ class TargetCluster(Cluster, SystemAttributes):
     @abstractmethod
     def _upload_links(self) -> Iterable[str]:
         """Return the links that carry HTTP requests with a body."""
-
-    @abstractmethod
-    def _health_checks(self) -> Sequence[HealthCheck]:
-        """Return the checks that tell whether the system works, the quickest first."""
-
-    @abstractmethod
-    def _absent_services(self) -> Sequence[str]:
-        """Return a line for each service that is not running."""
 
 
 def refuse_storage_fault(fault: StorageFault) -> NoReturn:

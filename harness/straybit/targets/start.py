@@ -21,10 +21,11 @@ from straybit.targets.compose.cluster import ComposeCluster
 from straybit.targets.compose.system import ComposeSystem
 from straybit.targets.compose.target import Compose, start_compose
 from straybit.targets.written import WrittenCluster
-from straybit.trial.answers import describe_damage
+from straybit.trial.checkers.clients import describe_damage
+from straybit.trial.checkers.findings import TrialFindings
 from straybit.trial.errors import TargetError
 from straybit.trial.guard import Guard, call_guarded
-from straybit.trial.spread import Spread
+from straybit.trial.states import compare_states
 from straybit.trial.steady import await_no_problems
 from straybit.trial.target_view import TargetView
 from straybit.trial.trials import Trials
@@ -179,15 +180,16 @@ class ReusableSystem:
         trials = getattr(self.system.trials, "made", ())
         if any(_may_have_left_damage(trial.record) for trial in trials):
             return False
+        repairs = getattr(self.system.trials, "repairs", ())
+        if any(TrialFindings(repair.history).is_harm_proven for repair in repairs):
+            return False
 
         guard = TargetView(self.system)
-        spread = Spread(self._baseline, ())
         try:
             problems: list[object] = list(self.system.backend.doubts())
             answers = guard.reread()
             problems += guard.steady()
-            problems += spread.look(guard.state())
-            problems += spread.silent
+            problems += compare_states(self._baseline, guard.state()).problems
             problems += [answer for answer in answers if describe_damage(answer)]
             return not problems
         except (TargetError, ProxyError):

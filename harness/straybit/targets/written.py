@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable
 from dataclasses import dataclass
 from typing import NoReturn
 
@@ -11,15 +11,12 @@ from straybit.chaos.host_faults import StorageFault
 from straybit.chaos.network import ProxyPerLink
 from straybit.target import System
 from straybit.targets.cluster import Overrides, TargetCluster, refuse_storage_fault
-from straybit.trial.recovery import HealthCheck
-from straybit.trial.target_view import TargetView
 
 
 class WrittenCluster(TargetCluster):
     """A `System` that runs on `host`."""
 
     _HOW_TO_DECLARE_S3 = 'call backend.s3("client:SERVICE", keys=...) in the target\'s start'
-    _HOW_TO_SEE_FAULTS = "The system's steady() must notice the fault."
 
     def __init__(self, system: System, host: ProcessHost, overrides: Overrides) -> None:
         super().__init__(
@@ -34,12 +31,6 @@ class WrittenCluster(TargetCluster):
     def _upload_links(self) -> Iterable[str]:
         wires = self._target_system.backend.links.wires()
         return [link for link, wire in wires.items() if wire == "http1"]
-
-    def _health_checks(self) -> Sequence[HealthCheck]:
-        return [TargetView(self._target_system).steady]
-
-    def _absent_services(self) -> Sequence[str]:
-        return self._target_system.backend.away()
 
 
 @dataclass(frozen=True)

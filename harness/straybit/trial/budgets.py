@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping
 
 from straybit.inputs.units import is_duration, parse_duration
+from straybit.trial.errors import UnknownCheckError
 
 BUDGETS: dict[str, float] = {"detected": 2.0, "recovered": 5.0, "staged": 15.0}
 """The default budgets.
@@ -81,3 +82,31 @@ def replay_options(backend: str, seed: int, budgets: Mapping[str, float]) -> lis
 def _format_seconds(value: float) -> str:
     """Format a number without an exponent or trailing zeros."""
     return f"{value:.6f}".rstrip("0").rstrip(".")
+
+
+def to_seconds(within_s: float | str) -> float:
+    """Return the seconds in the argument `within_s`: a number, or text such as `"10ms"`.
+
+    Raises ValueError for text that is not a duration.
+    """
+    if not isinstance(within_s, str):
+        return within_s
+    try:
+        return parse_duration(within_s)
+    except ValueError as error:
+        raise ValueError(f'{error}. Write within_s=0.01 or within_s="10ms".') from None
+
+
+def find_budget(budget: str, budgets: Mapping[str, float]) -> float:
+    """Return the seconds in the argument `budget`: a name in `budgets`, or a duration.
+
+    Raises UnknownCheckError if it is neither.
+    """
+    if budget in budgets:
+        return budgets[budget]
+    if isinstance(budget, str) and is_duration(budget):
+        return to_seconds(budget)
+    raise UnknownCheckError(
+        f"there is no budget {budget!r}; choose from {', '.join(budgets)}, "
+        "or pass a time such as within_s=0.01"
+    )

@@ -6,12 +6,14 @@ import threading
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, contextmanager
 from copy import deepcopy
+from dataclasses import replace
 from functools import partial
 from typing import TypeVar
 from weakref import WeakSet
 
 from straybit.target import Answer, Notice, State, Step, System
-from straybit.trial.errors import TargetError
+from straybit.trial.errors import TargetError, UnsupportedError
+from straybit.trial.instruments import HealthCheck, HealthProbe, InstrumentedSystem
 from straybit_faults.flip import Flip
 from straybit_faults.receipt import Receipt
 
@@ -56,7 +58,19 @@ def call_guarded(owner: str, method: str, call: Callable[[], T], limit_s: float)
     return results[0]
 
 
-class Guard(System):
+class _Plain(InstrumentedSystem):
+    """The instruments of a system that only has the released methods."""
+
+    probe_advice = "The system's steady() must notice the fault."
+
+    def __init__(self, system: System) -> None:
+        self._system = system
+
+    def steady(self) -> Iterable[str]:
+        return self._system.steady()
+
+
+class Guard(InstrumentedSystem):
     """Wraps `system` for one trial, adding timeouts and checks of return values.
 
     Trials cannot share a system, because `notices` returns each notice only once.
@@ -72,7 +86,10 @@ class Guard(System):
         self.sent_within_s = system.sent_within_s
         self.drives_after = system.drives_after
         self.application_replicas = system.application_replicas
-        self.first_probe_s = system.first_probe_s
+        self.stalls_change_state = system.stalls_change_state
+        self._instruments = system if isinstance(system, InstrumentedSystem) else _Plain(system)
+        self.probe_advice = self._instruments.probe_advice
+        self.tainted_baseline = self._instruments.tainted_baseline
         self._system = system
         self._name = type(system).__name__
         self._exits_before_trial: int | None = None  # set when the trial begins
@@ -100,8 +117,26 @@ class Guard(System):
 
     def steady(self) -> Iterable[str]:
         """See System."""
+        return self._check_health(self._system.steady)
+
+    def health_probes(self, *, is_disrupted: bool) -> Sequence[HealthProbe]:
+        """See InstrumentedSystem."""
+        probes = self._instruments.health_probes(is_disrupted=is_disrupted)
+        return [replace(probe, run=partial(self._check_health, probe.run)) for probe in probes]
+
+    def _check_health(self, check: HealthCheck) -> Iterable[str]:
         return self._unless_crashed(
-            lambda: self._call_for_list("steady", str, self._system.steady), self._describe_exits()
+            lambda: self._call_for_list("steady", str, check), self._describe_exits()
+        )
+
+    def remember_damage(self) -> None:
+        """See InstrumentedSystem."""
+        self._instruments.remember_damage()
+
+    def why_no_alarm(self) -> str:
+        """Raise UnsupportedError."""
+        raise UnsupportedError(
+            "only the model of S3 has alarms; use expect_detected(by=NAME) for your own checks"
         )
 
     def drive(self, link: str) -> Iterable[Answer]:

@@ -6,7 +6,8 @@ from collections.abc import Iterable, Sequence
 
 from straybit.target import Answer, Notice, System
 from straybit.trial.guard import Guard
-from straybit.trial.recovery import HealthCheck
+from straybit.trial.history import TESTS_OWN_PROBE
+from straybit.trial.instruments import HealthCheck, HealthProbe
 from straybit.workload.endpoints import S3_CHECKS, S3Endpoints
 from straybit.workload.s3_clients import DEFAULT_CHECKSUM, explain_unsent
 from straybit.workload.uploads import Traffic, Uploads
@@ -15,13 +16,6 @@ from straybit_faults.flip import Flip
 QUICK_UPLOADS = 16
 UPLOAD_INTERVAL_S = 0.5
 """The time between uploads after the quick ones, while a trial waits for some other message."""
-
-
-def view_of(system: System) -> System:
-    """Return the object through which one trial uses a system."""
-    if system.is_own:
-        return system.apart()
-    return system if isinstance(system, TargetView) else TargetView(system)
 
 
 class TargetView(Guard):
@@ -44,6 +38,8 @@ class TargetView(Guard):
         self._checksum = checksum
         self._workload = workload
         self._custom_probe = steady
+        if steady is not None:
+            self.probe_advice = ""
         self._endpoints: S3Endpoints = getattr(self.backend, "s3_endpoints", None) or S3Endpoints()
         self._only_uploads = checksum != DEFAULT_CHECKSUM
         self._uploads: dict[str, Uploads] = {}
@@ -73,6 +69,15 @@ class TargetView(Guard):
         if self._custom_probe is not None:
             return list(self._custom_probe())
         return self._endpoints.probe(self._s3_services) or super().steady()
+
+    def health_probes(self, *, is_disrupted: bool) -> Sequence[HealthProbe]:
+        """See InstrumentedSystem."""
+        if self._custom_probe is not None:
+            return [HealthProbe(TESTS_OWN_PROBE, self._custom_probe)]
+        probes = super().health_probes(is_disrupted=is_disrupted)
+        if not self._s3_services:
+            return probes
+        return [HealthProbe("uploads", lambda: self._endpoints.probe(self._s3_services)), *probes]
 
     def drive(self, link: str) -> Iterable[Answer]:
         """See System."""

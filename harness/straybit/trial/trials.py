@@ -10,8 +10,10 @@ from straybit.journal.records import Recovery
 from straybit.target import System
 from straybit.trial.budgets import replay_options
 from straybit.trial.errors import TrialFailed
+from straybit.trial.fault import Fault, FaultLog
 from straybit.trial.flips import require_flips
-from straybit.trial.other_faults import OtherFaults
+from straybit.trial.history import TrialHistory
+from straybit.trial.repair import Repair
 from straybit.trial.trial import Trial
 from straybit.trial.with_blocks import WithBlocks
 from straybit_faults.flip import Flip
@@ -36,8 +38,8 @@ class Trials:
 
     None means that failures are raised at once.
     """
-    recoveries: tuple[Recovery, ...] = ()
-    """Every recovery that the test measured, in order."""
+    repairs: tuple[Repair, ...] = ()
+    """Every `expect_recovery`, in order."""
     with_blocks: WithBlocks = field(default_factory=WithBlocks)
     """The context managers that the cluster returned to the test."""
 
@@ -47,7 +49,8 @@ class Trials:
         title: str = "",
         aftershock: bool = False,
         on: System | None = None,
-        other_faults: OtherFaults | None = None,
+        other_faults: Sequence[Fault] = (),
+        fault_log: FaultLog | None = None,
     ) -> Trial:
         """Return a trial of these flips.
 
@@ -56,7 +59,7 @@ class Trials:
         """
         require_flips(flips)
         system = on or self.system
-        if other_faults is not None and other_faults.names:
+        if other_faults:
             replay = ""  # a host fault has no id, so only the whole test repeats it
         else:
             replay = replay_command(system, flips, self.budgets or {}, aftershock=aftershock)
@@ -70,14 +73,28 @@ class Trials:
             title=title or self.id,
             replay=replay,
             other_faults=other_faults,
+            fault_log=fault_log,
             asserts_recovery=False,
         )
         self.made += (trial,)
         return trial
 
-    def add_recovery(self, recovery: Recovery) -> None:
-        """Keep a recovery that the test has measured."""
-        self.recoveries += (recovery,)
+    @property
+    def recoveries(self) -> tuple[Recovery, ...]:
+        """Every recovery that the test measured with `expect_recovery`, in order."""
+        return tuple(repair.recovery for repair in self.repairs if repair.recovery)
+
+    @property
+    def histories(self) -> list[TrialHistory]:
+        """The history of each trial and repair that has begun, in order."""
+        histories = [trial.history for trial in self.made if trial.begun]
+        histories += [repair.history for repair in self.repairs]
+        return sorted(histories, key=lambda history: history.start)
+
+    @property
+    def is_running(self) -> bool:
+        """Whether a trial has begun and not ended."""
+        return any(trial.begun and trial.released_at is None for trial in self.made)
 
 
 def replay_command(

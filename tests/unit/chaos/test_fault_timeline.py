@@ -5,9 +5,9 @@ from types import SimpleNamespace
 from unittest.mock import Mock
 
 import pytest
+from straybit.chaos.timeline import FaultTimeline
 
 from straybit.chaos.hosts import ClusterHosts
-from straybit.chaos.timeline import FaultTimeline
 
 
 @pytest.fixture

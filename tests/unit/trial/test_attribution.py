@@ -10,7 +10,7 @@ import pytest
 from straybit.backends.observers import Observation
 from straybit.target import Notice
 from straybit.targets.reference.receivers import notice_of
-from straybit.trial.attribution import attribute, names_of
+from straybit.trial.checkers.attribution import attribute, names_of
 from straybit_faults.wire import Direction
 
 

@@ -5,11 +5,11 @@ from functools import partial
 from types import SimpleNamespace
 
 import pytest
+from straybit.trial.evidence import Collector
 
 from straybit.backends.processes.error_log import ErrorLog
 from straybit.journal.records import Detection
 from straybit.target import Answer, Exit, Notice, System
-from straybit.trial.evidence import Collector
 from straybit_faults.clock import RemoteClock
 
 from .conftest import receipt_of

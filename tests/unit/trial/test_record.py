@@ -5,14 +5,14 @@ one outcome, its reason, and every time since the run's start.
 from types import SimpleNamespace
 
 import pytest
+from straybit.trial.answers import ClientAnswers
+from straybit.trial.spread import Spread
 
 from straybit import BitFlip
 from straybit.journal.records import Detection, TrialPhases
 from straybit.target import Answer
-from straybit.trial.answers import ClientAnswers
 from straybit.trial.budgets import budgets_with
 from straybit.trial.record import TrialState, make_record
-from straybit.trial.spread import Spread
 
 from .conftest import receipt_of
 

@@ -4,11 +4,11 @@ from contextlib import nullcontext
 from types import SimpleNamespace
 
 import pytest
+from straybit.trial.recovery import Probes, expect_recovery
 
 from straybit.backends.exit_tracker import ENGINE
 from straybit.target import Exit
 from straybit.trial.errors import InvalidTrial, TrialFailed
-from straybit.trial.recovery import Probes, expect_recovery
 from straybit.trial.steady import await_steady
 from straybit_faults.client import ProxyServer
 

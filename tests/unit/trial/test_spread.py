@@ -3,7 +3,6 @@ traced from looks at the state of a system.
 """
 
 import pytest
-
 from straybit.trial.spread import Damage, Spread, differences
 
 

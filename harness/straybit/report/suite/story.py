@@ -9,13 +9,15 @@ from typing import Any
 
 import msgspec
 
-from straybit.chaos.timeline import FaultTimeline, RepairPeriod
 from straybit.journal import records
 from straybit.journal.records import ServiceLine, SourceExcerpt, SpanKind, TimelineSpan
 from straybit.outcome import Outcome
 from straybit.report.picture import ends_of
 from straybit.report.suite.wording import describe_faults, name_checks, name_services
+from straybit.trial.history import FaultPeriod, TrialHistory
+from straybit.trial.repair import Repair
 from straybit.trial.trial import Trial
+from straybit.trial.trials import Trials
 
 
 class ReportedTest(msgspec.Struct, frozen=True, kw_only=True):
@@ -35,6 +37,7 @@ class ReportedTest(msgspec.Struct, frozen=True, kw_only=True):
     trials: tuple[records.Trial, ...] = ()
     alarms: tuple[records.Alarm, ...] = ()
     recoveries: tuple[records.Recovery, ...] = ()
+    histories: tuple[TrialHistory, ...] = ()
     spans: tuple[TimelineSpan, ...] = ()
     log: tuple[ServiceLine, ...] = ()
 
@@ -53,18 +56,20 @@ def services_in(trials: Sequence[Trial]) -> set[str]:
     return services
 
 
-def list_spans(trials: Sequence[Trial], timeline: FaultTimeline) -> list[TimelineSpan]:
+def list_spans(trials: Trials, periods: Sequence[FaultPeriod]) -> list[TimelineSpan]:
     """Return the spans of a test in the order of their beginnings, on the system's clock."""
     spans = []
-    for period in timeline.faults:
+    for period in periods:
+        if period.links:
+            continue  # its span begins with its first message
         took_s = None if period.ended is None else period.ended - period.began
-        what = period.fault.removeprefix("the ")
+        what = period.description.removeprefix("the ")
         spans.append(TimelineSpan(kind=SpanKind.FAULT, what=what, at_s=period.began, took_s=took_s))
-    for number, (trial, record) in enumerate(records_of(trials).items()):
+    for number, (trial, record) in enumerate(records_of(trials.made).items()):
         for span in (*_flip_spans(trial, record), *_recovery_spans(trial, record)):
             spans.append(msgspec.structs.replace(span, trial=number))
     faults = [span for span in spans if span.kind is SpanKind.FAULT]
-    for repair in timeline.repairs:
+    for repair in trials.repairs:
         spans += _repair_spans(repair, faults)
     return sorted(spans, key=lambda span: span.at_s)
 
@@ -109,7 +114,8 @@ def _recovery_spans(trial: Trial, record: records.Trial) -> Iterator[TimelineSpa
     if record.outcome is Outcome.INVALID or trial.recovering_since is None:
         return
     limit_s = trial.recovery_limit_s
-    if limit_s is None and not record.phases.recovered_s:
+    was_broken = any(probes.problems for probes in trial.history.probes)
+    if limit_s is None and not (was_broken and record.phases.recovered_s):
         return
     yield TimelineSpan(
         kind=SpanKind.RECOVERY,
@@ -121,7 +127,9 @@ def _recovery_spans(trial: Trial, record: records.Trial) -> Iterator[TimelineSpa
     )
 
 
-def _repair_spans(repair: RepairPeriod, faults: Sequence[TimelineSpan]) -> Iterator[TimelineSpan]:
+def _repair_spans(repair: Repair, faults: Sequence[TimelineSpan]) -> Iterator[TimelineSpan]:
+    if repair.began is None:
+        return
     recovery = repair.recovery
     yield TimelineSpan(
         kind=SpanKind.REPAIR,
@@ -129,14 +137,14 @@ def _repair_spans(repair: RepairPeriod, faults: Sequence[TimelineSpan]) -> Itera
         at_s=repair.began,
         took_s=None if repair.ended is None else repair.ended - repair.began,
     )
-    if recovery is None:
+    if recovery is None or repair.history.recovery is None:
         return
     earlier = [fault for fault in faults if fault.at_s <= repair.began]
     latest = max(earlier, key=lambda fault: fault.at_s, default=None)
     yield TimelineSpan(
         kind=SpanKind.RECOVERY,
         what=latest.what if latest else recovery.problem,
-        at_s=repair.counted_from,
+        at_s=repair.history.recovery.began,
         took_s=recovery.took_s,
         budget_s=recovery.budget_s,
         asserted=True,

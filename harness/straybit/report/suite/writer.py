@@ -15,6 +15,7 @@ from straybit.journal.file import JOURNAL, Journal
 from straybit.journal.suite import ERROR, FAILED, INTERRUPTED, RERUN, status_rank
 from straybit.report.suite.story import ReportedTest
 from straybit.report.write import REPORTS, write_reports
+from straybit.trial.history_file import HISTORIES, append_histories
 
 
 class SuiteJournal:
@@ -36,7 +37,7 @@ class SuiteJournal:
         try:
             with naming_errors(folder):
                 folder.mkdir(parents=True, exist_ok=True)
-            for name in (*REPORTS, JOURNAL):
+            for name in (*REPORTS, JOURNAL, HISTORIES):
                 (folder / name).unlink(missing_ok=True)
             self._journal = Journal(folder / JOURNAL)
         except OSError as error:
@@ -97,6 +98,17 @@ class SuiteJournal:
             log=test.log,
         )
         self._write(*_name_trials(test, status), *test.alarms, *test.recoveries, record)
+        self._store_histories(test)
+
+    def _store_histories(self, test: ReportedTest) -> None:
+        if self._error is not None or not test.histories:
+            return
+        try:
+            with naming_errors(self._folder / HISTORIES):
+                append_histories(self._folder / HISTORIES, test.histories)
+        except OSError as error:
+            self._error = error
+            self._journal.close()
 
     def finish(self, why_stopped: str = "") -> Path:
         """End the journal, write the reports, and return the page's path. Raises OSError."""

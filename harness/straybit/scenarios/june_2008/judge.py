@@ -13,7 +13,7 @@ from straybit.outcome import Evidence, Outcome
 from straybit.scenarios.june_2008.plan import JunePlan, PlannedWrite
 from straybit.scenarios.scenario import comparison_table
 from straybit.targets.reference.receivers import algorithm_of, identity, request_read_at
-from straybit.trial.record import TrialState, trial_record
+from straybit.trial.record import trial_record
 from straybit.workload.checked_client import Stored
 from straybit.workload.ledger import digest
 from straybit.workload.s3_clients import MODES, Reply
@@ -239,21 +239,18 @@ def _judge_write(
         detected_by=tuple(sorted(detected_by)),
         recovered=observed.recovered_s is not None,
     )
-    state = TrialState(
-        budgets=observed.budgets,
+    return trial_record(
+        evidence,
+        receipts,
+        detections=detections,
+        id=write.key,
+        budgets=dict(observed.budgets),
         start=observed.started,
         title=f"PUT {write.key}, {MODES[write.mode].checksum or 'no checksum'}",
         replay=observed.replay,
         host=observed.may_be_host_fault,
         reverted=observed.started + observed.reverted_s,
         recovered_s=None if observed.recovered_s is None else round(observed.recovered_s, 6),
-    )
-    return trial_record(
-        write.key,
-        evidence,
-        state,
-        receipts,
-        detections,
         kind=TrialKind.CONTROL if write.verdict == "control" else TrialKind.FAULT,
         expected=_expected_outcome(write),
         why=_explain(evidence, observed, observed.replies[write.key], stored),

@@ -149,7 +149,7 @@ class June:
         try:
             steady = wait_steady(self.run.cluster, budget_s=2 * self.run.budgets["recovered"])
             self.observed.recovered_s = max(
-                0.0, steady.since - self.run.started - self.observed.reverted_s
+                0.0, steady.first_ended - self.run.started - self.observed.reverted_s
             )
         except NotSteadyError as error:
             self.run.record(records.LogLine(at_s=self.run.now(), service="steady", what=str(error)))

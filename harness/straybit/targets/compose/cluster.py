@@ -20,7 +20,6 @@ from straybit.targets.compose.system import ComposeSystem
 from straybit.targets.compose.traffic import TEST, link_ends, link_name
 from straybit.trial.errors import InvalidTrial
 from straybit.trial.flips import toxic_of
-from straybit.trial.recovery import HealthCheck
 from straybit_faults.client import Stream
 from straybit_faults.flip import Flip
 from straybit_faults.wire import Direction
@@ -30,7 +29,6 @@ class ComposeCluster(TargetCluster):
     """The containers of a compose application, with attached proxies."""
 
     _HOW_TO_DECLARE_S3 = "add `s3: {SERVICE: {access_key: KEY, secret_key: SECRET}}` to x-straybit"
-    _HOW_TO_SEE_FAULTS = "A `healthy` command in x-straybit, or the traffic, must notice the fault."
     _target_system: ComposeSystem
 
     def __init__(self, system: ComposeSystem, overrides: Overrides) -> None:
@@ -46,13 +44,6 @@ class ComposeCluster(TargetCluster):
 
     def _upload_links(self) -> Iterable[str]:
         return self._target_system.backend.upload_links
-
-    def _health_checks(self) -> Sequence[HealthCheck]:
-        system = self._target_system
-        return [system.try_uploads, system.health.failures, system.try_traffic]
-
-    def _absent_services(self) -> Sequence[str]:
-        return self._target_system.health.absent()
 
     def _note_disturbance(self) -> None:
         self._target_system.note_disturbance()

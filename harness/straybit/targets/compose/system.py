@@ -5,11 +5,12 @@ Baseline runs of the traffic, each after a reset, show which lines the `state` c
 Any other line is damage.
 A missing or repeated line is damage only if the traffic passed:
 otherwise, a service may simply have rejected the message and stored nothing.
-During a trial, the reset is skipped if there is damage, so that the evidence is kept.
+Measuring must repair nothing: during a trial, the reset is skipped if there is damage,
+and the traffic waits while it could rewrite a lost line.
 The application has recovered when it is healthy and the traffic passes again.
 
 An *application* acts only when its traffic asks, and is done when that returns.
-The nodes of a *cluster* also talk by themselves, so trials wait longer for messages and damage.
+For the nodes of a cluster, see `nodes.py`.
 """
 
 from __future__ import annotations
@@ -17,20 +18,23 @@ from __future__ import annotations
 import threading
 import time
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
-from contextlib import contextmanager, suppress
+from contextlib import nullcontext, suppress
 from dataclasses import dataclass, field
 
 from straybit.backends import BackendError
 from straybit.backends.clock import LIVE
 from straybit.experiment.runner import BASELINE_RUNS
-from straybit.target import Answer, Late, Notice, State, Step, System
+from straybit.target import QUIET_S, Answer, Notice, State, Step
 from straybit.targets.announce import announce
-from straybit.targets.compose.cached_state import STATE_CACHE_S, CachedState
+from straybit.targets.compose.damage_memory import find_earlier_damage, remember_damage
 from straybit.targets.compose.errors import FailingTestError
 from straybit.targets.compose.health import ContainerHealth
 from straybit.targets.compose.host import ComposeHost
 from straybit.targets.compose.log_notices import LogNotices
+from straybit.targets.compose.state_reader import ExpectedLines, StateReader
 from straybit.trial.errors import TargetError
+from straybit.trial.instruments import HealthProbe, InstrumentedSystem
+from straybit.trial.states import Lacking, compare_states
 from straybit.trial.steady import await_no_problems
 from straybit_faults.client import STREAMS, ProxyError
 from straybit_faults.flip import Flip
@@ -42,13 +46,10 @@ START_TIMEOUT_S = 60.0
 SILENT_WAIT_S = 10.0
 """After this part of that time, the user is told what is missing."""
 START_POLL_S = 0.3
-OWN_PACE_S = 30.0
-"""How long a trial waits for a message that the nodes of a cluster send by themselves."""
-TRAFFIC_INTERVAL_S = 0.5
-"""The pause between runs of a cluster's traffic in a trial.
-
-Nodes pass a value on after the command has ended, and the next run could overwrite a wrong one.
-"""
+CALL_TIMEOUT_S = 300.0
+"""Time limit for a function that sends the traffic. Commands have their own, which are shorter."""
+RECENT_STATE_S = 0.02
+"""A state that is younger than this is not read again before the traffic runs."""
 BASELINE_UPLOADS = 4
 """Number of uploads in each baseline run, so that a balancer uses all its servers."""
 
@@ -61,6 +62,8 @@ class _TrafficStatus:
     """False if requests from a failed run, or sent during a fault, may still be in flight."""
     is_exact: bool = False
     """Whether the state comes from exactly one run that passed."""
+    is_complete: bool = True
+    """Whether a run has passed since the last reset."""
     has_recovered: bool = True
     """Whether the traffic has passed since the last trial or fault of a service began."""
     was_disturbed: bool = False
@@ -69,11 +72,13 @@ class _TrafficStatus:
     """The last wrong answers during the recovery."""
 
 
-class ComposeSystem(System):
+class ComposeSystem(InstrumentedSystem):
     """The system of a compose file. `send` runs its traffic once; None if it has none."""
 
     backend: ComposeHost
     steady_s = 0.0
+    call_within_s = CALL_TIMEOUT_S
+    probe_advice = "A `healthy` command in x-straybit, or the traffic, must notice the fault."
     application_replicas: Collection[str] | None = ()
 
     def __init__(self, host: ComposeHost, send: Callable[[], Iterable[Answer]] | None) -> None:
@@ -87,17 +92,14 @@ class ComposeSystem(System):
             for check, pattern in hints.checks.items()
         }
         self._has_traffic = send is not None
-        self._is_cluster = hints.describes_cluster or not self._has_traffic
-        if self._is_cluster:
-            self.sent_within_s = OWN_PACE_S
         self.health = ContainerHealth(host.services)
         self._log_notices = LogNotices(host.services)
         self._observed_links: set[str] = set()
         self._events: list[TrafficEvent] = []
-        self._state = CachedState(host.services)
+        self._state = StateReader(host.services)
         self._status = _TrafficStatus()
         self._last_run_at = 0.0
-        self._sending = threading.Lock()
+        self._resetting = threading.Lock()
         """Held from a reset to the end of its traffic, since the state may differ in between."""
 
     def learn(self) -> None:
@@ -109,22 +111,15 @@ class ComposeSystem(System):
             )
         states = []
         for run in range(1, BASELINE_RUNS + 1):
-            began = time.monotonic()
             self._services.reset()
             if failure := describe_failure(self._run()):
                 raise FailingTestError(failure)
             states.append(self._services.print_state())
-            self.first_probe_s = time.monotonic() - began
             for _ in range(BASELINE_UPLOADS):
                 self.try_uploads()
             self._log_notices.learn(is_last_run=run == BASELINE_RUNS)
         self._services.learn_state(*states[-2:])
-        for service, baseline in self._services.baseline_states.items():
-            if self._is_cluster and not baseline.lines:
-                raise TargetError(
-                    f"`state` prints nothing in {service}, so a wrong value could not show. "
-                    "Let it print what the node holds."
-                )
+        self.tainted_baseline = find_earlier_damage(self._services)
         self._services.forget_finished()
         self.backend.recognise()
 
@@ -151,12 +146,12 @@ class ComposeSystem(System):
         self._status.is_exact = False
         self._status.was_disturbed = True
         self._status.has_recovered = False
+        self._status.wrong_answers = []
         self._state.invalidate()
 
-    def try_traffic(self) -> list[str]:
-        """Run the traffic once, and return its failure, if any."""
-        failure = describe_failure(self.drive(""))
-        return [failure] if failure else []
+    def remember_damage(self) -> None:
+        """See InstrumentedSystem."""
+        remember_damage(self._services)
 
     def renew(self) -> bool:
         """Start the services that have exited, reset the data, and return whether that worked.
@@ -169,18 +164,23 @@ class ComposeSystem(System):
             for restart in ((), self._services.proxies.callers()):
                 self._services.revive(restart)
                 self.backend.s3_endpoints.forget_bucket()
-                if self._is_cluster and self._await_health():
-                    continue
-                self._services.reset()
-                failure = describe_failure(self._run())
-                if not failure and not self._is_damaged():
-                    self._status.has_recovered = True
-                    return True
-                if self._is_cluster and not failure:
-                    # A node that restarts would only get the wrong value back from its peers.
-                    announce("An earlier test has left wrong values, and no `reset` removes them.")
-                    break
+                if (is_renewed := self._try_renewal()) is not None:
+                    self._status = _TrafficStatus()
+                    return is_renewed
         return False
+
+    def _try_renewal(self) -> bool | None:
+        """Return whether the data is as it was learned, or None if a restart could help."""
+        self._services.reset()
+        if describe_failure(self._run()) or not self._is_as_learned():
+            return None
+        return True
+
+    def _is_as_learned(self) -> bool:
+        """Return whether nothing is wrong, after giving missing lines some time to arrive."""
+        self._status = _TrafficStatus()
+        LIVE.wait_until(lambda: not self._lacks_lines(), QUIET_S)
+        return not self._is_damaged()
 
     def prepare(self, flips: Sequence[Flip]) -> Iterable[str]:
         """See System. Also record traffic on the flipped links, which `felt` needs."""
@@ -196,23 +196,44 @@ class ComposeSystem(System):
         self.application_replicas = None if has_own_state else ()
         if self._services.close_gaps():
             self._status.has_recovered = False
-        if self._may_hold_evidence():
+        if self._evidence():
             self._services.reset()
             self._run()
         doubts = list(self.steady())
         if self._is_damaged():
             doubts.append("`reset` does not remove earlier damage")
+        doubts += self._evidence()
         self._events = []
-        self._status = _TrafficStatus(is_settled=self._status.is_settled, has_recovered=False)
+        self._status = _TrafficStatus(
+            is_settled=self._status.is_settled,
+            is_complete=self._status.is_complete,
+            has_recovered=False,
+        )
         return doubts
 
     def steady(self) -> Iterable[str]:
         """See System."""
-        troubles = self.health.absent() or self.health.failures()
-        if troubles or self._status.has_recovered or self._may_hold_evidence():
-            return troubles
+        return self.health.absent() or self.health.failures() or self._try_traffic_once()
+
+    def health_probes(self, *, is_disrupted: bool) -> list[HealthProbe]:
+        """See InstrumentedSystem. After a disruption, one run of the traffic may pass by luck."""
+        try_traffic = self._try_traffic if is_disrupted else self._try_traffic_once
+        return [
+            HealthProbe("containers", self.health.absent, is_symptom=False),
+            HealthProbe("healthy", self.health.failures),
+            # After a reset and a failed run, there is nothing to lose, and `state` may even fail.
+            HealthProbe("traffic", try_traffic, overwrites=self._status.is_complete),
+        ]
+
+    def _try_traffic_once(self) -> Sequence[str]:
+        return [] if self._status.has_recovered else self._try_traffic()
+
+    def _try_traffic(self) -> Sequence[str]:
+        """Run the traffic, and return its failure, or the reasons why it must not run."""
+        if evidence := self._evidence():
+            return evidence
         was_settled = self._status.is_settled
-        answers = self.drive("")
+        answers = self._reset_and_run()
         wrong_answers = [answer for answer in answers if answer.wrong]
         # After an unfinished run, a wrong answer may be that run's late result.
         if wrong_answers and was_settled:
@@ -223,25 +244,26 @@ class ComposeSystem(System):
 
     def drive(self, link: str) -> Iterable[Answer]:
         """See System. The traffic is the same for all links."""
-        is_too_soon = time.monotonic() - self._last_run_at < TRAFFIC_INTERVAL_S
-        if link and self._is_cluster and is_too_soon:
+        if not self._observed_links:
+            # Before its first trial, a campaign cuts connections, which may make a service exit.
+            if not self.backend.away():
+                self._services.revive()
+        elif self._lacks_lines():
             return []
-        # Before its first trial, a campaign cuts connections, which may make a service exit.
-        if link and not self._observed_links and not self.backend.away():
-            self._services.revive()
-        with self._sending:
-            return self._reset_and_run()
+        return self._reset_and_run()
 
     def _reset_and_run(self) -> list[Answer]:
-        is_reset = False
-        if not self._services.hints.reset:
-            is_reset = self._status.is_settled and not self._status.was_disturbed
-        elif not self._is_damaged():
-            with suppress(BackendError):  # the fault may have stopped that service
-                self._services.reset()
-                is_reset = self._status.is_settled
-        answers = self._run()
-        self._status.is_exact = is_reset and not describe_failure(answers)
+        status = self._status
+        has_reset = bool(self._services.hints.reset)
+        is_reset = not has_reset and status.is_settled and not status.was_disturbed
+        with self._resetting if has_reset else nullcontext():
+            if has_reset and not self._is_damaged():
+                status.is_complete = False
+                with suppress(BackendError):  # the fault may have stopped that service
+                    self._services.reset()
+                    is_reset = status.is_settled
+            answers = self._run()
+        status.is_exact = is_reset and not describe_failure(answers)
         return answers
 
     def reread(self) -> Iterable[Answer]:
@@ -254,35 +276,17 @@ class ComposeSystem(System):
 
     def state(self) -> State:
         """See System. Return the lines that differ from those of baseline runs."""
-        return self._state.get(is_exact=self._status.is_exact)
+        return self._state.read(self._expected_lines())
 
-    @contextmanager
-    def sampling_in_background(self, keep: Callable[[State], None]) -> Iterator[None]:
-        """See Managed. The nodes of a cluster may overwrite a wrong value at any time."""
-        has_ended = threading.Event()
-
-        def sample() -> None:
-            while self._is_cluster and not has_ended.wait(STATE_CACHE_S):
-                with self._sending:
-                    state = self._state.read(is_exact=False) if self._state.is_stale else {}
-                # Nodes rightly see a peer differently while it is down.
-                if any(state.values()) and not self._status.was_disturbed:
-                    keep(state)
-
-        thread = threading.Thread(target=sample, name="straybit-state", daemon=True)
-        thread.start()
-        try:
-            yield
-        finally:
-            has_ended.set()
-            thread.join()
+    def _expected_lines(self) -> ExpectedLines:
+        is_exact = self._status.is_exact
+        return ExpectedLines(
+            all_in_time=self._status.is_complete, all_now=is_exact, no_more=is_exact
+        )
 
     def go_on(self) -> Iterator[Step]:
         """See System. An application's traffic is synchronous, so one look is enough for it."""
-        self._state.invalidate()
         yield None
-        if self._is_cluster:
-            yield from super().go_on()
 
     def notices(self) -> Iterable[Notice]:
         """See System."""
@@ -318,22 +322,26 @@ class ComposeSystem(System):
         self._last_run_at = time.monotonic()
         # A wrong answer ends its request. After any other failure, the request may still be open.
         self._status.is_settled = all(answer.wrong for answer in answers if _has_failed(answer))
+        self._status.is_complete |= not describe_failure(answers)
         self._state.invalidate()
         return answers
 
-    def _may_hold_evidence(self) -> bool:
-        """Return whether the traffic could overwrite damage.
+    def _recent_state(self) -> State:
+        return self._state.latest if self._state.age_s < RECENT_STATE_S else self.state()
 
-        A node's `state` may fail, or lack a line, just because a value is wrong.
+    def _evidence(self) -> Sequence[str]:
+        """Return a line for each difference in the state that the traffic could overwrite.
+
+        A `state` command may fail just because a value is wrong or lost.
         """
-        if self._is_damaged():
-            return True
-        if not self._is_cluster or self._services.hints.reset or self._status.was_disturbed:
-            return False
-        return any(isinstance(facts, Late | None) for facts in self.state().values())
+        reading = compare_states(self.golden(), self._recent_state())
+        return reading.problems if reading.wrong or self._status.is_complete else ()
+
+    def _lacks_lines(self) -> bool:
+        return any(isinstance(facts, Lacking) for facts in self._recent_state().values())
 
     def _is_damaged(self) -> bool:
-        return any(self.state().values())
+        return any(self._recent_state().values())
 
 
 def _has_failed(answer: Answer) -> bool:

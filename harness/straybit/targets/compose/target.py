@@ -22,6 +22,7 @@ from straybit.targets.compose.application import Application
 from straybit.targets.compose.attach.reconnection import RunTest
 from straybit.targets.compose.hints import Hints
 from straybit.targets.compose.host import ComposeHost
+from straybit.targets.compose.nodes import compose_system
 from straybit.targets.compose.s3_endpoints import find_endpoints
 from straybit.targets.compose.services import ComposeServices
 from straybit.targets.compose.session import behind_proxies, command_as_test, read_hints
@@ -70,7 +71,7 @@ def start_compose(target: Compose, seed: int) -> Iterator[System]:
             host = ComposeHost(session.services, session.proxies.server, seed)
 
             def learn() -> ComposeSystem:
-                system = ComposeSystem(host, _sender(target, session.services))
+                system = compose_system(host, _sender(target, session.services))
                 system.learn()
                 return system
 

@@ -21,7 +21,7 @@ from straybit.chaos.cluster import Cluster
 from straybit.chaos.faulty_balancer import FaultyBalancer
 from straybit.chaos.network import ProxyPerLink, ResettingNetwork
 from straybit.compat.clusters import ClusterMethods, compares_versions
-from straybit.target import Exit, System
+from straybit.target import Exit, State, System
 from straybit.targets.reference.beliefs import (
     Announcement,
     WrongValue,
@@ -35,7 +35,7 @@ from straybit.targets.reference.inspector import (
 )
 from straybit.targets.reference.machines import ReferenceMachines
 from straybit.targets.reference.service_names import names_of_kind, service_names
-from straybit.trial.recovery import Probes
+from straybit.trial.instruments import InstrumentedSystem
 from straybit.trial.trials import Trials
 from straybit.workload.s3_clients import S3, Mode
 from straybit_faults.client import ProxyError, ProxyServer
@@ -82,7 +82,7 @@ T = TypeVar("T")
 C = TypeVar("C", bound=Closeable)
 
 
-class OperatedSystem(System, ABC):
+class OperatedSystem(InstrumentedSystem, ABC):
     """The part of a cluster's interface that needs probes, traffic or budgets."""
 
     trials: Trials
@@ -90,10 +90,6 @@ class OperatedSystem(System, ABC):
     @abstractmethod
     def with_checksum(self, checksum: str) -> System:
         """Return a copy whose default traffic sends this checksum."""
-
-    @abstractmethod
-    def recovery_problems(self) -> Iterable[str]:
-        """Return the reasons why the cluster has not recovered yet."""
 
     @abstractmethod
     def restore(self, *, batch: int, within_s: float | str) -> None:
@@ -184,7 +180,7 @@ class ReferenceCluster(Cluster, ClusterMethods):
     def use_system(self, system: OperatedSystem) -> None:
         """Begin a new test, whose trials run on `system`."""
         self.system = system
-        self._timeline.clear()
+        self._forget_faults()
 
     # What `Cluster` needs
 
@@ -192,11 +188,15 @@ class ReferenceCluster(Cluster, ClusterMethods):
     def _trials(self) -> Trials:
         return self.system.trials
 
+    def _before_change(self) -> None:
+        if hasattr(self, "system"):  # without one, nothing will judge the fault
+            super()._before_change()
+
     def _system_for(self, checksum: str) -> System:
         return self.system.with_checksum(checksum)
 
-    def _probes(self) -> Probes:
-        return Probes(self.system.recovery_problems, slow_motion=self.slow_motion)
+    def _baseline(self, *, is_undamaged: bool) -> State:
+        return self.system.golden()
 
     def _flips_of(self, balancer: FaultyBalancer) -> tuple[Flip, ...]:
         return balancer.flips(self.topology)
@@ -218,7 +218,7 @@ class ReferenceCluster(Cluster, ClusterMethods):
         Objects are kept. Raises TrialFailed if a stage fails,
         or if all stages take longer than `within_s` seconds.
         """
-        self._timeline.settle()
+        self._unjudged.settled_at = self.clock.now()
         self.system.restore(batch=batch, within_s=within_s)
 
     def take_out(self, balancer: str) -> None:

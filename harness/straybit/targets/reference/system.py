@@ -23,8 +23,10 @@ from straybit.targets.reference.service_names import service_names
 from straybit.targets.reference.settings import Settings
 from straybit.targets.reference.traffic import CustomerTraffic, traffic_for
 from straybit.targets.reference.trial_logs import TrialLogs
+from straybit.trial.budgets import to_seconds
 from straybit.trial.errors import InvalidTrial, Retry, TrialFailed, UnsupportedError
-from straybit.trial.recovery import to_seconds
+from straybit.trial.history import TESTS_OWN_PROBE
+from straybit.trial.instruments import HealthProbe
 from straybit.trial.trials import Trials
 from straybit.workload.s3_clients import CHECKSUMS, DEFAULT_CHECKSUM, explain_unsent
 from straybit.workload.uploads import Traffic
@@ -77,7 +79,7 @@ class ClusterSystem(OperatedSystem):
         self._monitor: BadDigestMonitor | None = None
         self._targets_gossip = False
         self._logs = TrialLogs(cluster)
-        self._first_host_fault = 0
+        self._first_host_fault = len(cluster.struck)
 
     def with_checksum(self, checksum: str) -> ClusterSystem:
         """See OperatedSystem. Raises ValueError if the test has its own traffic."""
@@ -99,6 +101,11 @@ class ClusterSystem(OperatedSystem):
                     message = f"INVALID: {host.excuse}; {failure}"
                     raise InvalidTrial(message, retry=Retry.SLOWER) from None
                 raise TrialFailed(failure) from None
+
+    def health_probes(self, *, is_disrupted: bool) -> list[HealthProbe]:
+        """See InstrumentedSystem."""
+        name = TESTS_OWN_PROBE if self._custom_probe else "uploads and views"
+        return [HealthProbe(name, self.recovery_problems if is_disrupted else self.steady)]
 
     def recovery_problems(self) -> tuple[str, ...]:
         """Return the reasons why the cluster has not recovered yet.

@@ -13,7 +13,7 @@ from straybit.targets.reference.cluster import ReferenceCluster
 from straybit.targets.reference.control import ControlError, Frame
 from straybit.targets.reference.inspector import without_errors
 from straybit.targets.reference.receivers import frame_read_at, notices_in, request_read_at
-from straybit.trial.attribution import receiver_of
+from straybit.trial.checkers.attribution import receiver_of
 from straybit_faults.receipt import Receipt
 
 

@@ -22,7 +22,7 @@ from typing import Protocol
 
 import msgspec
 
-from straybit.target import Answer, Backend, Notice, State, Step, System
+from straybit.target import Answer, Backend, Notice, State, Step
 from straybit.targets.reference.beliefs import (
     Announcement,
     Beliefs,
@@ -31,6 +31,7 @@ from straybit.targets.reference.beliefs import (
     wrong_values,
 )
 from straybit.targets.reference.stepped import script
+from straybit.trial.instruments import InstrumentedSystem
 from straybit_faults.flip import Flip, Link
 from straybit_faults.receipt import Receipt
 from straybit_faults.wire import Direction
@@ -86,7 +87,7 @@ class Members(Protocol):
         """Return the rejections and parse errors since the last call."""
 
 
-class SteppedSystem(System):
+class SteppedSystem(InstrumentedSystem):
     """Runs gossip nodes through the script. `members` must be in their initial state.
 
     `seed` determines the order of the exchanges.

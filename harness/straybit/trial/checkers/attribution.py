@@ -14,8 +14,6 @@ that went to the same service and has no notice yet.
 
 In a user's system, a checksum may also be verified further on, and one line in its log may be
 all that shows it. Such a rejection counts for one message, and never for all of them.
-
-This module does no I/O.
 """
 
 from __future__ import annotations

@@ -4,51 +4,14 @@ The state of the system is compared with its baseline repeatedly.
 If this happens after every exchange, the path of a value is exact:
 a service with a new wrong value got it from the service that it has just talked to.
 Otherwise, the source is taken to be the nearest service that held the value.
-
-This module does no I/O.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable, Sequence
 
-import msgspec
-
-from straybit.target import Late, State, Step
-
-
-class Damage(msgspec.Struct, frozen=True, order=True):
-    """A `value` at `service` that differs from the baseline value, `was` (empty if none)."""
-
-    service: str
-    fact: str
-    value: str
-    was: str = ""
-
-    def __str__(self) -> str:
-        description = f"{self.service} holds {self.fact} = {self.value}"
-        if self.was:
-            description += f" instead of {self.was}"
-        return description
-
-
-def differences(baseline: State, current: State) -> Iterator[Damage]:
-    """Yield every fact that differs from the baseline. New and silent services are skipped."""
-    for service, facts in current.items():
-        expected = baseline.get(service)
-        if facts is None or expected is None or facts == expected or isinstance(facts, Late):
-            continue
-        for fact in facts.keys() | expected.keys():
-            value = facts.get(fact)
-            was = expected.get(fact)
-            if value != was:
-                value_text = "nothing" if value is None else str(value)
-                was_text = "" if was is None else str(was)
-                yield Damage(service, fact, value_text, was_text)
-
-
-def _is_silent(service: str, state: State) -> bool:
-    return isinstance(state.get(service), Late | None)
+from straybit.target import Step
+from straybit.trial.history import Damage
 
 
 class Spread:
@@ -58,19 +21,11 @@ class Spread:
     `server` returns the server of a service; services on the same server count as one.
     """
 
-    def __init__(
-        self, baseline: State, receivers: Iterable[str], server: Callable[[str], str] = str
-    ) -> None:
-        self.baseline = baseline
+    def __init__(self, receivers: Iterable[str], server: Callable[[str], str] = str) -> None:
         self._server = server
         self._receivers = frozenset(map(server, receivers))
 
         # The latest state
-        self.current_damage: tuple[Damage, ...] = ()
-        self.silent = tuple(service for service in baseline if _is_silent(service, baseline))
-        """The services whose values are unknown, because they do not answer or are behind."""
-        self.lagging: tuple[str, ...] = ()
-        """The subset of `silent` that responds but is behind."""
         self.hops: dict[str, dict[str, int]] = {}
         """For each wrong fact, how many hops each server that holds it is from a receiver."""
 
@@ -82,29 +37,12 @@ class Spread:
         """The most hops that a wrong value travelled; 0 if none left the receivers."""
         self._damage_counts: list[int] = []
 
-    def look(self, state: State, step: Step = None, *, at: float = 0.0) -> tuple[Damage, ...]:
-        """Compare the state after one more step, and return what is wrong now."""
-        self.current_damage = tuple(sorted(differences(self.baseline, state)))
-        self.silent = tuple(service for service in self.baseline if _is_silent(service, state))
-        self.lagging = tuple(service for service in self.silent if state.get(service) is not None)
-        self.all_damage.update(self.current_damage)
-        self._trace(step or (), at)
+    def add(self, damages: Sequence[Damage], step: Step = None, *, at: float = 0.0) -> None:
+        """Take everything that is wrong after one more step."""
+        self.all_damage.update(damages)
+        self._trace(damages, step or (), at)
         if step is not None:
-            self._damage_counts.append(len(self.current_damage))
-        return self.current_damage
-
-    def forget_repaired(self) -> None:
-        """Keep only the damage of the latest state."""
-        self.all_damage = set(self.current_damage)
-        holders = {self._server(damage.service) for damage in self.current_damage}
-        for server in self.first_wrong_at.keys() - holders:
-            del self.first_wrong_at[server]
-        if not holders:
-            self.depth = 0
-
-    def add_receivers(self, services: Iterable[str]) -> None:
-        """Add more receivers. On a shared link, only the receipts show who got a message."""
-        self._receivers |= frozenset(map(self._server, services))
+            self._damage_counts.append(len(damages))
 
     def is_receiver(self, service: str) -> bool:
         """Return whether a flipped message went to this service, or to one on the same machine."""
@@ -143,7 +81,7 @@ class Spread:
         passed_on = [damage for damage in self.all_damage if not self.is_receiver(damage.service)]
         return str(min(passed_on or self.all_damage))
 
-    def _trace(self, participants: tuple[str, ...], at: float) -> None:
+    def _trace(self, damages: Sequence[Damage], participants: tuple[str, ...], at: float) -> None:
         """Record when each new wrong value was seen, and how far it has travelled.
 
         `participants` are the services that have just exchanged messages.
@@ -151,7 +89,7 @@ class Spread:
         A wrong value counts as new again if the server held the right value in between.
         """
         holders_by_fact: dict[str, set[str]] = {}
-        for damage in self.current_damage:
+        for damage in damages:
             holders_by_fact.setdefault(damage.fact, set()).add(self._server(damage.service))
 
         previous_hops = self.hops

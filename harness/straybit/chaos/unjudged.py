@@ -1,0 +1,88 @@
+"""The faults that a test applies outside its trials, until an `expect_recovery` judges them."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager
+
+from straybit.target import State, System
+from straybit.trial.checkers.findings import TrialFindings
+from straybit.trial.fault import FaultLog
+from straybit.trial.history import TrialHistory
+from straybit.trial.instruments import HealthProbe
+from straybit.trial.observer import Checkpoint, Observer
+from straybit.trial.repair import Repair
+from straybit.trial.subject import Subject
+from straybit.trial.trials import Trials
+
+
+class UnjudgedFaults:
+    """Keeps a checkpoint from before the first fault since the last trial or repair.
+
+    `baseline` is `Cluster._baseline`.
+    """
+
+    def __init__(self, log: FaultLog, baseline: Callable[..., State]) -> None:
+        self._log = log
+        self._baseline = baseline
+        self._checkpoint: Checkpoint | None = None
+        self.settled_at = -math.inf
+        """No recovery counts from a fault that ended before this time."""
+
+    def clear(self) -> None:
+        """Forget the checkpoint."""
+        self._checkpoint = None
+
+    def begin_recording(self, trials: Trials) -> None:
+        """Take a checkpoint, unless there is one or a trial is recording."""
+        if trials.is_running or self._valid_checkpoint(trials):
+            return
+        has_damage = any(TrialFindings(history).has_damage for history in trials.histories)
+        baseline = self._baseline(is_undamaged=not has_damage and not self._log.active)
+        self._checkpoint = Checkpoint.take(trials.system.backend, baseline)
+
+    def _valid_checkpoint(self, trials: Trials) -> Checkpoint | None:
+        """Return the checkpoint, unless a trial has judged some of the time since."""
+        checkpoint = self._checkpoint
+        if checkpoint is None or trials.is_running or checkpoint.at < _last_trial_at(trials):
+            return None
+        return checkpoint
+
+    @contextmanager
+    def judged_by_repair(
+        self, trials: Trials, system: System, *, budget_s: float, extra: Sequence[HealthProbe]
+    ) -> Iterator[None]:
+        """Time the repair in the block, and judge everything since the checkpoint."""
+        checkpoint = self._valid_checkpoint(trials)
+        if checkpoint is None:
+            checkpoint = Checkpoint.take(system.backend, self._baseline(is_undamaged=False))
+            self._checkpoint = checkpoint
+        history = TrialHistory(
+            id=f"r{len(trials.repairs) + 1}",
+            title=trials.id,
+            budgets={"recovered": budget_s},
+            start=checkpoint.at,
+            is_repair=True,
+        )
+        observer = Observer(Subject(system), history, log=self._log, checkpoint=checkpoint)
+        repair = Repair(observer, extra, is_in_trial=trials.is_running)
+        trials.repairs += (repair,)
+        try:
+            with repair.timed(lambda: self._last_fault_end(trials)):
+                yield
+        finally:
+            self.clear()
+        self.settled_at = system.backend.clock.now()
+
+    def _last_fault_end(self, trials: Trials) -> float | None:
+        """Return when the last fault ended, unless one is active or the system worked since."""
+        periods = self._log.disruptions_since(max(self.settled_at, _last_trial_at(trials)))
+        ends = [period.ended for period in periods if period.ended is not None]
+        return max(ends) if ends and len(ends) == len(periods) else None
+
+
+def _last_trial_at(trials: Trials) -> float:
+    """Return when a trial last began or ended."""
+    times = [trial.released_at or trial.started_at for trial in trials.made if trial.begun]
+    return max(times, default=-math.inf)

@@ -1,0 +1,96 @@
+"""A compose file whose nodes talk by themselves, and not only when the traffic asks."""
+
+from __future__ import annotations
+
+import threading
+import time
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import contextmanager
+from dataclasses import replace
+
+from straybit.target import Answer, State, Step, System
+from straybit.targets.announce import announce
+from straybit.targets.compose.host import ComposeHost
+from straybit.targets.compose.state_reader import ExpectedLines
+from straybit.targets.compose.system import ComposeSystem, describe_failure
+from straybit.trial.errors import TargetError
+
+OWN_PACE_S = 30.0
+"""How long a trial waits for a message that the nodes send by themselves."""
+TRAFFIC_INTERVAL_S = 0.5
+"""The pause between runs of the traffic in a trial.
+
+Nodes pass a value on after the command has ended, and the next run could overwrite a wrong one.
+"""
+SAMPLE_INTERVAL_S = 0.25
+"""How often the state is read in the background, unless the trial reads it anyway."""
+
+
+def compose_system(host: ComposeHost, send: Callable[[], Iterable[Answer]] | None) -> ComposeSystem:
+    """Return the right kind of system for a compose file."""
+    if host.services.hints.describes_cluster or send is None:
+        return ComposeNodes(host, send)
+    return ComposeSystem(host, send)
+
+
+class ComposeNodes(ComposeSystem):
+    """The nodes of a cluster. Trials wait longer for their messages, and for their damage."""
+
+    sent_within_s = OWN_PACE_S
+
+    def learn(self) -> None:
+        """See ComposeSystem."""
+        super().learn()
+        for service, baseline in self._services.baseline_states.items():
+            if not baseline.lines:
+                raise TargetError(
+                    f"`state` prints nothing in {service}, so a wrong value could not show. "
+                    "Let it print what the node holds."
+                )
+
+    def _try_renewal(self) -> bool | None:
+        if self._await_health():
+            return None
+        self._services.reset()
+        if describe_failure(self._run()):
+            return None
+        if self._is_as_learned():
+            return True
+        # A node that restarts would only get the wrong value back from its peers.
+        announce("An earlier test has left wrong values, and no `reset` removes them.")
+        return False
+
+    def drive(self, link: str) -> Iterable[Answer]:
+        """See System."""
+        if time.monotonic() - self._last_run_at < TRAFFIC_INTERVAL_S:
+            return []
+        return super().drive(link)
+
+    def _expected_lines(self) -> ExpectedLines:
+        expected = super()._expected_lines()
+        # After a reset, a node that rejects a message may get its line from a later one.
+        return replace(expected, all_now=False) if self._services.hints.reset else expected
+
+    @contextmanager
+    def sampling_in_background(self, keep: Callable[[State], None]) -> Iterator[None]:
+        """See Managed. The nodes may overwrite a wrong value at any time."""
+        has_ended = threading.Event()
+
+        def sample() -> None:
+            while not has_ended.wait(SAMPLE_INTERVAL_S):
+                with self._resetting:
+                    if self._state.age_s > SAMPLE_INTERVAL_S:
+                        keep(self._state.sample(ExpectedLines(all_in_time=False)))
+
+        thread = threading.Thread(target=sample, name="straybit-state", daemon=True)
+        thread.start()
+        try:
+            yield
+        finally:
+            has_ended.set()
+            thread.join(SAMPLE_INTERVAL_S)  # a command that hangs has its own deadline
+
+    def go_on(self) -> Iterator[Step]:
+        """See System."""
+        yield None
+        yield from System.go_on(self)

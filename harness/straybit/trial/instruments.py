@@ -1,0 +1,43 @@
+"""What straybit's own kinds of `System` can tell a trial beyond the released interface."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Sequence
+from dataclasses import KW_ONLY, dataclass
+
+from straybit.target import System
+
+HealthCheck = Callable[[], Iterable[str]]
+"""A function that returns one line for each problem."""
+
+
+@dataclass(frozen=True)
+class HealthProbe:
+    """One way to find out whether a system works, such as an upload or the health commands."""
+
+    name: str
+    run: HealthCheck
+    _: KW_ONLY
+    overwrites: bool = False
+    """Whether it writes what the state shows. It then runs only if the state is right."""
+    is_symptom: bool = True
+    """False if it only reports the fault itself, which would make any recovery look instant."""
+
+
+class InstrumentedSystem(System):
+    """A system with several probes, or with a memory of its damage."""
+
+    probe_advice = ""
+    """How to make a fault visible to the probes."""
+    tainted_baseline = ""
+    """The damage from an earlier test or run that has become part of the baseline."""
+
+    def health_probes(self, *, is_disrupted: bool) -> Sequence[HealthProbe]:
+        """Return the probes, the quickest first.
+
+        `is_disrupted` asks for those that notice the loss of a node or a link.
+        """
+        return [HealthProbe("steady()", self.steady)]
+
+    def remember_damage(self) -> None:
+        """Remember what is wrong now, if it can outlive this object."""

@@ -1,0 +1,258 @@
+"""Ask a running system what has happened, and write the answers into a history."""
+
+from __future__ import annotations
+
+import math
+from collections import deque
+from collections.abc import Iterator
+from contextlib import contextmanager
+from dataclasses import dataclass
+
+import msgspec
+
+from straybit.target import Answer, Backend, State, Step, Watch
+from straybit.trial.checkers.attribution import names_of
+from straybit.trial.checkers.clients import first_sent_at
+from straybit.trial.checkers.damage import receivers_of
+from straybit.trial.checkers.delivery import find_read_times, is_in_proxy, needs_reading
+from straybit.trial.checkers.findings import TrialFindings
+from straybit.trial.fault import Fault, FaultLog
+from straybit.trial.history import (
+    ClientOperation,
+    FaultPeriod,
+    MachineLoad,
+    StateReading,
+    TrialHistory,
+    TrialStage,
+)
+from straybit.trial.states import compare_states
+from straybit.trial.subject import Subject
+from straybit_faults.receipt import Receipt
+
+MAX_CLOCK_ERROR_S = 5.0
+"""A receipt from this long before or after its trial is on a clock that was never measured."""
+MAX_SAMPLES = 1_000
+"""How many different states from the background are kept between two comparisons."""
+
+
+@dataclass(frozen=True)
+class Checkpoint:
+    """A moment before a fault. Only what happens after it counts as evidence."""
+
+    at: float
+    exit_count: int
+    baseline: State
+
+    @classmethod
+    def take(cls, backend: Backend, baseline: State) -> Checkpoint:
+        """Return a checkpoint for the present moment."""
+        return cls(backend.clock.now(), len(backend.exits()), baseline)
+
+
+class Observer:
+    """Writes the history of one trial from `checkpoint` on. It never waits, and judges nothing."""
+
+    def __init__(
+        self, subject: Subject, history: TrialHistory, *, log: FaultLog, checkpoint: Checkpoint
+    ) -> None:
+        self.subject = subject
+        self.history = history
+        self.stage = TrialStage.FAULT
+        self._system = subject.system
+        self._backend = subject.backend
+        self._log = log
+        self._checkpoint = checkpoint
+        self._clock_offset = subject.backend.proxy.clock.adjust()
+        self._periods: dict[Fault, FaultPeriod] = {}
+        self._samples: deque[tuple[float, State]] = deque()
+        self._last_sample: State = {}
+        self._watch: Watch | None = None
+
+        replicas = subject.system.application_replicas
+        history.application_replicas = None if replicas is None else tuple(replicas)
+        history.traits = subject.traits
+        history.compared = tuple(checkpoint.baseline)
+        history.earlier_damage = tuple(subject.earlier.damage)
+        history.tainted_baseline = subject.system.tainted_baseline
+
+    @contextmanager
+    def watching(self) -> Iterator[None]:
+        """Watch the machine and the state in the background, during the block."""
+        if not self.history.traits.time_scale:  # nothing happens between two calls
+            yield
+            return
+        self._watch = self._backend.watch_host()
+        with self._watch, self._system.sampling_in_background(self._keep_sample):
+            yield
+
+    # -- faults ------------------------------------------------------------------------------------
+
+    def apply(self, fault: Fault) -> None:
+        """Begin one of the trial's own faults."""
+        self._periods[fault] = self._log.apply(fault)
+        self.history.faults.append(self._periods[fault])
+
+    def fetch_receipts(self) -> None:
+        """Update the receipts that are due. Raises ProxyError."""
+        for fault, period in self._periods.items():
+            if period.links or period.ended is not None:
+                period.receipts = tuple(fault.receipts())
+
+    def fetch_side_faults(self) -> None:
+        """Update the faults that the test has applied by other means."""
+        disruptions = self._log.disruptions_since(self._checkpoint.at)
+        own = self.history.faults
+        self.history.side_faults = [period for period in disruptions if period not in own]
+
+    def fetch_reads(self) -> None:
+        """Ask the receivers about each changed message that they are not known to have read."""
+        read_times = find_read_times(self.history)
+        for period in self.history.faults:
+            for receipt in period.receipts:
+                if not isinstance(receipt, Receipt) or receipt.seq in read_times:
+                    continue
+                if needs_reading(receipt, period) and not is_in_proxy(receipt):
+                    self._fetch_read(receipt)
+
+    def _fetch_read(self, receipt: Receipt) -> None:
+        read_at = self._system.felt(receipt)
+        if read_at is None:
+            self.history.reads.pop(receipt.seq, None)
+        else:
+            self.history.reads[receipt.seq] = None if read_at == math.inf else read_at
+
+    # -- clients and notices -----------------------------------------------------------------------
+
+    def drive(self, link: str) -> None:
+        """Send a little traffic over `link`."""
+        for answer in self._system.drive(link):
+            self._add_operation(TrialStage.FAULT, answer, link)
+
+    def reread(self) -> None:
+        """Read back what was written."""
+        for answer in self._system.reread():
+            self._add_operation(self.stage, answer, "")
+
+    def _add_operation(self, stage: TrialStage, answer: Answer, link: str) -> None:
+        at = self.subject.clock.now() if answer.at is None else answer.at
+        answer = msgspec.structs.replace(answer, at=at, link=answer.link or link)
+        self.history.operations.append(ClientOperation(stage, answer))
+
+    def fetch_notices(self) -> None:
+        """Add the new notices, and find out which of them name the messages of other trials."""
+        history = self.history
+        notices = self._system.notices()
+        history.notices += [notice for notice in notices if notice.at >= self._checkpoint.at]
+        answers = (operation.answer for operation in history.operations)
+        named = {notice.about for notice in history.notices}
+        named.update(answer.about for answer in answers if answer.noticed_by)
+        named.difference_update(*map(names_of, history.receipts))
+        history.other_messages = {}
+        for receipt in self._backend.proxy.receipts() if named else ():
+            is_recent = receipt.sent is not None and receipt.sent >= self._checkpoint.at
+            for name in named & names_of(receipt):
+                history.other_messages[name] = is_recent or history.other_messages.get(name, False)
+
+    # -- state -------------------------------------------------------------------------------------
+
+    def read_state(self, step: Step = None) -> StateReading:
+        """Compare the state with the baseline."""
+        state = self._system.state()
+        baseline = self._checkpoint.baseline
+        while self._samples and self.history.ended is None:
+            at, sample = self._samples.popleft()
+            self.history.states.append(compare_states(baseline, sample, stage=self.stage, at=at))
+
+        now = self.subject.clock.now()
+        reading = compare_states(baseline, state, stage=self.stage, at=now, step=step)
+        if reading.silent and self.stage is not TrialStage.FAULT:
+            down = self.subject.stopped().union(self.cut_off()).intersection(reading.silent)
+            reading = msgspec.structs.replace(reading, down=tuple(sorted(down)))
+        if self.history.ended is None:
+            self.history.states.append(reading)
+        return reading
+
+    def cut_off(self) -> set[str]:
+        """Return the services that an active fault takes away."""
+        outages = [fault for fault in tuple(self._log.active) if fault.is_outage]
+        return {service for fault in outages for service in fault.services}
+
+    def _keep_sample(self, state: State) -> None:
+        """Keep a state for the next comparison. Another thread calls this."""
+        is_new = not self._samples or state != self._last_sample
+        if is_new and len(self._samples) < MAX_SAMPLES:
+            self._samples.append((self.subject.clock.now(), state))
+        self._last_sample = state
+
+    # -- the services and the machine --------------------------------------------------------------
+
+    def fetch_exits(self) -> None:
+        """Update the exits."""
+        self.history.exits = self._backend.exits()[self._checkpoint.exit_count :]
+
+    def fetch_away(self) -> None:
+        """Update the services that the test has left down or cut off."""
+        cut_off = tuple(f"{service} is cut off" for service in sorted(self.cut_off()))
+        self.history.away = self._backend.away() or cut_off
+
+    def fetch_load(self) -> None:
+        """Update the load of the machine."""
+        if (watch := self._watch) is None:
+            return
+        earlier = self.history.load
+        self.history.load = MachineLoad(
+            excuse=watch.excuse or earlier.excuse,
+            overload=watch.overload or earlier.overload,
+            late_s=max(watch.late_s, earlier.late_s),
+            taken=max(watch.taken, earlier.taken),
+        )
+
+    def fetch_conditions(self) -> None:
+        """Update the exits, the load and the clocks. This takes nothing from another observer."""
+        history = self.history
+        self.fetch_side_faults()
+        self.fetch_exits()
+        self.fetch_load()
+        proxy_clock = self._backend.proxy.clock
+        history.clock_jump = history.clock_jump or proxy_clock.explain_jump(self._clock_offset)
+        services = receivers_of(history).union(history.compared)
+        services.update(exit.service for exit in history.exits)
+        history.servers = {service: self._backend.server(service) for service in sorted(services)}
+
+    def fetch_all(self) -> None:
+        """Update everything that the system only has to be asked for."""
+        history = self.history
+        self.fetch_receipts()
+        for fault, period in self._periods.items():
+            period.why_missed = "" if period.receipts else fault.explain_miss()
+        self.fetch_reads()
+        self.fetch_notices()
+        self.fetch_conditions()
+        # A restart makes a service forget its gaps, so the first ones are kept.
+        history.gaps = history.gaps or tuple(self._system.lost()) or self._clock_errors()
+
+    def _clock_errors(self) -> tuple[str, ...]:
+        sent_at = first_sent_at(self.history)
+        if sent_at == math.inf or self.history.clock_jump:
+            return ()
+        outside_s = max(self._checkpoint.at - sent_at, sent_at - self.subject.clock.now())
+        if outside_s * self.history.traits.time_scale <= MAX_CLOCK_ERROR_S:
+            return ()
+        return (f"the proxy's clock is {outside_s:.0f} s off; use a current image of the proxy",)
+
+    def end(self) -> TrialFindings:
+        """Complete the history, and remember what later trials on this system must know."""
+        history = self.history
+        self.fetch_all()
+        history.ended = self.subject.clock.now()
+        findings = TrialFindings(history)
+
+        earlier = self.subject.earlier
+        earlier.damage += (*findings.clients.stored, *findings.clients.after_aftershock)
+        if findings.is_sticky:
+            self._system.remember_damage()
+        if not history.traits.is_shared and not findings.detection.detections:
+            for receipt in history.receipts:
+                if receipt.is_about_content and not receipt.control:
+                    earlier.unnoticed_flips.append(receipt.flip)
+        return findings
