@@ -6,9 +6,11 @@ FROM $DEBIAN AS python
 COPY ca-certificates.crt /etc/ssl/machine.crt
 ENV PIP_CERT=/etc/ssl/machine.crt
 
-# The services of the tests import these clients, on networks where they could install nothing.
+# The services of the tests use these clients, `ip` and `ss`.
 FROM python AS python-with-clients
 RUN pip install --no-cache-dir --root-user-action=ignore redis 'psycopg[binary]'
+RUN apt-get update && apt-get install --yes --no-install-recommends iproute2 \
+ && apt-get clean && rm -r /var/lib/apt/lists/*
 
 FROM python AS servers
 RUN apt-get update \
