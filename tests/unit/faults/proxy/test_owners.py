@@ -12,6 +12,7 @@ from typing import Any, NamedTuple
 import pytest
 from conversations import DOWN, UP, Said, Script, http, postgres, resp
 from lines import Choices, Line
+from seeds import with_seeds
 
 from straybit_faults.identity import matches
 from straybit_faults.proxy.editor import Editor
@@ -91,11 +92,12 @@ class Talk:
 
 
 @pytest.mark.parametrize("wire", CONVERSATIONS)
-def test_a_flip_hits_the_message_that_its_receipt_names(wire: str) -> None:
+@with_seeds(quick=60, total=EXAMPLES)
+def test_a_flip_hits_the_message_that_its_receipt_names(seeds: range, wire: str) -> None:
     """A flip hits the message in its receipt for any cuts, time of arming,
     and end of the connection.
     """
-    for seed in range(EXAMPLES):
+    for seed in seeds:
         try:
             play(wire, Choices(random.Random(seed).randbytes(600)))
         except AssertionError as error:

@@ -5,6 +5,7 @@ from itertools import accumulate
 from random import Random
 
 import pytest
+from seeds import with_seeds
 from small_talk import DONE, READY, columns, packet, row
 
 from straybit_faults.proxy import tcp
@@ -82,16 +83,15 @@ def play(seed):
     return arrived, counts, receipts
 
 
-@pytest.mark.parametrize("part", range(2))
-def test_toxics_hit_the_same_rows_as_if_each_row_were_read(part, monkeypatch):
+@with_seeds(quick=12, total=60)
+def test_toxics_hit_the_same_rows_as_if_each_row_were_read(seeds, monkeypatch):
     """Bytes, counts and receipts are the same, wherever reads end and toxics are added."""
     monkeypatch.setattr(tcp, "find_caller", lambda _: None)  # local sockets have no ports
-    seeds = range(30 * part, 30 * part + 30)
     passing = [play(seed) for seed in seeds]
     monkeypatch.setattr(PostgresParser, "row_kinds", frozenset())
     for seed, found in zip(seeds, passing, strict=True):
         assert found == play(seed), seed
-    assert sum(len(receipts) for *_, receipts in passing) > 30
+    assert sum(len(receipts) for *_, receipts in passing) > len(seeds)
 
 
 @pytest.mark.parametrize("kind", ROWS)

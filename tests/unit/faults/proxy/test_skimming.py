@@ -6,6 +6,7 @@ from random import Random
 
 import msgspec
 import pytest
+from seeds import with_seeds
 from small_talk import DONE, READY, TALKS, columns, packet, row, sends
 
 from straybit_faults.proxy.editor import Editor
@@ -62,17 +63,18 @@ def read_all(wire, pieces, skims):
 
 
 @pytest.mark.parametrize("wire", TALKS)
-def test_later_messages_are_read_as_if_none_had_been_skimmed(wire):
+@with_seeds(quick=12, total=60)
+def test_later_messages_are_read_as_if_none_had_been_skimmed(seeds, wire):
     """They have the same offsets, identities and fields, with their labels and encodings."""
     skimmed = 0
-    for seed in range(60):
+    for seed in seeds:
         draw = Random(seed)
         pieces = sends(wire, draw, 40)
         skims = {number for number in range(len(pieces)) if draw.randrange(12)}
         expected, found = read_all(wire, pieces, ()), read_all(wire, pieces, skims)
         assert found == {number: expected.get(number) for number in found}, seed
         skimmed += len(expected) - len(found)
-    assert skimmed > 1000
+    assert skimmed > 17 * len(seeds)
 
 
 def damaged(draw, data):
@@ -84,9 +86,10 @@ def damaged(draw, data):
 
 
 @pytest.mark.parametrize("wire", TALKS)
-def test_damaged_messages_are_only_skimmed_if_they_end_where_the_parser_says(wire):
+@with_seeds(quick=160, total=800)
+def test_damaged_messages_are_only_skimmed_if_they_end_where_the_parser_says(seeds, wire):
     """Otherwise the wire would lose its place, or hide that it cannot read the connection."""
-    for seed in range(800):
+    for seed in seeds:
         draw = Random(seed)
         request, reply = TALKS[wire](draw)
         pieces = [(True, request), (False, reply)]
@@ -155,13 +158,14 @@ def play(wire, seed):
 
 
 @pytest.mark.parametrize("wire", TALKS)
-def test_flips_hit_the_same_bytes_with_and_without_skimming(wire, monkeypatch):
+@with_seeds(quick=4, total=16)
+def test_flips_hit_the_same_bytes_with_and_without_skimming(seeds, wire, monkeypatch):
     """Flips are added between any two reads, also in the middle of a message."""
-    skimming = [play(wire, seed) for seed in range(16)]
+    skimming = [play(wire, seed) for seed in seeds]
     monkeypatch.setattr(Reader, "can_skim", False)
     monkeypatch.setattr(TcpStream, "_can_relay", False)
-    assert skimming == [play(wire, seed) for seed in range(16)]
-    assert sum(len(receipts) for *_, receipts in skimming) > 10
+    assert skimming == [play(wire, seed) for seed in seeds]
+    assert sum(len(receipts) for *_, receipts in skimming) > 0.6 * len(seeds)
 
 
 EXCHANGES = {

@@ -16,6 +16,7 @@ import brotli
 import msgpack
 import pytest
 from nestings import REFUSALS, body, nest
+from seeds import with_seeds
 
 from straybit_faults.values import describe_flip, leaf_at, plausible_bits, ranked_flips, values_in
 from straybit_faults.values.places import find_equal
@@ -57,9 +58,10 @@ def test_the_receiver_decodes_what_the_flip_says():
                 assert Decimal(str(received)) == Decimal(flip.became) != price, (seed, names)
 
 
-def test_damaged_data_never_makes_the_reader_fail():
+@with_seeds(quick=30, total=EXAMPLES)
+def test_damaged_data_never_makes_the_reader_fail(seeds):
     """Random changes to valid nestings are read, and flipped, without an exception."""
-    for seed in range(EXAMPLES):
+    for seed in seeds:
         rng = random.Random(seed)
         data = bytearray(nest(rng, Decimal("19.99"))[0])
         for _ in range(rng.randrange(1, 4)):
