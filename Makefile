@@ -40,11 +40,11 @@ check: $(VENV)/.dev ## run ruff, mypy and the test of the import rules
 	$(BIN)/pytest -q tests/unit/test_arrows.py
 
 test-slow: $(VENV)/.dev ## run the other tests: whole incidents, commands, pytest with the plugin, every example in the documentation
-	$(PYTEST) $(SPREAD_CLUSTERS) -m 'slow and not proof and not alone and $(HERE)' $(PYTEST_ARGS)
-	$(PYTEST) $(ALONE) -m 'slow and not proof and alone and $(HERE)' $(PYTEST_ARGS)
+	$(PYTEST) $(SPREAD_CLUSTERS) -m 'slow and not proof and not alone and $(HERE)$(AND_ONLY)' $(PYTEST_ARGS)
+	$(PYTEST) $(ALONE) -m 'slow and not proof and alone and $(HERE)$(AND_ONLY)' $(PYTEST_ARGS)
 
 test-docker: image $(VENV)/.dev ## run the tests in containers; needs a Docker engine
-	STRAYBIT_REQUIRE_DOCKER=1 $(PYTEST) -m docker $(PYTEST_ARGS)
+	STRAYBIT_REQUIRE_DOCKER=1 $(PYTEST) -m 'docker$(AND_ONLY)' $(PYTEST_ARGS)
 
 docs: $(VENV)/.docs ## build the documentation site in build/docs; every warning is an error
 	$(BIN)/sphinx-build -q -W --keep-going -n -d build/doctrees docs build/docs

@@ -6,6 +6,7 @@ list_stages() {
 
 check_arguments() {
     local name
+    case $* in all | long) return ;; esac
     for name in "$@"; do
         if [ "$name" = --list ]; then
             list_stages
@@ -17,11 +18,16 @@ check_arguments() {
     done
 }
 
-# Run these stages, or everything. Print each result, and fail if any stage failed.
+# Run these stages, or a group of them. Print each result, and fail if any stage failed.
 run_and_report() {
     work=$(mktemp -d)
     trap 'rm -r "$work"' EXIT
-    if [ $# -eq 0 ]; then everything; else run "$@"; fi
+    case $* in
+        "") require setup; default_stages ;;
+        long) require setup; long_stages ;;
+        all) require setup; default_stages; long_stages ;;
+        *) run "$@" ;;
+    esac
     printf '\n== done (%ss)\n' "$SECONDS"
     cat "$work/results"
     exit_if_failed
@@ -47,7 +53,7 @@ run() {
             result=FAILED
             touch "$work/failed"
         fi
-        printf '%s  %-14s %5ss\n' "$result" "$name" $((SECONDS - started)) | tee -a "$work/results"
+        printf '%s  %-15s %5ss\n' "$result" "$name" $((SECONDS - started)) | tee -a "$work/results"
     done
 }
 

@@ -6,6 +6,9 @@ SPREAD := -n 3 --dist worksteal
 # A cluster at work needs most of a core. Three of them starve each other, and their trials have no verdict.
 SPREAD_CLUSTERS := -n 2 --dist worksteal
 HERE := not docker and not fetched
+# Markers that narrow test-slow, test-docker and commands, such as ONLY='not long'.
+ONLY ?=
+AND_ONLY = $(if $(ONLY), and ($(ONLY)))
 ALONE = $(shell grep -rl --include='*.py' mark.alone tests)
 LATER := $(addprefix --ignore=tests/,answers docker docs plugin quality released systems)
 
@@ -58,7 +61,7 @@ conformance: $(VENV)/.dev $(TOXIPROXY) ## compare the proxy with the real Toxipr
 # These three files have targets of their own.
 OWN_TARGETS := $(addprefix --ignore=tests/integration/,faults/test_clients.py nodes/storage/test_clients.py report/test_browser.py)
 commands: $(VENV)/.dev $(S3_READY) $(MONGOD) ## run commands, and clients of databases and brokers, with flipped bits; needs the programs in .ci/run
-	STRAYBIT_AWS=$(S3_CLIENTS)/bin/aws STRAYBIT_MONGOD=$(MONGOD) $(PYTEST) $(SPREAD_CLUSTERS) tests/integration tests/docs $(OWN_TARGETS) -m fetched $(PYTEST_ARGS)
+	STRAYBIT_AWS=$(S3_CLIENTS)/bin/aws STRAYBIT_MONGOD=$(MONGOD) $(PYTEST) $(SPREAD_CLUSTERS) tests/integration tests/docs $(OWN_TARGETS) -m 'fetched$(AND_ONLY)' $(PYTEST_ARGS)
 
 clients: $(VENV)/.dev client-programs ## flip a random amount between real servers and their usual clients in four languages; needs the programs in .ci/run
 	STRAYBIT_DRIVERS=$(DRIVERS) STRAYBIT_MONGOD=$(MONGOD) $(PYTEST) tests/clients $(PYTEST_ARGS)

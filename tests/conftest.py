@@ -97,9 +97,13 @@ def pytest_sessionstart(session):
 @pytest.hookimpl(tryfirst=True)  # before markers are looked at
 def pytest_collection_modifyitems(items):
     """What starts containers by the dozen is left to the proofs,
-    and some folders to `make test-slow`.
+    some folders to `make test-slow`, and the tests in long.txt to `.ci/run long`.
     """
+    lines = (TESTS / "long.txt").read_text().splitlines()
+    long_tests = tuple(f"tests/{line}" for line in lines if line and not line.startswith("#"))
     for item in items:
+        if item.nodeid.startswith(long_tests):
+            item.add_marker("long")
         if item.path.relative_to(TESTS).parts[0] in SLOW_FOLDERS:
             item.add_marker("slow")
         if item.get_closest_marker("docker") and item.get_closest_marker("long_in_containers"):

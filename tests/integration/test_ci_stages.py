@@ -56,11 +56,32 @@ def stages_that(verdict, result):
 
 def test_every_stage_runs_once(ci):
     """A full run leaves out no stage, and begins with the chaos suite and the incidents."""
-    result = ci()
+    result = ci("all")
     assert result.returncode == 0, result.stderr
     passed = stages_that("passed", result)
     assert passed[:3] == ["setup", "chaos", "incidents"]
     assert sorted(passed) == sorted(ci("--list").stdout.split())
+
+
+def test_all_is_the_default_stages_and_then_the_long_ones(ci):
+    """The two groups share only the setup."""
+    default = stages_that("passed", ci())
+    setup, *long = stages_that("passed", ci("long"))
+    both = stages_that("passed", ci("all"))
+    assert setup == "setup"
+    assert sorted(both[: len(default)]) == sorted(default)
+    assert sorted(both[len(default) :]) == sorted(long)
+    assert {"chaos", "incidents", "real-nodes", "tests", "checks", "slow-tests"} <= set(default)
+
+
+def test_the_list_of_long_tests_is_current():
+    """Each line names tests that exist, and none those of the manual or of released versions."""
+    for line in re.findall(r"^\w.*", (ROOT / "tests/long.txt").read_text(), re.MULTILINE):
+        file, _, name = line.partition("::")
+        path = ROOT / "tests" / file
+        assert path.exists(), line
+        assert not name or name in path.read_text(), line
+        assert not line.startswith(("docs", "released"))
 
 
 @pytest.mark.parametrize(
@@ -68,7 +89,7 @@ def test_every_stage_runs_once(ci):
 )
 def test_a_failed_command_fails_the_run(ci, command, stage):
     """A failure counts in the middle of a stage and in the background; later stages still run."""
-    result = ci(failing=command)
+    result = ci("all", failing=command)
     assert (result.returncode, stages_that("FAILED", result)) == (1, [stage])
     assert "lowest-alone" in stages_that("passed", result)
 
