@@ -35,6 +35,7 @@ STRAYBIT = Project(
     root=Path(__file__).parents[1],
     decides=(
         *("harness/straybit/*.py", "harness/straybit/journal/*.py", "harness/straybit/trial/*.py"),
+        *("harness/straybit/trial/checkers/*.py", "harness/straybit/chaos/unjudged.py"),
         *("harness/straybit/workload/*.py", "harness/straybit/campaign/*.py"),
         *("harness/straybit/scenarios/*.py", "harness/straybit/scenarios/*/*.py"),
         *(f"harness/straybit/experiment/{name}.py" for name in ("confirm", "loop", "trials")),
@@ -44,6 +45,7 @@ STRAYBIT = Project(
     leaves_out=r"/(__init__|map_page|map_words|old_botocore|testing|executors|worker)\.py$",
     tests=(
         *(f"tests/unit/test_{name}.py" for name in ("outcome", "stats")),
+        "tests/unit/chaos",
         "tests/unit/experiment",
         "tests/unit/systems/test_settle.py",
         "tests/unit/journal",

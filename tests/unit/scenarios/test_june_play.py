@@ -204,7 +204,7 @@ def test_the_fault_is_on_every_request_that_the_balancer_relays(monkeypatch, uni
     june.collect(SimpleNamespace(alarms=[], errors=[]), SimpleNamespace(excuse=""))
     assert [receipt.link for receipt in june.observed.receipts] == [*armed]
     assert {receipt.toxic for receipt in june.observed.receipts} == {"june"}
-    monkeypatch.setattr(june_2008, "wait_steady", lambda *_, **__: SimpleNamespace(since=0.0))
+    monkeypatch.setattr(june_2008, "wait_steady", lambda *_, **__: SimpleNamespace(first_ended=0.0))
     june.take_out()
     assert armed == {}
 
@@ -225,7 +225,7 @@ def test_recovery_counts_from_when_the_balancer_was_taken_out(
         assert budget_s == 2 * run.budgets["recovered"]
         if late_s is None:
             raise NotSteadyError(budget_s, ("lb-1 does not answer",))
-        return SimpleNamespace(since=run.started + june.observed.reverted_s + late_s)
+        return SimpleNamespace(first_ended=run.started + june.observed.reverted_s + late_s)
 
     monkeypatch.setattr(june_2008, "wait_steady", wait_steady)
     run.now()

@@ -9,6 +9,7 @@ from straybit import BitFlip
 from straybit.backends.containers.engine import EngineError
 from straybit.target import Answer
 from straybit.targets.compose.hints import Hints
+from straybit.targets.compose.nodes import ComposeNodes
 from straybit.targets.compose.services import ComposeServices
 from straybit.targets.compose.system import ComposeSystem
 from straybit.trial.errors import TargetError
@@ -32,6 +33,10 @@ class Shop(ComposeServices):
         self.proxies = SimpleNamespace(close_gaps=set, callers=list)
         self.hints = Hints(reset={"db": "reset"}, state={"db": "state"})
         self.names, self.rows, self.waiting, self.answers = [], [], [], []
+        self.container_id = "1"
+
+    def inspect(self, name):
+        return {"Id": self.container_id, "Mounts": []}
 
     def shell(self, service, command, key="state"):
         if command == "reset":
@@ -44,8 +49,9 @@ class Shop(ComposeServices):
 
 
 @pytest.fixture
-def shop():
+def shop(monkeypatch, tmp_path):
     """The services."""
+    monkeypatch.setattr("tempfile.tempdir", str(tmp_path))
     return Shop()
 
 
@@ -131,7 +137,7 @@ def replica(shop):
         return []
 
     shop.shell = grep
-    return ComposeSystem(Mock(services=shop, s3_endpoints=S3Endpoints()), put)
+    return ComposeNodes(Mock(services=shop, s3_endpoints=S3Endpoints()), put)
 
 
 def test_the_traffic_does_not_overwrite_what_makes_state_fail(shop, replica):
@@ -149,3 +155,51 @@ def test_a_node_whose_state_is_empty_is_refused(shop, replica):
     shop.shell = lambda service, command: "\n"
     with pytest.raises(TargetError, match="`state` prints nothing in db"):
         replica.learn()
+
+
+@pytest.fixture
+def start_run(shop):
+    """Return a function that attaches to a node without a `reset`, whose traffic sets a price."""
+    shop.hints = Hints(state={"db": "state"}, groups={"nodes": ("db",)})
+    shop.rows = ["apples"]
+
+    def put():
+        shop.rows = sorted({*shop.rows, "19.99"})
+        return []
+
+    def start():
+        system = ComposeSystem(Mock(services=shop, s3_endpoints=S3Endpoints()), put)
+        system.learn()
+        return system
+
+    return start
+
+
+def test_the_traffic_does_not_rewrite_a_lost_line(shop, start_run):
+    """It runs again once the node has got the line back by itself."""
+    system = start_run()
+    system.prepare([FLIP])
+    system.note_disturbance()
+    shop.rows = ["apples"]
+    system.drive("web:queue")
+    assert [*system.steady()] == ["db has lost a line: 19.99"]
+    assert shop.rows == ["apples"]
+    shop.rows.append("19.99")
+    assert (system.state(), system.steady()) == ({"db": {}}, [])
+
+
+@pytest.mark.parametrize(
+    ("rows", "damage"),
+    [(["19.99", "apples", "pears"], "holds a wrong line"), (["19.99"], "lacks a line")],
+)
+def test_a_later_run_knows_of_the_damage_in_its_baseline(shop, start_run, rows, damage):
+    """A new container has none, and neither has one whose data was repaired."""
+    system = start_run()
+    shop.rows = rows
+    system.remember_damage()
+    assert damage in start_run().tainted_baseline
+    shop.container_id = "2"
+    assert not start_run().tainted_baseline
+    shop.container_id = "1"
+    shop.rows = ["apples"]
+    assert not start_run().tainted_baseline

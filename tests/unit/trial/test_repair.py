@@ -1,20 +1,21 @@
 """Measuring a recovery: when the clock stops, and when a busy machine excuses a missed budget."""
 
-from contextlib import nullcontext
-from types import SimpleNamespace
-
 import pytest
-from straybit.trial.recovery import Probes, expect_recovery
 
 from straybit.backends.exit_tracker import ENGINE
 from straybit.target import Exit
 from straybit.trial.errors import InvalidTrial, TrialFailed
-from straybit.trial.steady import await_steady
-from straybit_faults.client import ProxyServer
+from straybit.trial.fault import FaultLog
+from straybit.trial.history import TrialHistory
+from straybit.trial.observer import Checkpoint, Observer
+from straybit.trial.repair import Repair
+from straybit.trial.subject import Subject
+
+from .test_own_system import Shop
 
 PROBE_S = 0.01
-BUSY = {"excuse": "other programs took 80% of the processors"}
-FULL = {"overload": "the processors were fully busy for 4 s"}
+BUSY = {"taken": 0.8}
+FULL = {"full_s": 4.0}
 
 
 @pytest.fixture
@@ -22,23 +23,11 @@ def measure(cluster):
     """Measure a system that is broken for `broken_s`, and return the recorded recoveries."""
 
     def _measure(
-        broken_s,
-        *,
-        budget_s=1.0,
-        repair=lambda: None,
-        ended=None,
-        damage=tuple,
-        exits=(),
-        **about_host,
+        broken_s, *, budget_s=1.0, repair=lambda: None, ended=None, state=dict, exits=(), **load
     ):
         clock = cluster.clock
-        host = SimpleNamespace(**{"excuse": "", "overload": "", "late_s": 0.0, **about_host})
-        backend = SimpleNamespace(
-            clock=clock,
-            proxy=ProxyServer(),
-            exits=lambda: exits,
-            watch_host=lambda: nullcontext(host),
-        )
+        vars(cluster).update(load)
+        cluster.exits = lambda: tuple(exits)
         healthy_at = clock.now() + broken_s
 
         def probe():
@@ -46,13 +35,19 @@ def measure(cluster):
             clock.pause(PROBE_S)
             return problems
 
-        options = {"test": "t", "budget_s": budget_s, "on_measured": _measure.recorded.append}
-        probes = Probes(probe, damage)
-        with expect_recovery(backend, probes, fault_ended=lambda: ended, **options):
-            repair()
+        shop = Shop(cluster)
+        shop.steady = probe
+        shop.state = lambda: {"db": state()}
+        history = TrialHistory(title="t", budgets={"recovered": budget_s}, is_repair=True)
+        checkpoint = Checkpoint.take(cluster, {"db": {}})
+        block = Repair(Observer(Subject(shop), history, log=FaultLog(clock), checkpoint=checkpoint))
+        try:
+            with block.timed(lambda: ended):
+                repair()
+        finally:
+            _measure.recorded = [block.recovery] if block.recovery else []
         return _measure.recorded
 
-    _measure.recorded = []
     return _measure
 
 
@@ -68,12 +63,13 @@ def test_the_clock_stops_at_the_end_of_the_first_healthy_probe(measure):
     [
         (1.5, {}, TrialFailed),
         (1.5, BUSY, InvalidTrial),
-        (3.5, FULL, InvalidTrial),
+        (1.5, FULL, InvalidTrial),
+        (3.5, FULL, TrialFailed),
         (4.5, BUSY, TrialFailed),
         (4.5, {**BUSY, "late_s": 1.0}, InvalidTrial),
         (100, {}, TrialFailed),
         (100, FULL, TrialFailed),
-        (100, BUSY, InvalidTrial),
+        (100, BUSY, TrialFailed),
     ],
 )
 def test_a_busy_machine_excuses_only_a_moderate_delay(measure, broken_s, host, error):
@@ -89,7 +85,7 @@ def test_a_recovery_in_time_counts_on_a_busy_machine(measure):
     assert recovery.is_in_time
 
 
-@pytest.mark.parametrize(("budget_s", "waited"), [(1.0, "10 s"), (20.0, "40 s")])
+@pytest.mark.parametrize(("budget_s", "waited"), [(1.0, "10 s"), (20.0, r"40(\.1)? s")])
 def test_the_wait_is_twice_the_budget_or_the_default_budget(measure, budget_s, waited):
     """The failure says what is still wrong."""
     with pytest.raises(TrialFailed, match=f"did not recover within {waited}; .*: db is down$"):
@@ -114,40 +110,39 @@ def test_a_fault_that_ended_before_the_block_counts_from_its_end(measure, cluste
 
 def test_a_system_with_wrong_values_has_not_recovered(measure):
     """That all nodes are healthy is not enough."""
-    with pytest.raises(TrialFailed, match=r"did not recover .*: db holds 99\.99"):
-        measure(0.5, damage=lambda: ["db holds 99.99"])
+    with pytest.raises(TrialFailed, match=r"did not recover .*: db holds price = 99\.99"):
+        measure(0.5, state=lambda: {"price": 99.99})
 
 
-@pytest.mark.parametrize(
-    ("first_s", "extra_s", "broken_s"), [(4.3, 0, 4), (4.3, 4, 0), (0.35, 0, 0)]
-)
-def test_a_probe_that_waits_for_a_service_does_not_hide_its_absence(
-    cluster, first_s, extra_s, broken_s
-):
-    """Only the time beyond that of a usual probe counts."""
-    clock = cluster.clock
-    began = clock.now()
+def slow_at_first(clock, first_s):
+    """Return a `state` that never fails, but waits for its service."""
     durations = iter([first_s])
 
-    def probe():
+    def state():
         clock.pause(next(durations, 0.3))
-        return []
+        return {}
 
-    steady = await_steady(probe, clock, budget_s=1)
-    assert steady.working_since(extra_s) - began == pytest.approx(broken_s)
+    return state
 
 
-@pytest.mark.parametrize(("first_s", "took_s"), [(2, PROBE_S), (5, 3 + PROBE_S)])
-def test_a_slow_check_counts_only_while_it_waits(measure, cluster, first_s, took_s):
-    """This one never fails, and usually takes two seconds."""
-    durations = iter([first_s])
+def test_a_probe_that_waits_for_a_service_does_not_hide_its_absence(measure, cluster):
+    """The time has no verdict, and the message names the probe."""
+    with pytest.raises(InvalidTrial, match=r"The probe `state` took 4\.3 s"):
+        measure(PROBE_S / 2, budget_s=3, state=slow_at_first(cluster.clock, 4.3))
 
-    def slow_check():
-        cluster.clock.pause(next(durations, 2))
-        return []
 
-    (recovery,) = measure(PROBE_S / 2, budget_s=10, damage=slow_check)
-    assert recovery.took_s == pytest.approx(took_s)
+def test_a_slow_probe_counts_in_full(measure, cluster):
+    """The recorded time is the upper bound."""
+    (recovery,) = measure(PROBE_S / 2, budget_s=10, state=slow_at_first(cluster.clock, 5))
+    assert recovery.took_s == pytest.approx(5 + PROBE_S)
+
+
+@pytest.mark.parametrize("broken_s", [0.5, 1.5])
+def test_a_crash_fails_a_recovery_on_any_machine(measure, broken_s):
+    """It does not matter whether the time has a verdict."""
+    exits = []
+    with pytest.raises(TrialFailed, match="web exited"):
+        measure(broken_s, exits=exits, repair=lambda: exits.append(Exit(0.0, "web", 1)), **BUSY)
 
 
 def test_a_stalled_tunnel_is_no_symptom(measure):
