@@ -56,7 +56,7 @@ def defects(request, nodes):
     """
     words = request.param.replace("+", " ")
     run_in_each(nodes, f"echo {words} >/tmp/defects && grep -x ok </dev/tcp/127.0.0.1/7004")
-    run_in_each(nodes, "grep -x ok </dev/tcp/127.0.0.1/7001")
+    run_in_each(nodes, "timeout 5 grep -x ok </dev/tcp/127.0.0.1/7001")
     yield
     _results[request.node.name]["witness"] = run_in_each(nodes, "sort -u /tmp/witness")
 

@@ -43,6 +43,11 @@ def witness(event: str) -> None:
         print(event, file=file)
 
 
+def panic(reason: str) -> None:
+    print(f"panic: {reason}")  # on standard error, it could overtake earlier lines in the log
+    sys.exit(1)
+
+
 def checksum_of(body: bytes) -> bytes:
     return b"%08x" % zlib.crc32(body)
 
@@ -77,6 +82,9 @@ class Node:
     def heard_within(self, seconds: float) -> set[str]:
         return {peer for peer, at in self.heard_at.items() if time.monotonic() - at < seconds}
 
+    def is_alone(self) -> bool:
+        return bool(self.heard_at) and not self.heard_within(ALONE_S)
+
     def send(self, peers: list[str], price: str = "") -> None:
         body = f"{NAME} {price}".encode()
         for peer in peers:
@@ -101,7 +109,7 @@ class Node:
             self.accept(sender, price)
 
     def accept(self, sender: str, price: str) -> None:
-        was_alone = self.heard_at and not self.heard_within(ALONE_S)
+        was_alone = self.is_alone()
         self.heard_at[sender] = time.monotonic()
         if price:
             self.store(price)
@@ -134,14 +142,14 @@ class Node:
         if self.acts("deaf"):
             self.is_deaf = True
         if self.acts("crashes"):
-            sys.exit("panic: cannot decode")
+            panic("cannot decode")
 
     def rejoin(self) -> None:
         """Handle the first message after an absence. A correct node just carries on."""
         has_crashed = "rejoin-crashes" in WITNESS.read_text()
         witness("rejoin")
         if not has_crashed and self.acts("rejoin-crashes"):
-            sys.exit("panic: cannot merge")
+            panic("cannot merge")
         if self.acts("rejoin-hangs"):
             self.is_hung = True
         if self.acts("never-rejoins"):
@@ -172,7 +180,7 @@ class Node:
         if self.is_hung or not self.health_clients:
             return
         # This is no defect: a read that needs a quorum waits, too.
-        if self.heard_at and not self.heard_within(ALONE_S) and self.acts("waits-for-peers"):
+        if self.is_alone() and self.acts("waits-for-peers"):
             return
         missed = sorted(set(PEERS) - self.heard_within(SUSPECT_S))
         health = f"cannot hear {', '.join(missed)}" if missed else "ok"
