@@ -12,6 +12,7 @@ from straybit import (
     FaultyBalancer,
     FullDisk,
     InvalidTrial,
+    Isolate,
     Kill,
     Pause,
     Restart,
@@ -21,6 +22,8 @@ from straybit import (
 from straybit.target import Answer
 from straybit.targets.reference.clusters import Clusters
 from straybit.trial.budgets import BUDGETS
+from straybit.trial.history_file import append_histories, read_histories
+from straybit.trial.record import judge_history
 from straybit_nodes.topology import Topology
 
 from .written import SmallCluster
@@ -100,6 +103,28 @@ class Contract:
         gossip = {pair for pair in ends if all(end.startswith("gossip") for end in pair)}
         assert gossip == {pair[::-1] for pair in gossip} != set()
 
+    def test_a_partition_is_a_trial(self, cluster, tmp_path):
+        """`watch` holds it, and its stored history gives the same record."""
+        with cluster.trial(Isolate("gossip-3")) as trial:
+            trial.watch(2)
+        trial.expect_recovered()
+        (period,) = trial.history.faults
+        assert period.receipts
+        assert period.ended - period.began >= 2
+        assert trial.record.host_faults == ("Isolate('gossip-3')",)
+        path = tmp_path / "histories.ndjson"
+        append_histories(path, [trial.history])
+        assert list(map(judge_history, read_histories(path))) == [trial.record]
+
+    def test_a_trial_can_watch_after_its_block(self, cluster):
+        """It goes on probing, and a correct cluster keeps its outcome."""
+        with cluster.trial(self.covered) as trial:
+            trial.expect_detected()
+        ended = trial.history.ended
+        trial.watch("500ms")
+        assert trial.history.probes[-1].results[0].began >= ended + 0.5
+        trial.expect_outcome("DETECTED")
+
     def test_a_toxic_lasts_as_long_as_its_block(self, cluster):
         """It applies to the clients of `cluster.s3`."""
         with closing(cluster.s3("lb-1")) as s3:
@@ -144,6 +169,8 @@ class Contract:
             cluster.trial(Pause("gosip-2"))
         with pytest.raises(ValueError, match="did you mean 'eu'"), cluster.partition("eur"):
             pass
+        with pytest.raises(ValueError, match="did you mean 'eu'"):
+            cluster.trial(Isolate("eur"))
         with pytest.raises(ValueError, match="did you mean 'lb-1'"):
             cluster.trial(FaultyBalancer("lb1"))
         with pytest.raises(ValueError, match="lb-1"):
