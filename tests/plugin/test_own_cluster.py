@@ -7,6 +7,9 @@ from pathlib import Path
 
 import pytest
 
+from straybit.trial.history_file import HISTORIES, read_histories
+from straybit.trial.record import judge_history
+
 CONTRACT = Path(__file__).parents[1] / "contract"
 TARGET = "--straybit-target=written:SmallCluster"
 
@@ -46,6 +49,22 @@ def test_a_trial_of_a_host_fault_is_reported(pytester, write_test):
     (trial,) = json.loads((out / "result.json").read_text())["trials"]
     assert trial["host_faults"] == ["Kill(host='gossip-2')"]
     assert "caught" not in (out / "summary.md").read_text()
+
+
+def test_the_stored_histories_give_the_reported_verdicts(pytester, write_test):
+    """The file beside the report has one for each repair and each trial."""
+    write_test(
+        "with cluster.partition('gossip-3') as partition, cluster.expect_recovery():",
+        "    partition.heal()",
+        "with cluster.trial(BitFlip('gossip-1:gossip-2', value='1234')) as trial:",
+        "    trial.budgets['recovered'] = 0.5",
+    )
+    out = pytester.path / "out"
+    pytester.runpytest_subprocess("chaos", TARGET, f"--straybit-report={out}")
+    result = json.loads((out / "result.json").read_text())
+    *_, repair, trial = map(judge_history, read_histories(out / HISTORIES))
+    assert repair.phases.recovered_s == result["recoveries"][-1]["took_s"]
+    assert (trial.outcome, trial.why) == ("SPREAD", result["trials"][-1]["why"])
 
 
 def test_the_repeat_command_fails_as_the_test_did(pytester, write_test):

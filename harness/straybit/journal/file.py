@@ -161,15 +161,17 @@ def _mask(record: JournalRecord) -> JournalRecord:
     return gate.mask_data(record)
 
 
-def _encode(record: JournalRecord) -> bytes:
-    """Encode a record as JSON, and check that it can be read back.
-
-    Text that is not valid Unicode is escaped.
-    """
+def encode_json(record: msgspec.Struct) -> bytes:
+    """Encode a record as JSON. Text that is not valid Unicode is escaped."""
     try:
-        encoded = msgspec.json.encode(record)
+        return msgspec.json.encode(record)
     except UnicodeEncodeError:
-        encoded = msgspec.json.encode(_escape_surrogates(msgspec.to_builtins(record)))
+        return msgspec.json.encode(_escape_surrogates(msgspec.to_builtins(record)))
+
+
+def _encode(record: JournalRecord) -> bytes:
+    """Encode a record as JSON, and check that it can be read back."""
+    encoded = encode_json(record)
     try:
         READERS[_EVENT_NAMES[type(record)]].decode(encoded)
     except msgspec.ValidationError as error:

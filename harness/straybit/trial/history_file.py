@@ -7,6 +7,7 @@ from pathlib import Path
 
 import msgspec
 
+from straybit.journal.file import encode_json
 from straybit.trial.history import SCHEMA, TrialHistory
 
 HISTORIES = "histories.ndjson"
@@ -24,7 +25,7 @@ _HISTORY = msgspec.json.Decoder(TrialHistory)
 def append_histories(path: Path, histories: Iterable[TrialHistory]) -> None:
     """Add histories to a file. Raises OSError."""
     with path.open("ab") as file:
-        file.write(msgspec.json.Encoder().encode_lines(histories))
+        file.writelines(encode_json(history) + b"\n" for history in histories)
 
 
 def read_histories(path: str | Path) -> Iterator[TrialHistory]:

@@ -135,7 +135,16 @@ class Observer:
 
     def _add_operation(self, stage: TrialStage, answer: Answer, link: str) -> None:
         at = self.subject.clock.now() if answer.at is None else answer.at
-        answer = msgspec.structs.replace(answer, at=at, link=answer.link or link)
+        # A user's client may pass None for an empty field, which a stored history cannot hold.
+        answer = Answer(
+            request=answer.request or "",
+            wrong=str(answer.wrong or ""),
+            noticed_by=answer.noticed_by or "",
+            lost=bool(answer.lost),
+            hung=bool(answer.hung),
+            link=answer.link or link,
+            at=at,
+        )
         self.history.operations.append(ClientOperation(stage, answer))
 
     def fetch_notices(self) -> None:

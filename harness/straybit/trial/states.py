@@ -28,7 +28,7 @@ def differences(baseline: State, current: State) -> Iterator[Damage]:
             if value != was:
                 value_text = "nothing" if value is None else str(value)
                 was_text = "" if was is None else str(was)
-                yield Damage(service, fact, value_text, was_text)
+                yield Damage(service, str(fact), value_text, was_text)
 
 
 def silent_services(baseline: State, current: State) -> tuple[str, ...]:

@@ -21,7 +21,7 @@ from .histories import (
     recovery_after,
     reread,
 )
-from .test_own_system import FLIP, Shop
+from .test_own_system import FLIP, Shop, after_the_flip
 
 WRONG = Answer(request="GET /k", wrong="was another", link="client:a", at=13.0)
 REJECTED = Answer(request="GET /k", noticed_by="client:etag", at=13.0)
@@ -110,6 +110,18 @@ def test_stored_histories_give_the_same_records(tmp_path):
     for history in histories:
         append_histories(path, [history])
     assert list(map(judge_history, read_histories(path))) == list(map(judge_history, histories))
+
+
+def test_whatever_a_system_reports_can_be_stored(cluster, tmp_path):
+    """It may use None for an empty field, a number as a key, and text that is not Unicode."""
+    shop = Shop(cluster)
+    shop.reread = lambda: [Answer(request="GET /k", wrong=None, noticed_by=None, lost=0)]
+    shop.state = after_the_flip(shop, {"gossip-2": {7: "a"}}, {"gossip-2": {7: "\udce1"}})
+    trial = Trial(shop, FLIP, raises=False)
+    trial.play()
+    path = tmp_path / "histories.ndjson"
+    append_histories(path, [trial.history])
+    assert [judge_history(history).outcome for history in read_histories(path)] == ["SILENT"]
 
 
 @pytest.mark.parametrize(
