@@ -53,6 +53,17 @@ with open_backend("process") as backend, backend.start(Topology.gossip_only(3), 
 print("works")
 """,
     ),
+    "a fault of services": Row(
+        "harness/straybit/chaos/freeze.py",
+        EXAMPLES["harness/straybit/chaos/freeze.py"],
+        "harness/straybit/__init__.py",
+        "_XX = {",
+        '    "Freeze": "straybit.chaos.freeze",',
+        """
+from straybit import Freeze
+print("works")
+""",
+    ),
     "a wire": Row(
         "faults/straybit_faults/wires/notes.py",
         EXAMPLES["faults/straybit_faults/wires/notes.py"],
@@ -216,9 +227,9 @@ def test_one_file_and_one_line_are_enough(row, code, tmp_path):
 
 
 def test_the_examples_of_the_architecture_pass(code, tmp_path):
-    """The tests that the page shows for its fault and its wire pass."""
+    """The tests that the page shows for its faults and its wire pass."""
     for path, text in EXAMPLES.items():
         if path.startswith("tests/"):
             (tmp_path / Path(path).name).write_text(text)
     done = run_python(code, tmp_path, "-m", "pytest", "--straybit-backend=sim")
-    assert " 2 passed" in done.stdout, done.stdout + done.stderr
+    assert " 3 passed" in done.stdout, done.stdout + done.stderr
