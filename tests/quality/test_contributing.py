@@ -57,7 +57,7 @@ print("works")
         "harness/straybit/chaos/freeze.py",
         EXAMPLES["harness/straybit/chaos/freeze.py"],
         "harness/straybit/__init__.py",
-        "_XX = {",
+        "_MODULE_OF = {",
         '    "Freeze": "straybit.chaos.freeze",',
         """
 from straybit import Freeze

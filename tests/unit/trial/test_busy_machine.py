@@ -75,6 +75,7 @@ def test_a_stall_gives_no_second_chance_after_damage(cluster, epoch, retry):
     """A user's own system cannot slow down, so it is only tried again if it did nothing wrong."""
     cluster.late_s = 1.5
     shop = own.Shop(cluster)
+    shop.stalls_change_state = True
     shop.state = own.after_the_flip(shop, {"till": {"epoch": 3}}, {"till": {"epoch": epoch}})
     with pytest.raises(InvalidTrial, match="stalled") as invalid:
         own.trial(shop).play()

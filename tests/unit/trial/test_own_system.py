@@ -167,10 +167,10 @@ def test_a_service_that_falls_silent_hangs(shop, after):
 
 
 @pytest.mark.parametrize(
-    ("steady", "silent_s", "outcome"), [(True, 0.15, "DEGRADED"), (False, 0.3, "HANG")]
+    ("steady", "silent_s", "outcome"), [(True, 0.75, "DEGRADED"), (False, 1.5, "HANG")]
 )
 def test_a_service_has_a_limited_time_to_answer_again(shop, steady, silent_s, outcome):
-    """More than the budget of 0.1 s is slow, and more than twice as long is a hang."""
+    """More than the budget of 0.5 s is slow, and more than twice as long is a hang."""
     clock, book = shop.backend.clock, shop.backend.proxy.book
 
     def is_silent():
@@ -178,7 +178,7 @@ def test_a_service_has_a_limited_time_to_answer_again(shop, steady, silent_s, ou
 
     shop.state = lambda: {"till": None if is_silent() else {}}
     shop.steady = lambda: ["no price can be read"] if is_silent() and not steady else []
-    with trial(shop) as one:
+    with Trial(shop, FLIP, budgets=BUDGETS | {"recovered": 0.5}) as one:
         one.expect_outcome(outcome)
 
 
@@ -682,10 +682,11 @@ def test_a_state_that_is_kept_and_changed_is_compared(shop):
         one.expect_outcome("SPREAD")
 
 
-def test_a_stall_can_change_the_values_of_an_unknown_system(shop):
+def test_a_stall_can_change_the_values_of_a_system_with_elections(shop):
     """Damage during a stall makes the trial invalid,
     since the stall may have caused it, say by an election.
     """
+    shop.stalls_change_state = True
     shop.backend.late_s = 1.5
     shop.state = after_the_flip(shop, {"till": {"epoch": 3}}, {"till": {"epoch": 4}})
     with pytest.raises(

@@ -316,10 +316,8 @@ def test_a_flip_that_nobody_notices_fails_even_on_full_processors(cluster, full_
 
 
 @pytest.mark.parametrize("ask", ["detected", "recovered"])
-def test_what_is_late_while_the_host_stood_still_is_no_verdict(cluster, ask):
-    """After a host stall, a missed deadline has no verdict,
-    but an expectation without a deadline still fails.
-    """
+def test_a_stall_excuses_nothing_once_there_is_wrong_data(cluster, ask):
+    """More time would not have made the check reject the value."""
     cluster.late_s = 1.5
     cluster.missing = ("gossip-3's view is wrong",)
     cluster.believe("gossip-3")
@@ -329,10 +327,7 @@ def test_what_is_late_while_the_host_stood_still_is_no_verdict(cluster, ask):
         "detected": lambda: one.expect_detected(by="gossip-crc", within_s=0),
         "recovered": lambda: one.expect_recovered(within_s=1),
     }
-    with pytest.raises(
-        InvalidTrial,
-        match=r"INVALID: the machine stalled for 1\.\d\d s, long enough to cause a timeout; ",
-    ):
+    with pytest.raises(TrialFailed, match="which gossip-3 never announced"):
         expect[ask]()
     with pytest.raises(TrialFailed, match="the damage spread to gossip-3"):
         one.expect_contained()
@@ -666,6 +661,9 @@ def test_a_recovery_is_timed(cluster, believes, takes_s, outcome, why):
         one.expect_recovered(within_s=one.record.phases.recovered_s)
         with pytest.raises(TrialFailed, match=r"recovered after \d\.\d\d s, expected within 0.1 s"):
             one.expect_recovered(within_s=0.1)
+    elif believes:
+        assert one.record.phases.recovered_s is None
+        one.expect_recovered(within_s=2)  # it waits for the rest
     else:
         with pytest.raises(
             TrialFailed, match=r"did not recover \(not yet.*\), expected within 9 s"
