@@ -145,7 +145,7 @@ def test_the_traffic_does_not_overwrite_what_makes_state_fail(shop, replica):
     replica.learn()
     replica.prepare([FLIP])
     shop.rows = ["99.99"]
-    next(replica.go_on())
+    replica.state()
     replica.steady()
     assert (shop.rows, replica.state()) == (["99.99"], {"db": None})
 
