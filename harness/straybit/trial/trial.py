@@ -306,6 +306,9 @@ class Trial(Phases):
         if doubt := find_timing_doubt(findings, within_s, failure=failure):
             self._void(*doubt)
         if not bounds.meets(within_s):
+            deferred = self._deferred_failures()
+            if deferred and self._require_ended().outcome is Outcome.DEGRADED:
+                deferred.pop(self, None)  # it is the same failure, which is raised only once
             self._fail(failure)
         if reason := why_untimed(self.history):
             self._void(f"{reason}. {self._system.probe_advice}".strip(), Retry.NEVER)

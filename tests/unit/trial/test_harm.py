@@ -60,6 +60,17 @@ def test_harm_fails_although_a_check_noticed_the_flip(shop, trials, method, resu
         trial.expect_recovered()
 
 
+@pytest.mark.parametrize(("state", "fails_again"), [(RIGHT, False), (WRONG, True)])
+def test_a_missing_recovery_is_raised_only_once(shop, trials, state, fails_again):
+    """A test may catch the failure of `expect_recovered`, but that accepts no other harm."""
+    with trials(FLIP) as trial:
+        break_for(shop, math.inf)
+        shop.state = lambda: state
+    with pytest.raises(TrialFailed, match="no quorum"):
+        trial.expect_recovered()
+    assert (trial in trials.unnamed) is fails_again
+
+
 def test_a_request_that_fails_during_the_fault_is_no_harm(shop):
     """The outcome is DEGRADED, too, but the system recovers."""
     shop.notices = list
