@@ -116,6 +116,8 @@ def start_target(
             raise TargetError(
                 f"{target_name}.start returned {system!r}; return a straybit.target.System"
             )
+        # Servers may also call each other directly, so any of them may hold a replica.
+        host.s3_endpoints.server_count = max(1, len(host.service_names()))
         system.backend = host
         system.found_as = name
         system.trials = Trials(system)

@@ -5,7 +5,7 @@ from __future__ import annotations
 import secrets
 import time
 from collections import deque
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Collection, Iterable, Iterator
 
 import msgspec
 import tenacity
@@ -110,6 +110,8 @@ class S3Endpoints:
     def __init__(self) -> None:
         self.by_service: dict[str, S3Endpoint] = {}
         self.bucket = f"straybit-{secrets.token_hex(6)}"
+        self.server_count = 1
+        """How many requests in a row meet every server or replica, if these take turns."""
         self._rejections: deque[Notice] = deque(maxlen=MAX_REJECTIONS)
         self._probes: dict[str, UploadProbe] = {}
         self._shared_clients: dict[tuple[str, str], S3] = {}
@@ -119,6 +121,16 @@ class S3Endpoints:
         """Add an endpoint, and keep its secret key out of reports."""
         gate.learn("secret_key", endpoint.keys[1])
         self.by_service[endpoint.service] = endpoint
+
+    def count_servers(self, calls: Collection[tuple[str, str]], instances: Iterable[str]) -> None:
+        """Set `server_count` to the number of instances that a request can reach.
+
+        `calls` are pairs of caller and callee. `instances` names the service of each instance.
+        """
+        reached = set(self.by_service)
+        while further := {callee for caller, callee in calls if caller in reached} - reached:
+            reached |= further
+        self.server_count = max(1, sum(service in reached for service in instances))
 
     @property
     def automatic(self) -> list[str]:

@@ -59,6 +59,8 @@ class ComposeHost:
         messages = TrafficReader().read(self.new_events()).messages
         self.links.learn(messages)
         self.upload_links = {message.link for message in messages if _is_upload(message)}
+        calls = [link_ends(link) for link in self.used_links()]
+        self.s3_endpoints.count_servers(calls, map(service_of, self.services.names))
         self.proxy.reset()
 
     def used_links(self) -> Mapping[str, str]:
