@@ -8,6 +8,7 @@ The files are in `stored/VERSION/`, and the programs that they are about in `sto
 | `follow/`, `way.json` | `straybit follow --follow 19.99 --json`, with `suite/shop.py order` |
 | `disrupt/`, `disruptions.json` | `straybit disrupt --only 'reply lost' --json`, with `order.sh` |
 | `disruptions-compose.json` | `straybit disrupt --json` in `examples/shop`; only 0.4 |
+| `disruptions-attempts.json` | `--only 'charges reply lost'` on `suite/attempts.py`; only 0.4 |
 | `shard-1/`, `shard-2/` | the command of `disrupt/` with `--shard N/2`; since 0.5 |
 """
 
@@ -135,6 +136,23 @@ def test_a_stored_finding_does_not_fail_the_run(then):
         assert run(*DISRUPT, *options, "--", *ORDER, LEDGER_URL=url) == 0
     again = read("straybit-out/disrupt/disruptions.json")["disruptions"]
     assert pick(again, "verdict") == [["duplicated"]]
+
+
+@pytest.mark.parametrize(
+    ("defect", "stores", "exit_code"),
+    [("", [], 0), ("", ["--sqlite=other=seen.db"], 0), ("doubles", [], 1), ("drops", [], 1)],
+)
+def test_a_finding_that_0_4_could_not_see_is_a_warning(defect, stores, exit_code):
+    """A log of attempts or a store without a `state` neither fails the run nor hides a defect."""
+    baseline = STORED / "0.4/disruptions-attempts.json"
+    options = ("--only=charges reply lost", f"--baseline={baseline}", *stores)
+    with serve(SUITE / "attempts.py", DEFECT=defect) as port:
+        url = f"http://127.0.0.1:{port}"
+        assert run(*DISRUPT, *options, "--", *ORDER, LEDGER_URL=url) == exit_code
+    report = read("straybit-out/disrupt/disruptions.json")
+    assert pick(report["disruptions"], "is_finding") == [[True]]
+    has_warning = any(limit.startswith("Only a warning") for limit in report["limits"])
+    assert has_warning == (exit_code == 0)
 
 
 def test_stored_shards_are_joined(straybit):

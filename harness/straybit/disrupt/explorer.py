@@ -135,6 +135,7 @@ def _plan(
             gaps.append(f"Not tried, because it has no proxy: {link.caller} -> {link.callee}.")
     assert runs.state is not None
     recorder.exclusion_for = runs.state.exclusion_for
+    recorder.printed_stores = runs.state.commands
     recorder.begin(choice, gaps, baseline.unread, history.unread)
     if refused and not choice.chosen and options.shard is None:
         raise DisruptError(f"Nothing was tried, because {next(iter(refused.values()))}.")

@@ -21,6 +21,9 @@ from straybit.disrupt.rules.table import RULES
 from straybit.disrupt.text import describe_call
 from straybit.targets.compose.traffic import link_ends
 
+_INCOMPLETE = {OrderVerdict.LOST, OrderVerdict.PARTIAL, OrderVerdict.WRONG}
+_DAMAGE = {OrderVerdict.DUPLICATED, *_INCOMPLETE}
+
 
 class DisruptGate:
     """What a `baseline` expects of the faults of a `choice`. Without one, every finding is new."""
@@ -57,13 +60,14 @@ class DisruptGate:
     def is_only_warning(self, planned: PlannedFault, now: Disruption) -> bool:
         """Return whether the baseline is of version 0.4, which could not have made this finding."""
         baseline = self._baseline
-        if baseline is None or not baseline.disruptions or not now.verdict.is_finding:
-            return False
-        if any(then.step for then in baseline.disruptions):
+        if baseline is None or not baseline.is_of_0_4 or not now.verdict.is_finding:
             return False
         is_new_rule = any(rule.name == now.rule and not rule.is_in_0_4 for rule in RULES)
         if is_new_rule or not planned.fault.is_in_0_4:
             return True
+        verdicts = {then.verdict for then in self._earlier.get(planned, [])}
+        if verdicts == {OrderVerdict.UNCLEAR} and now.verdict in _DAMAGE:
+            return True  # it could not tell what the data meant
         ends = link_ends(planned.key.link)
         is_new = planned not in self._earlier
         return is_new and any(link_ends(part.link) == ends for part in baseline.unread)
@@ -86,8 +90,7 @@ class DisruptGate:
 
 def _is_same_finding(then: Disruption, now: Disruption) -> bool:
     # Version 0.4, which names no step, drew the lines between these three differently.
-    incomplete = {OrderVerdict.LOST, OrderVerdict.PARTIAL, OrderVerdict.WRONG}
-    is_renamed = not then.step and {then.verdict, now.verdict} <= incomplete
+    is_renamed = not then.step and {then.verdict, now.verdict} <= _INCOMPLETE
     return then.verdict is now.verdict or is_renamed
 
 

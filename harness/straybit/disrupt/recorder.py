@@ -15,6 +15,7 @@ from straybit.application.folder import begin_journal
 from straybit.capture.unread import Unread
 from straybit.disrupt.choice import Choice
 from straybit.disrupt.files import DETAIL_OF
+from straybit.disrupt.former_tables import tables_unseen_by
 from straybit.disrupt.gate import DisruptGate
 from straybit.disrupt.history import DisruptHistory
 from straybit.disrupt.judge import FaultResult
@@ -62,6 +63,8 @@ class DisruptRecorder:
         self.baseline = baseline
         self.exclusion_for: Callable[[str, str], str] = lambda _store, _table: ""
         """Returns the option that leaves out a table."""
+        self.printed_stores: set[str] = set()
+        """The stores that have a `state` command."""
         self._choice = Choice()
         self._untried: dict[PlannedFault, str] = {}
         self._receipts: dict[PlannedFault, tuple[Receipt, ...]] = {}
@@ -113,14 +116,17 @@ class DisruptRecorder:
         rulings = judge_history(history)
         gate = DisruptGate(self.baseline, self._choice)
         results = {one: self._describe(one, rulings[one.id], history) for one in self._receipts}
+        regressions = {one for one, now in results.items() if gate.is_regression(one, now)}
+        warnings = {one for one, now in results.items() if gate.is_only_warning(one, now)}
+        warnings.update(self._only_in_unseen_tables(regressions, gate, history))
         for planned, disruption in results.items():
             self._write_detail(disruption=disruption)
             if disruption.verdict.is_clear:
-                is_regression = gate.is_regression(planned, disruption)
+                is_regression = planned in regressions and planned not in warnings
                 self._write_trial(disruption, self._receipts[planned], is_regression=is_regression)
 
         limits = [*self._limits, *_describe_uncompared(history)]
-        if news := [now for one, now in results.items() if gate.is_only_warning(one, now)]:
+        if news := [now for one, now in results.items() if one in warnings]:
             names = join_names(list(map(describe_call, news)))
             limits.append(f"Only a warning until you regenerate the baseline of 0.4: {names}.")
         if gate.gone:
@@ -140,6 +146,22 @@ class DisruptRecorder:
     def end(self) -> None:
         """Write the final record."""
         self._journal.write(RunEnded())
+
+    def _only_in_unseen_tables(
+        self, regressions: Iterable[PlannedFault], gate: DisruptGate, history: DisruptHistory
+    ) -> Iterator[PlannedFault]:
+        """Yield the regressions that disappear without the tables that the baseline has not seen.
+
+        The trials are judged again, because a finding in such a table may hide another one.
+        """
+        unseen = tables_unseen_by(self.baseline, history, self.printed_stores)
+        if not unseen:
+            return
+        rulings = judge_history(history, ignored=unseen)
+        for planned in regressions:
+            comparable = self._describe(planned, rulings[planned.id], history)
+            if not gate.is_regression(planned, comparable):
+                yield planned
 
     def _describe(
         self, planned: PlannedFault, ruling: Ruling, history: DisruptHistory

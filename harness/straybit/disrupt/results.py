@@ -158,6 +158,11 @@ class DisruptReport(msgspec.Struct, frozen=True, kw_only=True):
     shard: Shard | None = None
 
     @property
+    def is_of_0_4(self) -> bool:
+        """Whether version 0.4 wrote it, which named no steps."""
+        return bool(self.disruptions) and not any(one.step for one in self.disruptions)
+
+    @property
     def skipped(self) -> list[DisruptedCall]:
         """The faults that were not tried, and for which no other one stands."""
         return [call for call in self.untried if not call.stand_in]

@@ -189,6 +189,20 @@ def test_a_new_kind_of_finding_only_warns_against_an_old_baseline(step, fault, v
     assert gate.is_regression(planned, now) == fails
 
 
+@pytest.mark.parametrize(
+    ("step", "verdict", "fails"),
+    [("", "duplicated", False), ("", "stuck", True), ("POST /orders", "duplicated", True)],
+)
+def test_damage_that_was_unclear_to_version_0_4_only_warns(step, verdict, fails):
+    """That version would have noticed a stuck service, and later baselines excuse nothing."""
+    planned = PlannedFault(KEY, CallFault.DOWN)
+    call = {"id": planned.id, "caller": "web", "callee": "db", "message": "INSERT"}
+    then = Disruption(**call, fault=planned.fault, verdict=OrderVerdict.UNCLEAR, step=step)
+    now = Disruption(**call, fault=planned.fault, verdict=OrderVerdict(verdict))
+    gate = DisruptGate(DisruptReport(budget_s=5, disruptions=(then,)), Choice([planned]))
+    assert gate.is_regression(planned, now) == fails
+
+
 @pytest.mark.parametrize(("words", "fault"), [("late", "reply late"), ("overtaken", "overtaken")])
 def test_only_selects_a_newer_fault_by_its_own_words(words, fault):
     """A selection of version 0.4 does not grow."""

@@ -237,7 +237,7 @@ def test_a_renamed_call_answers_to_its_former_name(run, former, present):
     assert planned.key == CallKey(LINK, *present)
 
     lost = SimpleNamespace(id=former_id, verdict=OrderVerdict.LOST, step="", rule="")
-    gate = DisruptGate(SimpleNamespace(disruptions=[lost]), Choice([planned]))
+    gate = DisruptGate(SimpleNamespace(disruptions=[lost], is_of_0_4=False), Choice([planned]))
     assert not gate.is_regression(planned, lost)
 
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from dataclasses import dataclass, replace
 
 from straybit.disrupt.faults import CallFault
@@ -34,10 +34,10 @@ class Ruling:
     is_reproduced: bool | None = None
 
 
-def judge_history(history: DisruptHistory) -> dict[str, Ruling]:
-    """Return the ruling on each fault, by its id."""
+def judge_history(history: DisruptHistory, ignored: Collection[Column] = ()) -> dict[str, Ruling]:
+    """Return the ruling on each fault, by its id. The `ignored` tables are not compared."""
     usual = UsualRun(history)
-    unsteady = find_unsteady(usual)
+    unsteady = find_unsteady(usual).union(ignored)
     rulings = defaultdict(list)
     varying_tables = {column.rows for column in usual.noise}
     for trial in history.trials:
