@@ -6,7 +6,7 @@ Wires are either installed, as entry points of the group `straybit.wires`, or ad
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from functools import cache
 from importlib.metadata import EntryPoint, entry_points
@@ -16,8 +16,6 @@ from straybit_faults.released import adapt_wire
 from straybit_faults.wire import Wire
 
 GROUP = "straybit.wires"
-
-_ADVICE = "; give MODULE:ATTR"
 
 _given: dict[str, Wire] = {}
 _places: dict[str, str] = {}
@@ -76,14 +74,16 @@ def load_wires() -> Iterator[tuple[str, Wire]]:
             yield name, find_wire(name)
 
 
-def require_wires() -> None:
-    """Raise UnknownWireError if a wire cannot be loaded, since its traffic would go unread."""
-    for name in wire_names():
+@cache
+def broken_wires() -> Mapping[str, str]:
+    """Return why each installed wire that cannot be loaded fails, by its name."""
+    problems = {}
+    for name, entry in _installed().items():
         try:
-            find_wire(name)
+            _load(entry)
         except UnknownWireError as error:
-            problem = str(error).removesuffix(_ADVICE)
-            raise UnknownWireError(f"{problem}; repair or uninstall its package") from error
+            problems[name] = str(error)
+    return problems
 
 
 def recognise_wire(opening: bytes, greeting: bytes = b"") -> str | None:
@@ -107,9 +107,8 @@ def _load(entry: EntryPoint) -> Wire:
         for attribute in ("opening", "greeting"):
             re.compile(getattr(wire, attribute, b""))
     except Exception as error:
-        raise UnknownWireError(
-            f"wire {entry.value!r} cannot be loaded: {error}{_ADVICE}"
-        ) from error
+        advice = "" if entry.dist else "; give MODULE:ATTR"
+        raise UnknownWireError(f"wire {entry.value!r} cannot be loaded: {error}{advice}") from error
     missing = [name for name in vars(Wire) if not name.startswith("_") and not hasattr(wire, name)]
     if missing:
         raise UnknownWireError(

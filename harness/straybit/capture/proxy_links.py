@@ -23,7 +23,7 @@ from straybit_faults.proxy.events import MAX_TRAFFIC
 from straybit_faults.receipt import Receipt
 from straybit_faults.traffic import TrafficEvent
 from straybit_faults.wire import Direction
-from straybit_faults.wires.registry import added_wires, require_wires
+from straybit_faults.wires.registry import added_wires
 
 OBSERVE = [
     {
@@ -125,13 +125,11 @@ class ProxyLinks:
     """The links through one proxy server; each is named after the server behind it, see `names`.
 
     For `brief` and `sample`, see `TrafficReader`. For `token`, see `ProxyProcess`.
-    Raises UnknownWireError if an installed wire cannot be loaded.
     """
 
     def __init__(
         self, api: Address, *, brief: bool = False, sample: bool = False, token: str = ""
     ) -> None:
-        require_wires()
         self.api = api
         self.server = ProxyServer(*api, token=token)
         self.wires: dict[str, str] = {}

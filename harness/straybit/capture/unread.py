@@ -12,6 +12,7 @@ import msgspec
 
 from straybit.capture.messages import Capture, CapturedMessage, is_setup
 from straybit_faults.values import LARGEST, about_wire, values_in
+from straybit_faults.wires.registry import broken_wires
 
 UNKNOWN_WIRE = "turns"
 
@@ -45,13 +46,20 @@ def unread_in(captures: Iterable[Capture]) -> list[Unread]:
     return sorted(unread)
 
 
+def _advise_on_unknown_protocol() -> str:
+    """Name the wires that cannot be loaded, since one of them may be meant for this traffic."""
+    if problems := ", and ".join(broken_wires().values()):
+        return f"describe it as a wire, or repair its wire ({problems})"
+    return "describe it as a wire"
+
+
 def _unread_parts(message: CapturedMessage) -> Iterator[Unread]:
     protocol = about_wire(message.wire)
     if message.kind in protocol.opaque:
         yield Unread(message.link, "it is encrypted with TLS", protocol.readable)
     elif message.wire == UNKNOWN_WIRE:
         reason = "its protocol is unknown, so only plain text and numbers are found"
-        yield Unread(message.link, reason, "describe it as a wire")
+        yield Unread(message.link, reason, _advise_on_unknown_protocol())
     elif not is_setup(message):
         if message.omitted_rows:
             yield Unread(message.link, SAMPLED_ROWS)

@@ -30,7 +30,7 @@ def run(tmp_path):
     def run(*words):
         environment = {
             **os.environ,
-            "PYTHONPATH": os.pathsep.join([str(TOY), str(tmp_path)]),
+            "PYTHONPATH": os.pathsep.join([str(tmp_path), str(TOY)]),
             "BROKER_URL": "toyq://{}:{}".format(*broker.server_address),
             "LEDGER": str(tmp_path / "ledger"),
         }
@@ -74,9 +74,17 @@ def test_disrupt_loses_the_job_and_not_the_empty_answer(run):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("words", [["check"], ["follow"], ["disrupt", *STATE]], ids=lambda w: w[0])
-def test_a_wire_that_cannot_be_loaded_is_an_error(run, words, tmp_path):
-    """Its traffic is not silently read as an unknown protocol."""
+@pytest.mark.parametrize(
+    ("words", "exit_code"),
+    [
+        (["check", "--flips", "6"], 0),
+        (["follow"], 0),
+        (["disrupt", *STATE, "--only", "TAKE reply lost", "--wait", "1s"], 1),
+    ],
+    ids=["check", "follow", "disrupt"],
+)
+def test_an_unused_wire_that_cannot_be_loaded_is_no_error(run, words, exit_code, tmp_path):
+    """The run ends as it does without that package."""
     package = tmp_path / "broken-1.dist-info"
     package.mkdir()
     (package / "METADATA").write_text("Name: broken\nVersion: 1\n")
@@ -84,9 +92,28 @@ def test_a_wire_that_cannot_be_loaded_is_an_error(run, words, tmp_path):
 
     done = run(*words)
 
-    assert done.returncode == 2
-    assert "wire 'nowhere:WIRE' cannot be loaded" in done.stderr
-    assert "a bug in straybit" not in done.stderr
+    assert done.returncode == exit_code
+    assert "TAKE jobs" in done.stdout
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    "words",
+    [
+        ["check", "--flips", "6"],
+        ["follow"],
+        ["disrupt", *STATE, "--only", "data reply lost", "--wait", "1s"],
+    ],
+    ids=lambda words: words[0],
+)
+def test_unknown_traffic_names_the_wire_that_cannot_be_loaded(run, words, tmp_path):
+    """The wire's own traffic is not silently read as an unknown protocol."""
+    (tmp_path / "toyq_wire.py").write_text("import nowhere\n")
+
+    done = run(*words)
+
+    output = " ".join((done.stdout + done.stderr).split())
+    assert "wire 'toyq_wire:WIRE' cannot be loaded: No module named 'nowhere'" in output
 
 
 def test_no_feature_names_a_wire():

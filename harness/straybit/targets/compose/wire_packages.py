@@ -6,7 +6,7 @@ from importlib import import_module
 from importlib.metadata import EntryPoint, distribution, entry_points
 from pathlib import Path
 
-from straybit_faults.wires.registry import GROUP, require_wires
+from straybit_faults.wires.registry import GROUP, broken_wires
 
 _METADATA_FOLDER = "straybit_other_wires-0.dist-info"
 
@@ -14,12 +14,11 @@ _METADATA_FOLDER = "straybit_other_wires-0.dist-info"
 def wire_files() -> dict[str, bytes]:
     """Return the modules and entry points of these wires, by their paths in a wheel.
 
-    Raises UnknownWireError.
+    A wire that cannot be loaded here is left out.
     """
     wires = _other_wires()
     if not wires:
         return {}
-    require_wires()
     entries = "".join(f"{wire.name} = {wire.value}\n" for wire in wires)
     description = b"Metadata-Version: 2.1\nName: straybit-other-wires\nVersion: 0\n"
     files = {
@@ -32,11 +31,14 @@ def wire_files() -> dict[str, bytes]:
 
 
 def wire_checks() -> str:
-    """Return the lines of a Dockerfile that fail if one of these wires cannot be imported."""
+    """Return the lines of a Dockerfile that warn if one of these wires cannot be imported.
+
+    The image still works without it. The proxy refuses a fault that needs the wire.
+    """
     advice = "it may only import its own Python modules, straybit_faults and the standard library"
     return "".join(
         f"RUN python3 -c 'import {wire.module}' || "
-        f"(echo 'ERROR: the wire in {wire.module} cannot be loaded: {advice}'; exit 1)\n"
+        f"echo 'WARNING: the wire in {wire.module} cannot be loaded: {advice}'\n"
         for wire in _other_wires()
     )
 
@@ -45,7 +47,8 @@ def _other_wires() -> list[EntryPoint]:
     own = distribution("straybit").entry_points.select(group=GROUP)
     own_places = {entry.value for entry in own}
     others = [entry for entry in entry_points(group=GROUP) if entry.value not in own_places]
-    return sorted(others, key=lambda entry: entry.name)
+    working = [entry for entry in others if entry.name not in broken_wires()]
+    return sorted(working, key=lambda entry: entry.name)
 
 
 def _modules_of(name: str) -> dict[str, bytes]:
