@@ -31,10 +31,10 @@ def test_the_proxies_know_the_wire_of_another_package(start_application):
 def test_wires_that_cannot_be_loaded_do_not_stop_the_others(start_application, tmp_path):
     """One wire's module is missing, and another needs a package that the image lacks."""
     site = shutil.copytree(TOY, tmp_path / "site")
-    (site / "needy.py").write_text("import click\nfrom straybit_faults.wires.raw import WIRE\n")
+    (site / "needy.py").write_text("import straybit\nfrom straybit_faults.wires.raw import WIRE\n")
     with (site / "toyq-1.dist-info/entry_points.txt").open("a") as entries:
         entries.write("broken = nowhere:WIRE\nneedy = needy:WIRE\n")
-    toy = start_application(TOY, PYTHONPATH=str(site))
+    toy = start_application(site, PYTHONPATH=str(site))
 
     assert toy.disrupt("--only", "TAKE reply lost", "--wait", "3s").verdicts == {"lost"}
 
@@ -43,13 +43,13 @@ def test_a_fault_fails_if_the_proxy_cannot_load_its_wire(start_application, tmp_
     """The run has no verdict, and names the package that the image lacks."""
     site = shutil.copytree(TOY, tmp_path / "site")
     with (site / "toyq_wire.py").open("a") as module:
-        module.write("import click\n")
-    toy = start_application(TOY, PYTHONPATH=str(site))
+        module.write("import straybit\n")
+    toy = start_application(site, PYTHONPATH=str(site))
 
     straybit = [sys.executable, "-c", "from straybit.cli import main; main()"]
     options = ["--only", "TAKE reply lost", "--out", toy.out]
     done = toy.run(*straybit, "disrupt", *options, "--", sys.executable, "order.py")
 
     assert done.returncode == 2
-    assert "No module named 'click'" in " ".join(done.stderr.split())
+    assert "No module named 'straybit'" in " ".join(done.stdout.split())
     assert "a bug in straybit" not in done.stderr
