@@ -127,7 +127,7 @@ def test_only_the_restore_repairs_a_poisoned_cluster(cluster):
     with running.trial(VERSION) as trial:
         trial.expect_outcome("SPREAD")
     with pytest.raises(
-        TrialFailed, match=r"did not recover within 10 s; the budget is 0\.2 s: .*version"
+        TrialFailed, match=r"did not recover within 10(\.1)? s; the budget is 0\.2 s: .*version"
     ):
         with running.expect_recovery():
             pass

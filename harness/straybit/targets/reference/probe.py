@@ -45,10 +45,15 @@ def probe_steady(
     and compare each view with what the members announce.
     A service that is paused, dead or stopped counts as wrong, unless `tolerate_away` is set.
     """
+    failures = probe_uploads(cluster, names)
+    return (*failures, *cluster.disagreements(names, tolerate_away=tolerate_away))
+
+
+def probe_uploads(cluster: ReferenceCluster, names: Collection[str] | None = None) -> list[str]:
+    """Write and read an object through each balancer in service, and return the failures."""
     balancers = [name for name in cluster.endpoints() if names is None or name in names]
     results = cluster.side_by_side(lambda name: _put_and_get(cluster, name), balancers)
-    failures = [failure for failure in results.values() if failure]
-    return (*failures, *cluster.disagreements(names, tolerate_away=tolerate_away))
+    return [failure for failure in results.values() if failure]
 
 
 def _put_and_get(cluster: ReferenceCluster, balancer: str) -> str:

@@ -17,7 +17,7 @@ from straybit.targets.reference.bit_rot import read_rotten_objects
 from straybit.targets.reference.cluster import OperatedSystem, ReferenceCluster
 from straybit.targets.reference.control import ControlError, NodeSilentError
 from straybit.targets.reference.inspector import without_errors
-from straybit.targets.reference.probe import probe_steady
+from straybit.targets.reference.probe import probe_steady, probe_uploads
 from straybit.targets.reference.restore import RestoreError, restore
 from straybit.targets.reference.service_names import service_names
 from straybit.targets.reference.settings import Settings
@@ -103,18 +103,17 @@ class ClusterSystem(OperatedSystem):
                 raise TrialFailed(failure) from None
 
     def health_probes(self, *, is_disrupted: bool) -> list[HealthProbe]:
-        """See InstrumentedSystem."""
-        name = TESTS_OWN_PROBE if self._custom_probe else "uploads and views"
-        return [HealthProbe(name, self.recovery_problems if is_disrupted else self.steady)]
-
-    def recovery_problems(self) -> tuple[str, ...]:
-        """Return the reasons why the cluster has not recovered yet.
-
-        Unlike `steady`, this also reports services that are paused or stopped.
-        """
+        """See InstrumentedSystem. After a disruption, paused and stopped services count, too."""
+        cluster = self._cluster
         if self._custom_probe:
-            return tuple(self._custom_probe(self._cluster))
-        return (*probe_steady(self._cluster), *self._cluster.marks())
+            return [HealthProbe(TESTS_OWN_PROBE, self.steady)]
+        if not is_disrupted:
+            return [HealthProbe("uploads and views", self.steady)]
+        # As a probe of their own, wrong views prove that the recovery outlasted the uploads.
+        return [
+            HealthProbe("uploads", lambda: probe_uploads(cluster)),
+            HealthProbe("views", lambda: (*cluster.disagreements(), *cluster.marks())),
+        ]
 
     def apart(self) -> ClusterSystem:
         """Return a copy for one trial, because `prepare` mutates the system."""
