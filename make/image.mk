@@ -19,8 +19,9 @@ engine:
 	@command -v docker >/dev/null || { echo "there is no docker client on the path: install Docker, or use BACKEND=process" >&2; exit 2; }
 	@docker version >/dev/null || { echo "no Docker engine answers: start one, or use BACKEND=process" >&2; exit 2; }
 
+# An attestation would give an unchanged image a new ID.
 image: engine wheels ## build the container image for the nodes and the proxy, and download Toxiproxy's if it is missing
-	docker build --quiet --network none --platform linux/$(ARCHITECTURE) --build-arg BASE=$(STRAYBIT_BASE) --build-arg VERSION=$(VERSION) -t $(STRAYBIT_IMAGE) -f nodes/Dockerfile .
+	BUILDX_NO_DEFAULT_ATTESTATIONS=1 docker build --quiet --network none --platform linux/$(ARCHITECTURE) --build-arg BASE=$(STRAYBIT_BASE) --build-arg VERSION=$(VERSION) -t $(STRAYBIT_IMAGE) -f nodes/Dockerfile .
 	@docker image inspect $(STRAYBIT_TOXIPROXY_IMAGE) >/dev/null 2>&1 || docker pull --quiet $(STRAYBIT_TOXIPROXY_IMAGE)
 
 # This file changes only when the wheels have to be downloaded again.
