@@ -66,11 +66,13 @@ def pytest_runtest_makereport(item, call):
     """Record the last attempt. Only TrialFailed in the test itself counts as a failure."""
     result = _results[item.name]
     if call.when == "setup":
-        result.update(verdict="passed", message="", witness=[])
+        result.update(verdict="no verdict", message="", witness=[])
     if call.excinfo is not None:
         has_failed = call.when == "call" and call.excinfo.errisinstance(TrialFailed)
         result["verdict"] = "failed" if has_failed else "no verdict"
         result["message"] += f"{call.excinfo.typename}: {call.excinfo.value}\n"
+    elif call.when == "call":
+        result["verdict"] = "passed"
 
 
 def pytest_sessionfinish():
