@@ -91,13 +91,17 @@ def recognise_wire(opening: bytes, greeting: bytes = b"") -> str | None:
 
     `opening` holds the first bytes that the caller sent, at most 1 KiB,
     and `greeting` what the callee sent before them, if it spoke first.
+    The longest match wins, because one protocol may be built on another.
     A wire that cannot be loaded is skipped.
     """
     for attribute, start in (("greeting", greeting), ("opening", opening)):
+        lengths = {}
         for name, wire in load_wires() if start else ():
             pattern = getattr(wire, attribute, b"")
-            if pattern and re.match(pattern, start, re.DOTALL):
-                return name
+            if pattern and (match := re.match(pattern, start, re.DOTALL)):
+                lengths[name] = match.end()
+        if lengths:
+            return max(lengths, key=lengths.__getitem__)
     return None
 
 

@@ -44,7 +44,6 @@ class Etcd(Replicated):
         ("etcd",), "apt install etcd-server, or brew install etcd", oldest=(3, 4, 10), newest=3
     )
     servers = ("etcd-1", "etcd-2", "etcd-3")
-    wires = ("straybit.systems.wires.etcd_raft:WIRE",)
     usual = tuple(f"any:any/down/{kind}" for kind in (*DATA_MESSAGES, *OTHER_MESSAGES))
     rare = tuple(f"any:any/down/{kind}" for kind in ("timeout_now", "vote", "vote_reply", "append"))
     rejoining = ("any:etcd-1/up/request=GET+/raft/stream/@", "any:any/down/reply=GET+/raft/probing")

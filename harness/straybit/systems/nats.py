@@ -46,7 +46,6 @@ class Nats(Replicated):
         newest=2,
     )
     servers = ("nats-1", "nats-2", "nats-3")
-    wires = ("straybit.systems.wires.nats_route:WIRE",)
     usual = tuple(f"any:any/up/{kind}" for kind in (*RAFT_MESSAGES, *ROUTED_MESSAGES))
     rare = tuple(f"any:any/up/{kind}" for kind in ("vote=stream", "vote_reply=stream"))
     rejoining = tuple(f"any:any/up/{kind}" for kind in ("connect", "info", "ping", "pong"))

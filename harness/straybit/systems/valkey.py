@@ -58,7 +58,6 @@ class ValkeyCluster(Replicated):
     servers = tuple(IDS)
     holders = ("valkey-1", "valkey-4")
     lanes = 8
-    wires = ("straybit.systems.wires.valkey_bus:WIRE",)
     usual = (
         *(f"valkey-1:valkey-2/{kind}" for kind in ("up/ping", "down/pong", "up/publish")),
         *(

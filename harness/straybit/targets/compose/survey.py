@@ -59,7 +59,7 @@ class LinkSurvey:
     def wire_for(self, link: str, kind: str) -> str:
         """Return the most likely wire with this kind of message, or else the link's main wire."""
         seen = [*self._own_wires(link), *self._callee_wires(link)]
-        possible = [DATAGRAM]
+        possible = [DATAGRAM, UNKNOWN]
         if DATAGRAM in seen or not seen:  # encrypted datagrams cannot be recognised
             possible += [name for name, wire in load_wires() if reads_datagrams(wire)]
         if not seen:

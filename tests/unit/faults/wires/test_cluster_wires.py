@@ -1,11 +1,11 @@
-"""The wires of ready-made systems; tests/systems reads real servers with them."""
+"""The wires between the nodes of clusters; tests/systems reads real servers with them."""
 
 import struct
 
 import pytest
 
-from straybit.systems.wires import etcd_raft, nats_route, valkey_bus
 from straybit.testing import UnreadableError, check_wire, read_messages
+from straybit_faults.wires import etcd_raft, nats_route, recognise_wire, valkey_bus
 
 ENTRY = b"\x08\0\x10\x02\x18\x09\x22\x0c\x22\x0a\x0a\x01k\x12\x0519.99"
 HEARTBEAT = b"\x08\x08\x10\x05\x18\x06\x20\x02\x40\x09"
@@ -71,3 +71,19 @@ def test_a_message_in_two_chunks_is_not_guessed_at():
         read_messages(
             etcd_raft.WIRE, *stream(b"message", sized(HEARTBEAT)[:12], sized(HEARTBEAT)[12:])
         )
+
+
+@pytest.mark.parametrize(
+    ("opening", "greeting", "wire"),
+    [
+        (PUBLISH, b"", "valkey-bus"),
+        (stream(b"msgapp")[0], b"", "etcd-raft"),
+        (b"GET /raft/probing HTTP/1.1\r\n\r\n", b"", "http1"),
+        (b'CONNECT {"name":"N1","cluster":"c"}\r\n', b"", "nats-route"),
+        (b"", b'INFO {"port":6222,"cluster":"c"} \r\n', "nats-route"),
+        (b"", b'INFO {"port":4222,"client_id":5,"cluster":"c"} \r\n', "nats"),
+    ],
+)
+def test_the_first_bytes_tell_a_peer_from_a_client(opening, greeting, wire):
+    """Attached proxies have nothing else to go by."""
+    assert recognise_wire(opening, greeting) == wire

@@ -188,6 +188,7 @@ class _Replies:
 class _Raft(Wire):
     name = "etcd-raft"
     identity = "put"
+    opening = rb"GET /raft/stream/(message|msgapp)/\w+ HTTP/1\.1\r\n.+"
     kinds: ClassVar[dict[str, Direction | None]] = {
         **HTTP.kinds,
         **dict.fromkeys(

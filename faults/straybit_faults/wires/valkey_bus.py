@@ -75,4 +75,6 @@ _KINDS = {
 }
 _TAGS = Kinds(12, {tag.to_bytes(2): kind for tag, kind in _KINDS.items()}, other=Kind("other"))
 
-WIRE = Framed("valkey-bus", Frames(length_at=4, length_adds=0, kinds=_TAGS, parts=_START))
+WIRE = Framed(
+    "valkey-bus", Frames(length_at=4, length_adds=0, kinds=_TAGS, parts=_START), opening=b"RCmb"
+)

@@ -135,5 +135,8 @@ WIRE = _Route(
     _LINES,
     _Session,
     "stream message",
+    # Both servers speak at once. A server greets a client with its `client_id`.
+    opening=rb'CONNECT \{[^\r\n]*"cluster":',
+    greeting=rb'INFO \{(?![^\r\n]*"client_id":)[^\r\n]*"cluster":',
     classes={"options": FieldClass.ADDRESS},
 )

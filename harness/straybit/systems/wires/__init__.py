@@ -1,1 +1,0 @@
-"""Parsers for the server-to-server protocols of the ready-made systems."""
