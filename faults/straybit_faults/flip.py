@@ -12,7 +12,7 @@ Schema 2 adds the identity:
 `KIND=IDENTITY` instead of `KIND` counts only messages with that identity,
 as in `2/app:redis/up/command=SET+order:@/0/arg2/5` for the first `SET order:*`.
 See `straybit_faults.identity` for how identities are encoded;
-so are the names of fields and headers.
+so are the names of fields, headers and replicas.
 A flip without an identity is still written in schema 1,
 so that it compares equal to ids stored earlier.
 
@@ -39,6 +39,8 @@ MAX_DIGITS = 20
 """Maximum length of a number in a flip id; every 64-bit number fits."""
 
 _NAME = re.compile(r"[A-Za-z0-9._-]+")
+_END = re.compile(r"[A-Za-z0-9._-]+(#[0-9]+(\.\.[0-9]+)?)?")
+"""One end of a link: a name, or a replica such as `node#2`."""
 _IDENTITY = re.compile(r"[A-Za-z0-9._~:/+@-]+")
 _DATA = re.compile(r"duplicate|swap|stale|truncate:[0-9]+|drop_header:[A-Za-z0-9._~@-]+")
 
@@ -60,7 +62,7 @@ class Link(msgspec.Struct, frozen=True, order=True):
     def parse(cls, text: str) -> Link:
         """Parse `caller:callee`. Raises FlipIdError."""
         caller, colon, callee = text.partition(":")
-        if not (colon and _NAME.fullmatch(caller) and _NAME.fullmatch(callee)):
+        if not (colon and _END.fullmatch(caller) and _END.fullmatch(callee)):
             raise FlipIdError(f"link {text!r} is not CALLER:CALLEE, such as gossip-1:gossip-2")
         return cls(caller, callee)
 
@@ -134,7 +136,7 @@ class Flip(msgspec.Struct, frozen=True):
         identity = None if isinstance(self.aim, OffsetAim | ToxicAim) else self.aim.identity
         named = "" if identity is None else f"={encode_identity(identity)}"
         schema = 3 if isinstance(self.aim, ToxicAim) else 2 if named else 1
-        head = f"{schema}/{self.link}/{self.direction}/"
+        head = f"{schema}/{_encode(str(self.link))}/{self.direction}/"
         match self.aim:
             case FieldAim(kind, ordinal, field, bits, repair):
                 body = (
@@ -169,7 +171,9 @@ class Flip(msgspec.Struct, frozen=True):
         if direction not in {"up", "down"}:
             raise FlipIdError(f"direction {direction!r} in flip id {text!r} is neither up nor down")
         parse = _parse_toxic if parts[0] == "3" else _parse_aim
-        return cls(Link.parse(link), Direction(direction), parse(aim, text), control)
+        return cls(
+            Link.parse(decode_identity(link)), Direction(direction), parse(aim, text), control
+        )
 
 
 def is_data_fault(fault: str) -> bool:

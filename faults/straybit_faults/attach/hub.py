@@ -33,13 +33,16 @@ from straybit_faults.attach.frames import (
     write_frame,
 )
 from straybit_faults.attach.link import AttachedLink
+from straybit_faults.attach.link_set import LinkSet
 from straybit_faults.attach.packets import HUB_SOCKET, LINGER_S, Packet, receive_packet, send_packet
+from straybit_faults.attach.set_server import LinkSetServer
 from straybit_faults.attach.switch import DatagramSwitch
 from straybit_faults.proxy.api import Api
-from straybit_faults.proxy.bodies import ProxyBody
+from straybit_faults.proxy.bodies import ProxyBody, ToxicBody
+from straybit_faults.proxy.errors import ApiError
 from straybit_faults.proxy.loop import Loop
 from straybit_faults.proxy.serve import prepare_process
-from straybit_faults.proxy.server import AUTO, Server
+from straybit_faults.proxy.server import AUTO
 from straybit_faults.proxy.tcp import TcpProxy
 from straybit_faults.proxy.tls.certificates import ProxyCertificate
 
@@ -72,7 +75,7 @@ class Hub:
     Must only be used in the data thread. `send` passes a frame to straybit without blocking.
     """
 
-    def __init__(self, server: Server, send: Callable[[Frame], object]) -> None:
+    def __init__(self, server: LinkSetServer, send: Callable[[Frame], object]) -> None:
         self._server = server
         self._loop = server.loop
         self._send = send
@@ -81,7 +84,6 @@ class Hub:
         self._held: dict[IncomingRoute, list[SocketPair]] = {}
         self._is_stopping = False
         self._datagrams = DatagramSwitch(server)
-        server.protocols["tcp"] = AttachedLink
         self._listener = socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET)
         self._listener.bind(HUB_SOCKET)
         Path(HUB_SOCKET).chmod(0o666)  # sidecars run as another user
@@ -226,12 +228,26 @@ class Hub:
             self._release(sidecar)
 
     def _do_put_links(self, upstreams: dict[str, str]) -> None:
-        """Create links without toxics. A link that exists only gets the new upstream."""
+        """Create links with the toxics of their sets. An existing one gets the new upstream."""
         for name, upstream in upstreams.items():
             if name in self._server.proxies:
                 self._server.proxies[name].set_upstream(upstream)
             else:
                 self._server.create(ProxyBody(name=name, upstream=upstream, wire=AUTO))
+        self._server.fill_sets()
+
+    def _do_add_to_set(self, links: object, toxic: object) -> str:
+        """Add a toxic to a `LinkSet`. Return why that is impossible, or an empty string."""
+        try:
+            body = msgspec.convert(toxic, ToxicBody)
+            self._server.add_to_set(msgspec.convert(links, LinkSet), body)
+        except (ValueError, msgspec.ValidationError, ApiError) as error:
+            return str(error)
+        return ""
+
+    def _do_remove_from_set(self, links: object, name: str) -> None:
+        """Remove a toxic from a `LinkSet`."""
+        self._server.remove_from_set(msgspec.convert(links, LinkSet), name)
 
     def _do_end_tls(self, links: list[str], services: list[str], pem: bytes) -> str:
         """End TLS on these links, and on all links to these services; see `ProxyCertificate`.
@@ -265,6 +281,10 @@ class Hub:
     def _do_seen_datagrams(self) -> object:
         """Return a list of `SeenDatagrams`. It is a copy, because another thread sends it."""
         return msgspec.to_builtins(self._datagrams.seen())
+
+    def _do_recent_datagrams(self) -> list[tuple[str, bytes]]:
+        """See `DatagramSwitch.recent`."""
+        return list(self._datagrams.recent)
 
     def _do_take_overrun(self) -> list[str]:
         """See `DatagramSwitch.take_overrun`."""
@@ -303,7 +323,7 @@ def main() -> None:
     """Serve until standard input is closed or SIGTERM arrives."""
     prepare_process()
     loop = Loop()
-    server = Server(loop)
+    server = LinkSetServer(loop)
     listener = socket.create_server(("127.0.0.1", 0))
     writer = ThreadPoolExecutor(1)
     api_calls = ThreadPoolExecutor(API_CALLS)

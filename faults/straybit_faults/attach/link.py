@@ -8,6 +8,7 @@ from functools import lru_cache
 from typing import Any
 
 from straybit_faults.attach.envelope import Envelope
+from straybit_faults.attach.link_set import LinkSet
 from straybit_faults.attach.tap import DatagramTap
 from straybit_faults.proxy.datagram import MAX_FLOWS
 from straybit_faults.proxy.flow import DatagramProxy, Flow
@@ -18,6 +19,7 @@ from straybit_faults.receipt import Receipt
 from straybit_faults.toxics import Armed, Toxic
 from straybit_faults.toxics.transports import acts_on_connections, acts_on_datagrams
 from straybit_faults.wire import Direction
+from straybit_faults.wires import find_wire
 
 
 class AttachedLink(TcpProxy, DatagramProxy):
@@ -29,13 +31,15 @@ class AttachedLink(TcpProxy, DatagramProxy):
 
     def __init__(self, server: Shared, name: str, listen: str, upstream: str) -> None:
         super().__init__(server, name, listen, upstream)
+        self.sets: dict[str, LinkSet] = {}
+        """For each toxic that the link shares with others, their set."""
         self._flow_numbers = itertools.count()
         self._flow_for = lru_cache(MAX_FLOWS)(self._new_flow)
 
     @property
     def needs_datagrams(self) -> bool:
         """Whether the link would do anything but pass its datagrams on."""
-        return not self.enabled or any(map(_reaches_datagrams, self.armed.values()))
+        return not self.enabled or any(map(self._reaches_datagrams, self.armed.values()))
 
     def check(self, kind: str, toxic: Toxic) -> None:
         """Raise ApiError for a toxic that can act on neither transport."""
@@ -53,14 +57,26 @@ class AttachedLink(TcpProxy, DatagramProxy):
     def _active(self, connection: Caller, direction: Direction) -> Iterator[Armed[Any]]:
         toxics = super()._active(connection, direction)
         if isinstance(connection, Flow):
-            return filter(_reaches_datagrams, toxics)
-        return (armed for armed in toxics if acts_on_connections(armed.attributes))
+            return filter(self._reaches_datagrams, toxics)
+        return filter(self._reaches_connections, toxics)
 
+    def _reaches_datagrams(self, armed: Armed[Any]) -> bool:
+        if armed.direction is Direction.DOWN or armed.connections is not None:
+            return False
+        names_port = armed.name in self.sets and self.sets[armed.name].port is not None
+        return not names_port and acts_on_datagrams(armed.attributes)
 
-def _reaches_datagrams(armed: Armed[Any]) -> bool:
-    if armed.direction is Direction.DOWN or armed.connections is not None:
-        return False
-    return acts_on_datagrams(armed.attributes)
+    def _reaches_connections(self, armed: Armed[Any]) -> bool:
+        is_by_role = armed.name in self.sets and self.sets[armed.name].by_role
+        if is_by_role and self._rules_out(getattr(armed.attributes, "wire", None)):
+            return False  # the wrong parser could find a message, or hold bytes back
+        return acts_on_connections(armed.attributes)
+
+    def _rules_out(self, wire: str | None) -> bool:
+        """Return whether a wire would have been recognised by now, if the link carried it."""
+        if wire is None or not self.recognised or wire in self.recognised:
+            return False
+        return any(getattr(find_wire(wire), start, b"") for start in ("opening", "greeting"))
 
 
 class _DivertedFlow(Flow):

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections import deque
+from collections.abc import Mapping
 from contextlib import suppress
 
 import msgspec
@@ -12,17 +13,16 @@ from straybit_faults.attach.envelope import Envelope
 from straybit_faults.attach.frames import SeenDatagrams
 from straybit_faults.attach.link import AttachedLink
 from straybit_faults.attach.tap import DatagramTap
-from straybit_faults.proxy.flow import MAX_DATAGRAM
-from straybit_faults.proxy.reader import Reader, UnreadableError
+from straybit_faults.proxy.flow import read_datagram
 from straybit_faults.proxy.server import Server
-from straybit_faults.toxics.transports import open_datagram, recognise_datagram
-from straybit_faults.wire import Message
-from straybit_faults.wires import find_wire
+from straybit_faults.toxics.transports import recognise_datagram
 
 MAX_PAIRS = 16_384
 """Number of pairs of sender and receiver that are remembered."""
 MAX_PORTS = 16
 """Number of ports that are remembered for each pair. The lowest are kept."""
+MAX_RECENT = 256
+"""Number of datagrams whose content is remembered."""
 
 
 class DatagramSwitch:
@@ -33,6 +33,8 @@ class DatagramSwitch:
         """The service of each address."""
         self.others = ""
         """The name for all other senders."""
+        self.recent: deque[tuple[str, bytes]] = deque(maxlen=MAX_RECENT)
+        """The link and the content of the latest datagrams that were seen."""
         self._server = server
         self._taps: dict[str, DatagramTap] = {}
         self._seen: dict[tuple[str, str], SeenDatagrams] = {}
@@ -90,15 +92,7 @@ class DatagramSwitch:
         if treatment in (Treatment.MULTICAST, Treatment.UNUSUAL):
             seen.passed_by.add(treatment)
         else:
+            self.recent.append((f"{self._name_of(envelope.source)}:{receiver}", payload))
             wire = recognise_datagram(payload)
-            seen.kinds.setdefault(wire, set()).update(_kinds_in(payload, wire))
-
-
-def _kinds_in(payload: bytes, wire_name: str) -> Iterator[str]:
-    wire = find_wire(wire_name)
-    reader = Reader(wire, open_datagram(wire).up, 0)
-    reader.window = MAX_DATAGRAM
-    with suppress(UnreadableError):
-        for _, message in reader.feed(memoryview(payload)):
-            if isinstance(message, Message):
-                yield from (part.kind for part in (message, *message.passengers))
+            kinds = (message.kind for message in read_datagram(payload, wire))
+            seen.kinds.setdefault(wire, set()).update(kinds)

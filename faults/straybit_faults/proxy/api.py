@@ -126,7 +126,7 @@ COMMANDS = {
         200, lambda server, *what: describe_toxic(*server.update_toxic(*what)), ToxicPatch
     ),
     ("DELETE", _TOXIC): ApiCall(204, Server.remove_toxic),
-    ("POST", "/reset"): ApiCall(204, Server.reset),
+    ("POST", "/reset"): ApiCall(204, lambda server: server.reset()),
 }
 """Toxiproxy's own API, by method and path."""
 

@@ -29,7 +29,7 @@ class ByteAims:
 
     def arm(self, matchers: Iterable[Matcher]) -> None:
         """Replace the toxics that search."""
-        kept = {one: self.searching.get(one, b"") for one in matchers if one.attributes.content}
+        kept = {one: self.searching.get(one, b"") for one in matchers if one.attributes.searches}
         self.searching.clear()
         self.searching.update(kept)
 
@@ -55,7 +55,7 @@ class ByteAims:
         self.searching[matcher] = keep_beginning(toxic.content, before + data)
         if place is not None:
             self._aim_at_bytes(
-                matcher, start - len(before) + place, len(toxic.content), str(matcher.seen)
+                matcher, start - len(before) + place.start, len(place), str(matcher.seen)
             )
         return place is not None
 
@@ -77,7 +77,7 @@ class ByteAims:
             at = offset - start
             if (
                 message
-                and step.toxic.content
+                and step.toxic.searches
                 and 0 <= at < (ENDLESS if message.open else message.size or ENDLESS)
             ):
                 sizes = {

@@ -22,7 +22,7 @@ from straybit_faults.toxics.content import Change, Content, Decision
 from straybit_faults.toxics.copies import FieldPiece
 from straybit_faults.values.flips import message_bit, ranked_flips
 from straybit_faults.values.leaf import LARGEST, Leaf
-from straybit_faults.values.places import all_leaves
+from straybit_faults.values.places import all_leaves, find_packed
 from straybit_faults.wire import Message, Part
 
 MAX_EXAMINED = LARGEST + 16_384
@@ -174,7 +174,7 @@ class Examiner:
             new = places[one.counted[matcher] :]
             one.counted[matcher] += len(new)
             index = (matcher.attributes.ordinal or 0) - matcher.seen
-            matcher.matched = matcher.seen + len(new)
+            matcher.add_seen(len(new))
             if index < len(new):
                 self._flip(one, matcher, whole, new[index])
 
@@ -214,9 +214,13 @@ def _wants(toxic: Content, wire: str, message: Message) -> bool:
 
 def _places(toxic: Content, message: WholeMessage, leaves: Sequence[Leaf]) -> Iterator[Leaf]:
     assert toxic.value_aim is not None
-    for match in toxic.value_aim.select(message.data, leaves):
+    equal = toxic.value_aim.select(message.data, leaves)
+    for match in equal:
         leaf = match.leaf
         # A toxic that is aimed at a text has counted its plain occurrences already.
         is_plain = not leaf.steps and toxic.content in leaf.bytes_in(message.data)
         if not toxic.content or (match.scale == 1 and not is_plain):
             yield leaf
+    if toxic.content:
+        counted = {match.whole for match in equal}
+        yield from find_packed((leaf for leaf in leaves if leaf not in counted), toxic.content)

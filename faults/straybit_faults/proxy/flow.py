@@ -10,10 +10,12 @@ from __future__ import annotations
 import time
 from abc import ABC, abstractmethod
 from collections import deque
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from contextlib import suppress
 
 from straybit_faults.proxy.editor import Editor
 from straybit_faults.proxy.proxy import Proxy
+from straybit_faults.proxy.reader import Reader, UnreadableError
 from straybit_faults.proxy.recorder import Recorder
 from straybit_faults.proxy.shared import Shared
 from straybit_faults.receipt import Receipt
@@ -25,7 +27,7 @@ from straybit_faults.toxics.transports import (
     reads_datagrams,
     recognise_datagram,
 )
-from straybit_faults.wire import Direction
+from straybit_faults.wire import Direction, Message
 from straybit_faults.wires import find_wire
 
 MAX_WAITING = 16_384
@@ -36,6 +38,17 @@ beyond that, `latency` drops them and other toxics do not wait.
 MAX_DATAGRAM = 65_536
 MAX_REASONS = 8
 """Number of different reasons that a toxic keeps for datagrams that it could not read."""
+
+
+def read_datagram(payload: bytes, wire_name: str) -> Iterator[Message]:
+    """Yield the messages in a datagram, as far as the wire can read it."""
+    wire = find_wire(wire_name)
+    reader = Reader(wire, open_datagram(wire).up, 0)
+    reader.window = MAX_DATAGRAM
+    with suppress(UnreadableError):
+        for _, message in reader.feed(memoryview(payload)):
+            if isinstance(message, Message):
+                yield from (message, *message.passengers)
 
 
 class DatagramProxy(Proxy):

@@ -157,7 +157,7 @@ class Recorder:
             receipt.field, receipt.field_class = (
                 (None, None) if field is None else (field.name, field.cls)
             )
-        elif field is not None and not step.toxic.content:
+        elif field is not None and not step.toxic.searches:
             receipt.field_class, receipt.field_size = field.cls, field.length
             receipt.number_size = field.length if field.is_number else None
             receipt.form, receipt.little = field.form, field.is_number and not field.number
@@ -192,7 +192,7 @@ class Recorder:
 def _aim(step: Alteration, receipt: Receipt) -> Aim | None:
     """Return how a flip id names the change, or None if it cannot."""
     toxic, kind, ordinal = step.toxic, receipt.message, receipt.ordinal or 0
-    if toxic.content or toxic.min_size or toxic.after is not None or step.value is not None:
+    if toxic.searches or toxic.min_size or toxic.after is not None or step.value is not None:
         return None
     if kind is None:
         mask = step.done[0].mask

@@ -52,6 +52,8 @@ class BitFlip(Content, kw_only=True, omit_defaults=True):
         bits = self.aimed
         if self.offset is not None and not (bits and all(0 <= bit < 8 for bit in bits)):
             raise ValueError("a flip by offset needs a bit in 0..7")
+        if self.burst and not (bits and all(0 <= bit < 8 for bit in bits)):
+            raise ValueError("a flip by burst needs a bit in 0..7")
         if self.content and not (bits and all(0 <= bit < 8 * len(self.content) for bit in bits)):
             raise ValueError("a flip by content needs a bit of that content")
         if len(bits) > MAX_BITS or len(set(bits)) != len(bits) or any(bit < 0 for bit in bits):

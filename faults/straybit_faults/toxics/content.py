@@ -1,8 +1,9 @@
 """The base of toxics that change messages: how they are aimed, and which messages they change.
 
-There are five ways to aim:
+There are six ways to aim:
 by stream offset (`connection`, `offset`),
 by content (`text`, or `find` for any bytes; `ordinal`), in any protocol,
+by the size of a read (`burst`, `ordinal`), whose middle byte is changed, in any protocol,
 by message (`wire`, `message`, `identity`, `ordinal`, `field`; `every`, `count`, `once`, `until`),
 by the place of a value (`wire`, `message`, `identity`, `path`, `ordinal`), only for `bitflip`,
 or at random, at a rate (`rate`, `control_rate`, `seed`), by a hash of the message's identity.
@@ -12,7 +13,7 @@ from __future__ import annotations
 
 import sys
 from collections import Counter
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, field
 from typing import Annotated, Any
 
@@ -93,22 +94,25 @@ class Content(Toxic, kw_only=True, omit_defaults=True):
     process: Natural | None = None
     min_size: Natural | None = None
     after: str | None = None
+    burst: Annotated[int, msgspec.Meta(ge=1)] | None = None
 
     def check(self, direction: Direction) -> None:
         """Raise ValueError if the aim is incomplete or no message of the wire can match it."""
-        if [self.offset, self.message, self.find, self.text].count(None) != 3:
+        if [self.offset, self.message, self.find, self.text, self.burst].count(None) != 4:
             raise ValueError(
-                "aim by offset, by wire and message, or by content: "
-                "exactly one of the three is needed"
+                "aim by offset, by wire and message, by content, or by burst: "
+                "exactly one of them is needed"
             )
-        if self.message is None and (self.group is not None or self.process is not None):
-            raise ValueError("group and process need a wire and a message")
+        if self.message is None and self.process is not None:
+            raise ValueError("process needs a wire and a message")
+        if self.offset is not None and self.group is not None:
+            raise ValueError("an offset belongs to one connection, so it cannot have a group")
         if self.message is None and self.min_size is not None:
             raise ValueError("min_size needs a wire and a message")
         if self.message is None and self.after is not None:
             raise ValueError("after needs a wire and a message")
-        if self.content:
-            aim = "find" if self.find else "text"
+        if self.searches:
+            aim = next(name for name in ("find", "text", "burst") if getattr(self, name))
             forbid(self, aim, "connection", "wire", "identity", "field", "every", "until", "rate")
             return
         if self.offset is not None:
@@ -137,6 +141,18 @@ class Content(Toxic, kw_only=True, omit_defaults=True):
     def content(self) -> bytes:
         """Return the bytes that the toxic searches for; none if it is aimed in another way."""
         return self.find or (self.text or "").encode()
+
+    @property
+    def searches(self) -> bool:
+        """Return whether the toxic looks for its place in all bytes that pass."""
+        return bool(self.content or self.burst)
+
+    def places_in(self, data: bytes) -> Iterable[range]:
+        """Return the offsets in one read that a searching toxic could change."""
+        if self.burst is None:
+            return (range(at, at + len(self.content)) for at in places_of(self.content, data))
+        middle = len(data) // 2
+        return [range(middle, middle + 1)] if len(data) >= self.burst else []
 
     @property
     def value_aim(self) -> ValueAim | None:
@@ -308,17 +324,17 @@ class Matcher(Armed[Any]):
         toxic: Content = self.attributes
         return self.taken >= _limit(toxic) or (toxic.until is not None and ordinal >= toxic.until)
 
-    def look(self, data: bytes, known: int) -> int | None:
+    def look(self, data: bytes, known: int) -> range | None:
         """Count the occurrences of the content in `data`.
 
-        Return the offset of the one to change, if it is there.
+        Return the offsets of the one to change, if it is there.
         Places within the first `known` bytes were counted before.
         """
         toxic: Content = self.attributes
-        for place in places_of(toxic.content, data):
-            if place + len(toxic.content) > known:
+        for place in toxic.places_in(data):
+            if place.stop > known:
                 ordinal = self.seen
-                self.matched = ordinal + 1
+                self.add_seen(1)
                 if ordinal == (toxic.ordinal or 0):
                     return place
         return None

@@ -72,7 +72,7 @@ def acts_on_connections(toxic: Toxic) -> bool:
 
 def with_default_aim(kind: str, attributes: Mapping[str, Any]) -> dict[str, Any]:
     """Return a toxic's attributes. Without an aim, a toxic for UDP is aimed at all datagrams."""
-    has_aim = attributes.keys() & {"wire", "message", "offset", "text", "find"}
+    has_aim = attributes.keys() & {"wire", "message", "offset", "text", "find", "burst"}
     if kind not in _MADE_FOR_DATAGRAMS or has_aim:
         return dict(attributes)
     aim: dict[str, Any] = {"wire": DATAGRAM, "message": DATAGRAM}

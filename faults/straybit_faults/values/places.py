@@ -14,6 +14,7 @@ from zlib import crc32
 import msgspec
 
 from straybit_faults.about import Value, WholeMessage
+from straybit_faults.aim import places_of
 from straybit_faults.values.flips import GROUPED_NUMBER, to_decimal
 from straybit_faults.values.leaf import Leaf
 from straybit_faults.values.scalars import SCALARS
@@ -94,6 +95,14 @@ def find_equal(data: bytes, leaves: Iterable[Leaf], value: str) -> list[Match]:
         return matches
     certain = [one for one in matches if abs(one.scale) == 1 or _MINOR_UNIT.search(one.leaf.name)]
     return certain or matches
+
+
+def find_packed(leaves: Iterable[Leaf], content: bytes) -> Iterator[Leaf]:
+    """Yield the places of `content` in text and binary data behind a layer, such as a mask."""
+    for leaf in leaves:
+        if leaf.steps and leaf.type in ("text", "bytes") and leaf.encoding not in SCALARS:
+            for at in places_of(content, leaf.raw):
+                yield _slice(leaf, leaf.raw, at, at + len(content))
 
 
 class _SearchTerms(NamedTuple):

@@ -151,18 +151,23 @@ class Cluster(ABC):
 
     # -- faults of the network ---------------------------------------------------------------------
 
-    def partition(self, *links: str) -> AbstractContextManager[Partition]:
+    def partition(
+        self, *links: str, within: str | None = None
+    ) -> AbstractContextManager[Partition]:
         """Return a context manager that cuts the network, until its result's `heal` is called.
 
         The name of a service or a group, such as `eu`, cuts it off from all other services,
-        in both directions. Clients still reach it.
+        in both directions. The test still reaches it.
+        `within="peers"` cuts it off only from that group, so that other services reach it, too.
         `a:b` cuts only the link from `a` to `b`; each of them may be a group.
         """
-        return self._trials.with_blocks.track("partition", self._cut(links))
+        return self._trials.with_blocks.track(
+            "partition", self._cut(Isolate(*links, within=within))
+        )
 
     @contextmanager
-    def _cut(self, names: Sequence[str]) -> Iterator[Partition]:
-        cut = Isolate(*names).bind(self._site)
+    def _cut(self, isolate: Isolate) -> Iterator[Partition]:
+        cut = isolate.bind(self._site)
         with ExitStack() as undo:
             undo.enter_context(self._fault_log.lasting(cut))
             partition = Partition(cut.cut_links, cut.count_drops, undo)

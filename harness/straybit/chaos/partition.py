@@ -17,15 +17,20 @@ from straybit_faults.flip import FlipIdError
 
 @dataclass(frozen=True, init=False, repr=False)
 class Isolate:
-    """A partition as the fault of a trial. It takes the same names as `cluster.partition`."""
+    """A partition as the fault of a trial. It takes the same arguments as `cluster.partition`."""
 
     names: tuple[str, ...]
+    within: str | None
 
-    def __init__(self, *names: str) -> None:
+    def __init__(self, *names: str, within: str | None = None) -> None:
         object.__setattr__(self, "names", names)
+        object.__setattr__(self, "within", within)
 
     def __repr__(self) -> str:
-        return f"Isolate({', '.join(map(repr, self.names))})"
+        arguments = list(map(repr, self.names))
+        if self.within is not None:
+            arguments.append(f"within={self.within!r}")
+        return f"Isolate({', '.join(arguments)})"
 
     def bind(self, site: FaultSite) -> NetworkCut:
         """Return the fault for one trial. Raises FlipIdError for an unknown name."""
@@ -39,7 +44,7 @@ class NetworkCut(Fault):
 
     def __init__(self, partition: Isolate, site: FaultSite) -> None:
         chooser = LinkChooser(site.network.links(), site.machines.names(), site.groups)
-        self.cut_links = chooser.choose(partition.names)
+        self.cut_links = chooser.choose(partition.names, partition.within)
         self.name = repr(partition)
         self.description = f"the partition of {', '.join(partition.names)}"
         self.services = chooser.cut_off(partition.names)
@@ -108,8 +113,15 @@ class LinkChooser:
     services: Collection[str]
     groups: Mapping[str, Collection[str]]
 
-    def choose(self, names: Sequence[str]) -> list[str]:
-        """Return the links for all names, each once. Raises FlipIdError and TypeError."""
+    def choose(self, names: Sequence[str], within: str | None = None) -> list[str]:
+        """Return the links for all names, each once. Raises FlipIdError and TypeError.
+
+        A service is cut off from the group `within`, or else from all other services.
+        """
+        if within is not None and within not in self.groups:
+            known = ", ".join(self.groups) or "none"
+            raise FlipIdError(f"within={within!r} is not a group; this cluster has {known}")
+        others = self.services if within is None else self.groups[within]
         example = next(iter(self.links), "web:db")
         if not names:
             raise FlipIdError(f"a partition needs at least one link, such as {example!r}")
@@ -120,7 +132,7 @@ class LinkChooser:
                     f"pass each link as a separate string, such as {example!r}, "
                     f"not as {type(name).__name__}"
                 )
-            links = self._links_for(name)
+            links = self._links_for(name, others)
             if not links:
                 raise FlipIdError(self._explain_no_links(name, example))
             chosen += links
@@ -131,7 +143,7 @@ class LinkChooser:
         members = (self._members(name.rpartition(":")[2]) for name in names)
         return tuple(sorted(set[str]().union(*members)))
 
-    def _links_for(self, name: str) -> list[str]:
+    def _links_for(self, name: str, others: Collection[str]) -> list[str]:
         if name in self.links:
             return [name]
         if ":" in name:
@@ -140,7 +152,7 @@ class LinkChooser:
         if name not in self.services and name not in self.groups:
             return []
         inside = self._members(name)
-        outside = set(self.services) - inside
+        outside = set(others) - inside
         return self._links_between(inside, outside) + self._links_between(outside, inside)
 
     def _members(self, name: str) -> set[str]:

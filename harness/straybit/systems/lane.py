@@ -110,7 +110,7 @@ class _ObservedHost(ProcessHost):
 def _start_system(config: SystemConfig, host_class: type[ProcessHost]) -> Iterator[Replicated]:
     gate.learn_environment(config.settings.items())  # a spawned lane does not know the secrets yet
     with (
-        closing(host_class(_fork_server())) as host,
+        closing(host_class(_fork_server(), wires=config.system.wires)) as host,
         closing(config.system(config.settings)) as system,
     ):
         system.backend = host

@@ -49,6 +49,7 @@ class Replicated(System, ABC):
     start_errors: ClassVar[str] = ""
     """A pattern for the errors that a server logs whenever it rejoins."""
     holders: ClassVar[Sequence[str]] = ()
+    wires: ClassVar[Sequence[str]] = ()
     restarted_first: ClassVar[Sequence[str]] = ()
     """Servers to restart before the full restart, to reveal damage in the other servers' memory."""
     can_change: ClassVar[bool] = True

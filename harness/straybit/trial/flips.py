@@ -4,12 +4,13 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable
-from typing import Any
+from typing import Any, Protocol, runtime_checkable
 
 import msgspec
 
 from straybit.target import Links
 from straybit_faults.aim import check_aim
+from straybit_faults.attach.link_set import LinkSet
 from straybit_faults.client import STREAMS, ProxyServer, Stream
 from straybit_faults.flip import (
     Aim,
@@ -30,6 +31,20 @@ from straybit_faults.wires import find_wire
 
 MAX_LINKS_LISTED = 12
 """Maximum number of known links to list in an error message."""
+
+
+@runtime_checkable
+class AttachedLinks(Protocol):
+    """What `Links` can also tell if they are discovered while the system runs."""
+
+    def link_set(self, link: str) -> LinkSet | None:
+        """Return the links that a name stands for; None for a real link or an unknown name."""
+
+    def wire_for(self, link: str, kind: str) -> str:
+        """Return the wire that reads this kind of message on a link, or else its main wire."""
+
+    def suggest_flip(self, missed: Flip) -> str:
+        """Return a sentence with a flip that matches the traffic so far, or an empty string."""
 
 
 class ToxicRequest(msgspec.Struct, frozen=True):
@@ -68,6 +83,8 @@ def BitFlip(  # noqa: N802 - a fault reads as a noun
 ) -> Flip:
     """Flip one bit, or up to eight, in a field of one message on `link`, such as `lb-1:storage-2`.
 
+    In containers, an end of the link may be a group: `peers:peers` takes the first matching
+    message that one member sends to another, on any port, be it a request or a reply.
     `message` is the kind of message, and `ordinal` its number, counted from 0.
     With `identity`, such as `SET order:*`, only matching messages are counted.
     Alternatively, `value` aims at a text, such as `19.99`, in any protocol.
@@ -169,6 +186,8 @@ def check_link(link: Link, links: Links) -> str:
 
     Raises FlipIdError for an unknown link; the message lists the known ones.
     """
+    if isinstance(links, AttachedLinks) and links.link_set(str(link)):
+        return links.wire_for(str(link), "")
     wires = links.wires(link.caller)
     if str(link) in wires:
         return wires[str(link)]
@@ -188,14 +207,26 @@ def _wire_of(flip: Flip, links: Links) -> str:
     If a link can carry several protocols, `links` has a method that chooses by the message's kind.
     """
     wire = check_link(flip.link, links)
-    kind = None
-    if isinstance(flip.aim, FieldAim | DataAim):
-        kind = flip.aim.kind
-    elif isinstance(flip.aim, ToxicAim):
-        kind = with_default_aim(flip.aim.toxic, dict(flip.aim.attributes)).get("message")
-    if kind is None or not hasattr(links, "wire_for"):
+    kind = _kind_of(flip.aim)
+    if kind is None or not isinstance(links, AttachedLinks):
         return wire
-    return str(links.wire_for(str(flip.link), kind))
+    return links.wire_for(str(flip.link), kind)
+
+
+def _kind_of(aim: Aim) -> str | None:
+    """Return the kind of message that an aim names, if any."""
+    if isinstance(aim, ToxicAim):
+        return with_default_aim(aim.toxic, dict(aim.attributes)).get("message")
+    return None if isinstance(aim, OffsetAim) else aim.kind
+
+
+def _as_it_travels(flip: Flip, links: Links, wire: str) -> Flip:
+    """Give a flip between groups the direction that its message has on a real link."""
+    link_set = links.link_set(str(flip.link)) if isinstance(links, AttachedLinks) else None
+    if link_set is None or not link_set.by_role:
+        return flip
+    direction = find_wire(wire).kinds.get(_kind_of(flip.aim) or "")
+    return msgspec.structs.replace(flip, direction=direction or flip.direction)
 
 
 def check_flip(flip: Flip, links: Links) -> None:
@@ -204,6 +235,7 @@ def check_flip(flip: Flip, links: Links) -> None:
     The message says what is possible.
     """
     wire = _wire_of(flip, links)
+    flip = _as_it_travels(flip, links, wire)
     aim = flip.aim
     if isinstance(aim, OffsetAim):
         return
@@ -233,7 +265,9 @@ def check_flip(flip: Flip, links: Links) -> None:
 
 def toxic_of(flip: Flip, links: Links) -> ToxicRequest:
     """Return the toxic that makes the proxy perform this flip."""
-    return toxic_for_wire(_wire_of(flip, links), flip)
+    wire = _wire_of(flip, links)
+    toxic = toxic_for_wire(wire, _as_it_travels(flip, links, wire))
+    return msgspec.structs.replace(toxic, flip=str(flip), direction=flip.direction)
 
 
 def toxic_for_wire(wire: str, flip: Flip) -> ToxicRequest:

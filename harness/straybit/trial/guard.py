@@ -129,6 +129,10 @@ class Guard(InstrumentedSystem):
             lambda: self._call_for_list("steady", str, check), self._describe_exits()
         )
 
+    def describe_reaction(self, check: str, receipt: Receipt) -> str:
+        """See InstrumentedSystem."""
+        return self._instruments.describe_reaction(check, receipt)
+
     def remember_damage(self) -> None:
         """See InstrumentedSystem."""
         self._instruments.remember_damage()

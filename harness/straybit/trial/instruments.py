@@ -6,6 +6,7 @@ from collections.abc import Callable, Iterable, Sequence
 from dataclasses import KW_ONLY, dataclass
 
 from straybit.target import System
+from straybit_faults.receipt import Receipt
 
 HealthCheck = Callable[[], Iterable[str]]
 """A function that returns one line for each problem."""
@@ -38,6 +39,10 @@ class InstrumentedSystem(System):
         `is_disrupted` asks for those that notice the loss of a node or a link.
         """
         return [HealthProbe("steady()", self.steady)]
+
+    def describe_reaction(self, check: str, receipt: Receipt) -> str:
+        """Return what the receiver did about a message that `check` has not noticed."""
+        return ""
 
     def remember_damage(self) -> None:
         """Remember what is wrong now, if it can outlive this object."""

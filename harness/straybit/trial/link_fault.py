@@ -9,7 +9,7 @@ import msgspec
 
 from straybit.target import System
 from straybit.trial.fault import Fault
-from straybit.trial.flips import check_flip, require_flips, toxic_of
+from straybit.trial.flips import AttachedLinks, check_flip, require_flips, toxic_of
 from straybit.trial.slow_motion import slow_down_toxic
 from straybit_faults.client import ProxyError
 from straybit_faults.flip import Flip
@@ -50,6 +50,7 @@ class LinkFault(Fault):
         self.links = (toxic.link,)
         self.only_delays = toxic.kind in ("stall", "hold")
         self._system = system
+        self._flip = flip
         self._proxy = system.backend.proxy
         self._toxic = msgspec.structs.replace(toxic, attributes=attributes)
         self._toxic_name = toxic_name
@@ -81,6 +82,14 @@ class LinkFault(Fault):
 
     def explain_miss(self) -> str:
         """See Fault."""
+        lines = [self._why_missed()]
+        links = self._system.backend.links
+        if isinstance(links, AttachedLinks):
+            with suppress(ProxyError):
+                lines.append(links.suggest_flip(self._flip))
+        return "\n".join(filter(None, lines))
+
+    def _why_missed(self) -> str:
         with suppress(ProxyError):  # not every proxy can tell
             if reason := self._proxy.missed(self._toxic_name) or self._read_errors:
                 return reason
@@ -101,13 +110,12 @@ class LinkFault(Fault):
     def _fetch_read_errors(self) -> str:
         """Return why the proxy could not parse the traffic for the toxic, or an empty string."""
         try:
-            proxy = self._proxy.proxies().get(self._toxic.link)
+            proxies = self._proxy.proxies()
         except ProxyError:  # not every proxy can tell
             return ""
-        if proxy is None:
-            return ""
-        reasons: list[str] = []
-        for toxic in proxy.toxics:
-            if toxic.name == self._toxic_name:
-                reasons += toxic.unread
+        reasons: dict[str, int] = {}
+        for proxy in proxies.values():
+            for toxic in proxy.toxics:
+                if toxic.name == self._toxic_name:
+                    reasons |= toxic.unread
         return "; ".join(reasons)

@@ -203,6 +203,9 @@ class Trial(Phases):
         history = self.history
         findings = TrialFindings(history)
         message = describe_undetected(findings, by, within_s, advice=self._system.check_advice)
+        if by is not None and history.receipts:
+            reaction = self._system.describe_reaction(by, history.receipts[0])
+            message = f"{message}\n{reaction}".rstrip()
         # In both cases, the flip would not have been rejected, however idle the machine was.
         if by is not None and (reason := self._system.why_blind(by)):
             self._fail(f"{message}\n{reason}")

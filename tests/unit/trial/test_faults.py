@@ -96,7 +96,7 @@ def test_valid_flips_are_accepted(text):
         ("3/client:lb-1/up/toxic/latency/latency=9/control", "toxic latency cannot be a control"),
         (
             "3/client:lb-1/up/toxic/setbyte/value=9",
-            "toxic setbyte: aim by offset, by wire and message, or by content",
+            "toxic setbyte: aim by offset, by wire and message, by content",
         ),
     ],
 )

@@ -16,7 +16,7 @@ from straybit.backends.containers.owner import RUN
 from straybit.inputs.advice import file_option
 from straybit.quoting import gate
 from straybit.targets.compose.env_files import read_env_file
-from straybit.targets.compose.files import main_file
+from straybit.targets.compose.files import default_override, main_file
 from straybit.targets.compose.group import STARTED, ContainerGroup, Summary, addresses_of
 from straybit.targets.compose.hints import KEY
 from straybit.targets.compose.links import ComposeLink, Model, settings_of
@@ -77,6 +77,11 @@ class Application(ContainerGroup):
         """Return the output of a compose command that only reads the files."""
         words = ["compose", *self._options, *arguments]
         return ask_docker(words, what="the compose file cannot be read")
+
+    def omitted_override(self) -> Path | None:
+        """Return the override file that a plain `docker compose up` would add to `files`."""
+        override = default_override(self._given_files[0]) if self._given_files else None
+        return None if override is None or override.resolve() in self.files else override
 
     # -- the running application -------------------------------------------------------------------
 

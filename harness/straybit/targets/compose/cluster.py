@@ -8,7 +8,6 @@ from contextlib import contextmanager
 from dataclasses import dataclass
 from typing import Any, NoReturn
 
-from straybit.backends.containers.containers import service_of
 from straybit.chaos.host_faults import StorageFault
 from straybit.chaos.network import DropCounter
 from straybit.chaos.network_toxics import ListedToxic, network_toxic
@@ -17,7 +16,7 @@ from straybit.targets.cluster import Overrides, TargetCluster, refuse_storage_fa
 from straybit.targets.compose.errors import LeakyCutError
 from straybit.targets.compose.host import ComposeHost
 from straybit.targets.compose.system import ComposeSystem
-from straybit.targets.compose.traffic import TEST, link_ends, link_name
+from straybit.targets.compose.traffic import TEST, link_name, link_nodes
 from straybit.trial.errors import InvalidTrial
 from straybit.trial.flips import toxic_of
 from straybit_faults.client import Stream
@@ -38,7 +37,7 @@ class ComposeCluster(TargetCluster):
             overrides,
             machines=_ContainerMachines(host),
             network=_ContainerNetwork(host),
-            groups=host.services.hints.groups,
+            groups=host.node_names.all_groups(),
             endpoints=host.s3_endpoints,
         )
 
@@ -67,8 +66,8 @@ class _ContainerNetwork:
 
     def links(self) -> list[str]:
         with_network = filter(self._has_own_network, self.host.services.names)
-        services = dict.fromkeys(map(service_of, with_network))
-        return [link_name(*ends) for ends in itertools.permutations([*services, TEST], 2)]
+        nodes = map(self.host.node_of, with_network)
+        return [link_name(*ends) for ends in itertools.permutations([*nodes, TEST], 2)]
 
     def _has_own_network(self, name: str) -> bool:
         mode = self.host.services.inspect(name)["HostConfig"]["NetworkMode"]
@@ -77,7 +76,7 @@ class _ContainerNetwork:
     @contextmanager
     def cut(self, links: Sequence[str]) -> Iterator[DropCounter]:
         try:
-            with self.host.cut([link_ends(link) for link in links]) as count_drops:
+            with self.host.cut([link_nodes(link) for link in links]) as count_drops:
                 yield count_drops
         except LeakyCutError as error:
             raise InvalidTrial(f"INVALID: {error}") from None
@@ -103,7 +102,8 @@ class _ContainerMachines:
     host: ComposeHost
 
     def names(self) -> list[str]:
-        return self.host.services.names
+        containers = self.host.services.names
+        return list(dict.fromkeys([*containers, *map(self.host.node_of, containers)]))
 
     def storage_control(self, fault: StorageFault) -> NoReturn:
         refuse_storage_fault(fault)

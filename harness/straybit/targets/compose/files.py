@@ -35,6 +35,14 @@ def main_file(files: Sequence[str]) -> Path | None:
     return None
 
 
+def default_override(main: Path) -> Path | None:
+    """Return the file that `docker compose up` reads after `main`, unless files are named."""
+    if main.name not in DEFAULT_NAMES:
+        return None
+    names = (name.replace(".", ".override.") for name in DEFAULT_NAMES)
+    return next(filter(Path.is_file, map(main.with_name, names)), None)
+
+
 def find_dropped_key(key: str, files: Sequence[Path]) -> Iterator[str]:
     """Describe each place where `docker compose config` drops the top-level extension `key`.
 

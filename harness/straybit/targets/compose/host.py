@@ -17,13 +17,17 @@ from straybit.capture.messages import CapturedMessage, TrafficReader
 from straybit.target import Exit
 from straybit.targets.compose.attach.attachment import Attachment
 from straybit.targets.compose.attach.cuts import cut_packets
+from straybit.targets.compose.check_advice import describe_new_lines
+from straybit.targets.compose.node_names import NodeNames, container_of, node_of
 from straybit.targets.compose.services import ComposeServices
-from straybit.targets.compose.traffic import link_ends, link_name, without_port
+from straybit.targets.compose.traffic import TEST, link_ends, link_name, without_port
 from straybit.targets.compose.trial_links import ComposeLinks
+from straybit.trial.checkers.attribution import receiver_of
 from straybit.workload.endpoints import S3Endpoints
 from straybit_faults.client import ProxyServer
 from straybit_faults.flip import FlipIdError
 from straybit_faults.names import suggest_alternatives
+from straybit_faults.receipt import Receipt
 from straybit_faults.traffic import TrafficEvent
 from straybit_faults.wire import Direction
 
@@ -37,7 +41,7 @@ class ComposeHost:
 
     def __init__(self, services: ComposeServices, proxy: ProxyServer, seed: int) -> None:
         self.services = services
-        self.links = ComposeLinks(services.proxies, proxy)
+        self.links = ComposeLinks(services.proxies, proxy, self.node_names)
         self.proxy = self.links.server
         self.seed = seed
         self.serials = itertools.count()
@@ -46,6 +50,18 @@ class ComposeHost:
         """The links that carried an HTTP request with a body in the baseline runs."""
         self._exits: list[Exit] = []
         self._next_event = 0
+        self._attached_at = self._learned_at = services.clock.unix_now()
+
+    @property
+    def node_names(self) -> NodeNames:
+        """The nodes under test, and the test itself."""
+        return NodeNames(
+            [*map(self.node_of, self.services.names), TEST], self.services.hints.groups
+        )
+
+    def node_of(self, container: str) -> str:
+        """Return the name that stands for this container alone."""
+        return node_of(container, list(self.services))
 
     def new_events(self) -> list[TrafficEvent]:
         """Return the recorded traffic since the last call."""
@@ -58,10 +74,13 @@ class ComposeHost:
         """Detect each link's protocol from its traffic or its port, then stop recording."""
         messages = TrafficReader().read(self.new_events()).messages
         self.links.learn(messages)
-        self.upload_links = {message.link for message in messages if _is_upload(message)}
         calls = [link_ends(link) for link in self.used_links()]
         self.s3_endpoints.count_servers(calls, map(service_of, self.services.names))
+        for message in filter(_is_upload, messages):
+            caller, _, callee = message.link.partition(":")
+            self.upload_links.add(link_name(service_of(caller), callee))
         self.proxy.reset()
+        self._learned_at = self.services.clock.unix_now()
 
     def used_links(self) -> Mapping[str, str]:
         """Return the wire of each link that has carried connections or datagrams so far."""
@@ -69,17 +88,23 @@ class ComposeHost:
         return {link: survey.wire(link) for link in survey.used()}
 
     def came(self, link: str) -> str:
-        """Return the kinds of messages seen on a link, and where else to look; "" if unknown."""
-        survey = self.links.survey()
-        seen = survey.describe_messages(link)
-        caller, callee = link_ends(link)
-        reverse = link_name(callee, caller)
-        if reverse not in survey.connections:
-            return seen
-        return (
-            f"{seen or 'none'}. {caller} also sends replies to {callee}; "
-            f'for those, use "{reverse}" with direction="down"'
-        )
+        """Return the kinds of messages seen on a link, or an empty string."""
+        return self.links.survey().describe_messages(link)
+
+    def describe_receivers_log(self, check: str, receipt: Receipt) -> str:
+        """Return what the receiver of a message has logged since; see `describe_new_lines`."""
+        node = without_port(receiver_of(receipt))
+        if receipt.sent is None or container_of(node) not in self.services.names:
+            return ""
+        before: list[str] = []
+        after: list[str] = []
+        # Only the baseline runs are sure to have had no rejection.
+        for at, line in self.services.log(container_of(node), after=self._attached_at):
+            if self.services.clock.from_unix(at) >= receipt.sent:
+                after.append(line)
+            elif at <= self._learned_at:
+                before.append(line)
+        return describe_new_lines(check, node, before, after)
 
     def untouched(
         self,
@@ -96,8 +121,9 @@ class ComposeHost:
         return self.links.survey().describe_untouched(link, toxic_type, direction, attributes or {})
 
     def server(self, service: str) -> str:
-        """See Backend."""
-        return service_of(without_port(service))
+        """See Backend. In a cluster, each replica is a server of its own."""
+        container = container_of(without_port(service))
+        return container if self.services.hints.describes_cluster else service_of(container)
 
     def exits(self) -> tuple[Exit, ...]:
         """See Backend. Each exit includes the last line of the container's log."""
@@ -154,12 +180,13 @@ class ComposeHost:
         return cut_packets(proxies.sidecars, pairs)
 
     def containers_of(self, service: str) -> list[str]:
-        """Return the containers of a service. Raises FlipIdError if there are none."""
+        """Return the containers of a service or a node. Raises FlipIdError if there are none."""
         names = self.services.names
-        if service not in names:
+        containers = [name for name in names if service in (self.node_of(name), service_of(name))]
+        if not containers:
             suggestion = suggest_alternatives(service, names, "there are")
             raise FlipIdError(f"no service {service!r} is running; {suggestion}")
-        return [name for name in names if service in (name, service_of(name))]
+        return containers
 
 
 def _is_upload(message: CapturedMessage) -> bool:

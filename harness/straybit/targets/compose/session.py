@@ -73,6 +73,11 @@ def read_hints(application: ContainerGroup, overrides: Hints, say: Say) -> Hints
     if isinstance(application, Application):
         for warning in ignored_hints(application.files):
             say(warning)
+        if override := application.omitted_override():
+            say(
+                f"{override.name} is left out. To include it, start the application yourself, "
+                "with `docker compose up --wait`."
+            )
     return hints_in(application.model, overrides)
 
 
@@ -101,11 +106,12 @@ def behind_proxies(
     say: Say,
     show_progress: Say,
     tls: TlsMode = TlsMode.NAMED,
+    names_replicas: bool = False,
 ) -> Iterator[ProxiedApplication]:
     """Route all links through proxies; restore everything afterwards.
 
     A compose application is started if none of its services is running.
-    `say` gets what the user must know, such as restarts.
+    `say` gets what the user must know, such as restarts. For `names_replicas`, see `Attachment`.
     Raises BackendError, ProxyError and TargetError, which includes FailingTestError.
     """
     _refuse_host_network(application)
@@ -122,7 +128,9 @@ def behind_proxies(
 
         show_progress("Attaching proxies to the running containers.")
         with _route_to(application, image, say) as route:
-            setup = _Setup(application, hints, image, guardian, route, was_running, say, tls)
+            setup = _Setup(
+                application, hints, image, guardian, route, was_running, say, tls, names_replicas
+            )
             with setup.attach_or_fall_back(run_test) as session:
                 yield session
     guardian.close()
@@ -173,6 +181,7 @@ class _Setup:
     was_running: bool
     say: Say
     tls: TlsMode
+    names_replicas: bool
 
     def attach_or_fall_back(self, run_test: RunTest) -> AbstractContextManager[ProxiedApplication]:
         # Undone from last to first. A proxy that was being created may appear after a removal.
@@ -181,7 +190,9 @@ class _Setup:
         self.guardian.set_undo(SERVICES_UNDO, [])
         self.guardian.set_undo("proxies", [removal])
 
-        attachment = Attachment(self.application, self.image, self.hints.may_damage)
+        attachment = Attachment(
+            self.application, self.image, self.hints.may_damage, names_replicas=self.names_replicas
+        )
         try:
             with clean_up_on_error(attachment.close):
                 attachment.start()

@@ -7,9 +7,11 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from straybit.capture.logins import UNKNOWN
-from straybit.targets.compose.traffic import link_ends, link_name
+from straybit.targets.compose.node_names import NodeNames
+from straybit.targets.compose.traffic import link_name, link_nodes
 from straybit_faults.attach.diversion import Treatment
 from straybit_faults.attach.frames import SeenDatagrams
+from straybit_faults.attach.link_set import PORT_SEPARATOR
 from straybit_faults.toxics import TOXICS, Content, Toxic
 from straybit_faults.toxics.transports import (
     DATAGRAM,
@@ -41,6 +43,14 @@ class LinkSurvey:
     datagrams: Sequence[SeenDatagrams] = ()
     unreachable: Mapping[str, str] = field(default_factory=dict)
     """The services with a UDP port whose datagrams toxics cannot reach, each with the reason."""
+    names: NodeNames = field(default_factory=NodeNames)
+
+    def real_links(self, link: str) -> list[str]:
+        """Return the existing links that a name such as `peers:peers` stands for, or the name."""
+        links = self.names.link_set(link)
+        if links is None:
+            return [link]
+        return [real for real, port in self.ports.items() if links.directions(real, port)] or [link]
 
     def used(self) -> list[str]:
         """Return the links that have carried traffic that toxics can reach."""
@@ -70,8 +80,9 @@ class LinkSurvey:
         return self.wire(link)
 
     def _own_wires(self, link: str) -> list[str]:
+        on_tcp = [wire for real in self.real_links(link) for wire in self._tcp_wires(real)]
         on_udp = sorted(wire for seen in self._datagrams_on(link) for wire in seen.kinds)
-        return [*self._tcp_wires(link), *on_udp]
+        return [*on_tcp, *on_udp]
 
     def _tcp_wires(self, link: str) -> Sequence[str]:
         port = self.ports.get(link)
@@ -79,28 +90,37 @@ class LinkSurvey:
         return self.connections.get(link) or by_port[:1]
 
     def _callee_wires(self, link: str) -> list[str]:
-        caller, callee = link_ends(link)
+        caller, callee = link_nodes(link)
+        links = self.names.link_set(link)
+        callees = links.callees if links else {callee}
+        own_port = (links.port or 0) if links else self.ports.get(link)
         wires = []
         for seen in self.datagrams:
-            if seen.receiver == callee and link == link_name(caller, callee):
+            if seen.receiver in callees and link == link_name(caller, callee):
                 wires += sorted(seen.kinds)
         for other, port in self.ports.items():
-            if link_ends(other)[1] == callee and self.ports.get(link) in (0, port):
+            if link_nodes(other)[1] in callees and own_port in (0, port):
                 wires += self._tcp_wires(other)
         return wires
 
     def _datagrams_on(self, link: str) -> list[SeenDatagrams]:
-        return [seen for seen in self.datagrams if link_name(seen.sender, seen.receiver) == link]
+        if PORT_SEPARATOR in link:
+            return []
+        links = self.real_links(link)
+        return [seen for seen in self.datagrams if link_name(seen.sender, seen.receiver) in links]
 
     # -- sentences ---------------------------------------------------------------------------------
 
     def describe_messages(self, link: str) -> str:
         """Return the kinds of messages that were seen on a link, or an empty string."""
+        on_tcp: set[str] = set()
+        for real in self.real_links(link):
+            on_tcp.update(self.baseline_kinds.get(real, ()))
         on_udp: set[str] = set()
         for seen in self._datagrams_on(link):
             on_udp.update(*seen.kinds.values())
         parts = []
-        for transport, kinds in (("TCP", self.baseline_kinds.get(link)), ("UDP", on_udp)):
+        for transport, kinds in (("TCP", on_tcp), ("UDP", on_udp)):
             if kinds:
                 parts.append(f"{', '.join(sorted(kinds))} over {transport}")
         return "; ".join(parts)
@@ -112,30 +132,35 @@ class LinkSurvey:
         if "message" in attributes:
             attributes = {"wire": self.wire_for(link, attributes["message"]), **attributes}
         toxic = _outline(kind, attributes)
+        real_links = self.real_links(link)
         parts = list(self._untouched_datagrams(link, toxic, direction))
         # Gossip may open its first connection only when its datagrams get lost.
-        may_connect = link in self.connections or self.wire(link) != DATAGRAM
+        may_connect = self.connections.keys() & real_links or self.wire(link) != DATAGRAM
         if may_connect and not acts_on_connections(toxic):
             parts.append("its TCP connections")
+        pairs = set() if PORT_SEPARATOR in link else set(map(link_nodes, real_links))
         for other in sorted(self.connections):
-            if other != link and link_ends(other) == link_ends(link):
+            if other not in real_links and link_nodes(other) in pairs:
                 parts.append(f"the connections to port {self.ports[other]} (the link {other})")
         if not parts:
             return ""
         return f"{kind} on {link} does not reach {', nor '.join(parts)}."
 
     def _untouched_datagrams(self, link: str, toxic: Toxic, direction: Direction) -> Iterator[str]:
-        sender, receiver = link_ends(link)
+        sender, receiver = link_nodes(link)
         if direction == Direction.DOWN:
             sender, receiver = receiver, sender
         carrier = link_name(sender, receiver)
         datagrams = self._datagrams_on(carrier)
+        senders = self.names.members(sender) or [sender]
+        receivers = self.names.members(receiver) or [receiver]
         # Gossip picks its peers at random, so this pair may just not have talked yet.
-        sends = any(seen.sender == sender for seen in self.datagrams)
-        has_udp = sends and any(seen.receiver == receiver for seen in self.datagrams)
-        if receiver in self.unreachable:
-            yield f"UDP datagrams ({self.unreachable[receiver]})"
-        elif has_udp and (carrier != link or direction == Direction.DOWN):
+        sends = any(seen.sender in senders for seen in self.datagrams)
+        has_udp = sends and any(seen.receiver in receivers for seen in self.datagrams)
+        is_reply = direction == Direction.DOWN and not self.names.is_by_role(link)
+        if unreachable := self.unreachable.keys() & receivers:
+            yield f"UDP datagrams ({self.unreachable[min(unreachable)]})"
+        elif has_udp and (is_reply or PORT_SEPARATOR in link):
             yield f"the UDP datagrams from {sender} to {receiver} (they travel up {carrier})"
         elif has_udp and not acts_on_datagrams(toxic):
             yield "its UDP datagrams"

@@ -149,6 +149,12 @@ class ComposeSystem(InstrumentedSystem):
         self._status.wrong_answers = []
         self._state.invalidate()
 
+    def describe_reaction(self, check: str, receipt: Receipt) -> str:
+        """See InstrumentedSystem."""
+        if check not in self._services.hints.checks:
+            return ""
+        return self.backend.describe_receivers_log(check, receipt)
+
     def remember_damage(self) -> None:
         """See InstrumentedSystem."""
         remember_damage(self._services)
@@ -192,6 +198,7 @@ class ComposeSystem(InstrumentedSystem):
             self._observed_links.add(link)
         # A receiver without `state` only hands a value on to the service that stores it.
         receivers = {self.backend.server(flip.receiver) for flip in flips}
+        receivers.update(*(self._services.hints.groups.get(name, ()) for name in receivers))
         has_own_state = not receivers.isdisjoint(self._services.baseline_states)
         self.application_replicas = None if has_own_state else ()
         if self._services.close_gaps():

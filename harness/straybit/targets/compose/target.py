@@ -61,11 +61,18 @@ def start_compose(target: Compose, seed: int) -> Iterator[System]:
         raise TargetError(f"there is no compose file {file} in {Path.cwd()}")
     with closing(find_engine()) as engine:
         application = Application(engine, [str(file)])
+        if len(application.files) > 1:  # the header has named the first
+            announce(f"compose files: {', '.join(map(os.path.relpath, application.files))}")
         hints = read_hints(application, Hints(), announce)
         if not (target.traffic or hints.traffic or hints.state or hints.s3):
             announce("x-straybit has no `traffic`, `state` or `s3`, so damage cannot be seen.")
         with behind_proxies(
-            application, hints, _as_test(target, hints), say=announce, show_progress=LOG.info
+            application,
+            hints,
+            _as_test(target, hints),
+            say=announce,
+            show_progress=LOG.info,
+            names_replicas=True,
         ) as session:
             session.services.covers_replicas = True
             host = ComposeHost(session.services, session.proxies.server, seed)

@@ -6,9 +6,11 @@ import time
 from collections.abc import Mapping
 from typing import Any
 
+from straybit.backends.containers.containers import service_of
 from straybit.capture.messages import Capture, CapturedMessage
 from straybit.capture.proxy_links import OBSERVE, ProxyLinks
 from straybit.target import Address
+from straybit_faults.attach.link_set import PORT_SEPARATOR
 from straybit_faults.client import ProxyError, ProxyServer
 from straybit_faults.proxy.address import format_address
 from straybit_faults.receipt import Receipt
@@ -23,24 +25,27 @@ QUIET_S = 0.05
 MAX_QUIET_WAIT_S = 0.5
 """Maximum wait for services to become idle, since some never stop sending."""
 
-_PORT_SEPARATOR = ".."
-"""Separates a service from a port, in names of links to a service with several ports."""
-
 
 def link_name(caller: str, callee: str, port: int | None = None) -> str:
     """Return the name of a link. Omit `port` for the first link between two services."""
-    return f"{caller}:{callee}" if port is None else f"{caller}:{callee}{_PORT_SEPARATOR}{port}"
+    return f"{caller}:{callee}" if port is None else f"{caller}:{callee}{PORT_SEPARATOR}{port}"
 
 
 def link_ends(link: str) -> tuple[str, str]:
-    """Return the caller and the callee of a link."""
+    """Return the services of the caller and the callee of a link."""
+    caller, callee = link_nodes(link)
+    return service_of(caller), service_of(callee)
+
+
+def link_nodes(link: str) -> tuple[str, str]:
+    """Return the caller and the callee of a link. They may be replicas, such as `node#2`."""
     caller, _, callee = link.partition(":")
     return caller, without_port(callee)
 
 
 def without_port(end: str) -> str:
     """Return the service at one end of a link, such as `broker` for `broker..15672`."""
-    return end.partition(_PORT_SEPARATOR)[0]
+    return end.partition(PORT_SEPARATOR)[0]
 
 
 def ends_of(message: CapturedMessage) -> tuple[str, str]:

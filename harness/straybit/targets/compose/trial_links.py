@@ -2,41 +2,53 @@
 
 from __future__ import annotations
 
+from collections import defaultdict, deque
 from collections.abc import Iterable, Mapping, Sequence
+from itertools import chain
 
 from straybit.capture.messages import CapturedMessage
 from straybit.targets.compose.attach.attachment import Attachment
 from straybit.targets.compose.attach.datagrams import DatagramTaps
 from straybit.targets.compose.attach.diverting import DivertingServer
+from straybit.targets.compose.node_names import NodeNames
 from straybit.targets.compose.proxies import ApplicationProxies
+from straybit.targets.compose.seen_flips import suggest_flip
 from straybit.targets.compose.survey import LinkSurvey
+from straybit.targets.compose.traffic import link_nodes
+from straybit_faults.attach.link_set import LinkSet
 from straybit_faults.client import ProxyServer
-from straybit_faults.flip import FlipIdError
+from straybit_faults.flip import Flip, FlipIdError
 from straybit_faults.toxics.transports import DATAGRAM
+
+MAX_MESSAGES_KEPT = 100
+"""How many messages of each kind and link are kept from the baseline runs."""
 
 
 class ComposeLinks:
-    """See `straybit.target.Links`. Call `learn` after the baseline runs. Methods raise ProxyError.
+    """See `Links` and `AttachedLinks`. Call `learn` after the baseline. Methods raise ProxyError.
 
     Toxics must be added through `self.server`, so that they reach datagrams.
-    The fallback has neither datagrams nor links that the compose file does not show.
+    The fallback has no datagrams, no groups, and no links that the compose file does not show.
     """
 
-    def __init__(self, proxies: ApplicationProxies, server: ProxyServer) -> None:
+    def __init__(self, proxies: ApplicationProxies, server: ProxyServer, names: NodeNames) -> None:
         self.server = server
         self._attachment: Attachment | None = None
         self._baseline_wires: dict[str, list[str]] = {}
-        self._baseline_kinds: dict[str, set[str]] = {}
+        self._baseline_messages: dict[tuple[str, str], deque[CapturedMessage]] = defaultdict(
+            lambda: deque(maxlen=MAX_MESSAGES_KEPT)
+        )
+        self._names = names
         if isinstance(proxies, Attachment):
             self._attachment = proxies
             self._taps = DatagramTaps(proxies.sidecars)
-            self.server = DivertingServer(server, self._taps, self.wire_for)
+            self.server = DivertingServer(proxies.sidecars.hub, self._taps, self)
 
     def learn(self, messages: Iterable[CapturedMessage]) -> None:
         """Take the messages of the baseline runs, and create the links that are still unused."""
         for message in messages:
             self._baseline_wires[message.link] = [message.wire]
-            self._baseline_kinds.setdefault(message.link, set()).add(message.kind)
+            self._baseline_messages[message.link, message.kind].append(message)
         if self._attachment is not None:
             self._attachment.reserve_links()
             self._taps.await_samples()
@@ -51,7 +63,8 @@ class ComposeLinks:
             used = survey.used()
             links = [link for link, port in survey.ports.items() if port or link in used]
         else:
-            links = [link for link in survey.ports if link.startswith(f"{caller}:")]
+            callers = {caller, *survey.names.members(caller)}
+            links = [link for link in survey.ports if link_nodes(link)[0] in callers]
         return {link: survey.wire(link) for link in links}
 
     def wire_for(self, link: str, kind: str) -> str:
@@ -63,17 +76,44 @@ class ComposeLinks:
             )
         return self.survey().wire_for(link, kind)
 
+    def link_set(self, link: str) -> LinkSet | None:
+        """See AttachedLinks."""
+        links = self._names.link_set(link)
+        if self._attachment is None or links is None:
+            return None
+        ports = self._ports()
+        if link in ports:
+            return None
+        if any(links.directions(real, port) for real, port in ports.items()):
+            return links
+        for sidecar, listening in self._attachment.sidecars.ask_each("listening"):
+            if sidecar.node in links.callees and links.port in listening:
+                return links
+        return None
+
+    def suggest_flip(self, missed: Flip) -> str:
+        """See AttachedLinks."""
+        return suggest_flip(missed, self.seen_messages(), self.survey())
+
+    def seen_messages(self) -> list[CapturedMessage]:
+        """Return messages of the baseline runs, and those in the latest datagrams."""
+        in_datagrams = [] if self._attachment is None else self._taps.recent_messages()
+        return list(chain(*self._baseline_messages.values(), in_datagrams))
+
     def owners(self) -> Sequence[str]:
         """See Links. The result is empty, because messages can be about any service."""
         return ()
 
     def survey(self) -> LinkSurvey:
         """Return what the links have carried so far."""
+        kinds: dict[str, set[str]] = {}
+        for link, kind in self._baseline_messages:
+            kinds.setdefault(link, set()).add(kind)
         if self._attachment is None:
             return LinkSurvey(
                 ports=self._ports(),
                 connections=self._baseline_wires,
-                baseline_kinds=self._baseline_kinds,
+                baseline_kinds=kinds,
             )
         connections = self._attachment.sidecars.hub.ask("", "recognised")
         for link, wires in self._baseline_wires.items():
@@ -82,9 +122,10 @@ class ComposeLinks:
         return LinkSurvey(
             ports=self._ports(),
             connections=connections,
-            baseline_kinds=self._baseline_kinds,
+            baseline_kinds=kinds,
             datagrams=self._taps.seen(),
             unreachable=dict.fromkeys(unreachable, self._taps.failure),
+            names=self._names,
         )
 
     def _ports(self) -> dict[str, int]:

@@ -21,6 +21,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Mapping, Sequence
 
 from straybit.target import Answer, Notice
+from straybit_faults.attach.link_set import PORT_SEPARATOR
 from straybit_faults.receipt import Receipt
 from straybit_faults.wire import Direction
 
@@ -39,6 +40,12 @@ def receiver_of(receipt: Receipt) -> str:
     """Return the service to which the changed message was sent."""
     caller, _, callee = receipt.proxy.partition(":")
     return callee if receipt.direction == Direction.UP else caller
+
+
+def is_by_receiver(notice: Notice, receipt: Receipt) -> bool:
+    """Return whether a notice comes from the service that got a message, on any port or replica."""
+    node = receiver_of(receipt).partition(PORT_SEPARATOR)[0]
+    return notice.service in (node, node.partition("#")[0])
 
 
 def attribute(
@@ -79,7 +86,7 @@ def attribute(
         if attributed[receipt.seq] or receipt.seq in recognized:
             continue
         for notice in unexplained:
-            if notice.service == receiver_of(receipt) and _was_sent_before(receipt, notice):
+            if is_by_receiver(notice, receipt) and _was_sent_before(receipt, notice):
                 unexplained.remove(notice)
                 attributed[receipt.seq].append(notice)
                 break
@@ -91,7 +98,7 @@ def _rejected_by(
 ) -> list[Receipt]:
     """Return the receipts of the one message that a rejection is most likely about."""
     earlier = [receipt for receipt in receipts if _was_sent_before(receipt, notice)]
-    received = [receipt for receipt in earlier if receiver_of(receipt) == notice.service]
+    received = [receipt for receipt in earlier if is_by_receiver(notice, receipt)]
     candidates = received or earlier
     if not candidates:
         return []

@@ -44,8 +44,10 @@ def excused_span(history: TrialHistory) -> tuple[float, float]:
 def receivers_of(history: TrialHistory) -> set[str]:
     """Return the services that got a changed message, or else those that any fault hit."""
     on_links = [period for period in history.faults if period.links]
-    aimed_at = {service for period in on_links or history.periods for service in period.services}
-    # On a shared link, only the receipts show who got a message.
+    missed = [period for period in on_links if not period.receipts]
+    periods = missed if on_links else history.periods
+    aimed_at = {service for period in periods for service in period.services}
+    # On a shared link, and between groups or replicas, only the receipts show who got a message.
     return aimed_at.union(map(receiver_of, history.receipts))
 
 

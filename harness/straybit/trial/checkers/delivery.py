@@ -7,7 +7,7 @@ from collections.abc import Mapping, Sequence
 import msgspec
 
 from straybit.target import Answer, Notice
-from straybit.trial.checkers.attribution import receiver_of
+from straybit.trial.checkers.attribution import is_by_receiver, receiver_of
 from straybit.trial.checkers.clients import driven_answers
 from straybit.trial.history import FaultPeriod, TrialHistory
 from straybit_faults.receipt import Receipt
@@ -43,7 +43,7 @@ def check_delivery(history: TrialHistory, notices: Mapping[int, Sequence[Notice]
     for receipt in history.receipts:
         receiver = receiver_of(receipt)
         # A receiver that noticed the message has evidently read it.
-        noticed = (notice.at for notice in notices[receipt.seq] if notice.service == receiver)
+        noticed = (notice.at for notice in notices[receipt.seq] if is_by_receiver(notice, receipt))
         read_at = read_times.get(receipt.seq, next(noticed, None))
         if read_at is None and receipt.seq in history.reads:
             denied_by.add(receiver)

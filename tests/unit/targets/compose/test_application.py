@@ -7,8 +7,9 @@ import pytest
 
 from straybit.backends.containers.engine import Engine, EngineError
 from straybit.targets.compose.application import Application
-from straybit.targets.compose.hints import ignored_hints
+from straybit.targets.compose.hints import Hints, ignored_hints
 from straybit.targets.compose.selection import Selection
+from straybit.targets.compose.session import read_hints
 
 
 def container(name, labels, image="app", state="running"):
@@ -122,3 +123,13 @@ def test_hints_that_compose_drops_are_named(tmp_path):
         "x-straybit in the included file b.yml is not read. Move it to the top level of compose.yaml."
     ]
     assert "under another key in c.yaml" in next(ignored_hints([tmp_path / "c.yaml"]))
+
+
+def test_an_override_file_that_is_left_out_is_named(file):
+    """Compose only leaves it out if a file is given."""
+    file.with_name("compose.override.yaml").touch()
+    warnings = []
+    read_hints(Application(engine_with()), Hints(), warnings.append)
+    assert warnings == []
+    read_hints(Application(engine_with(), [str(file)]), Hints(), warnings.append)
+    assert warnings[0].startswith("compose.override.yaml is left out.")

@@ -7,13 +7,14 @@ from collections import Counter
 from collections.abc import Collection, Iterable
 from itertools import product
 
+from straybit.backends.containers.containers import service_of
 from straybit.backends.containers.engine import EngineError
 from straybit.capture.proxy_links import OBSERVE
 from straybit.targets.compose.attach.outside import OutsideServers
 from straybit.targets.compose.attach.sidecars import Sidecar, Sidecars
 from straybit.targets.compose.group import ContainerGroup, addresses_of
 from straybit.targets.compose.links import ComposeLink, callees_first, owner_of, published_ports
-from straybit.targets.compose.traffic import TEST, link_name
+from straybit.targets.compose.traffic import TEST, link_ends, link_name
 from straybit_faults.attach.frames import IncomingRoute
 from straybit_faults.client import ProxyServer
 
@@ -22,18 +23,26 @@ class Attachment:
     """See `ApplicationProxies`. A link is created when its first connection arrives.
 
     Call `start` first, and `close` in any case. `may_damage` is as in `Hints`.
+    With `names_replicas`, each replica has links of its own, such as `web#2:db`.
     """
 
     aims_at_paths = True
 
     def __init__(
-        self, application: ContainerGroup, image: str, may_damage: Collection[str] = ()
+        self,
+        application: ContainerGroup,
+        image: str,
+        may_damage: Collection[str] = (),
+        *,
+        names_replicas: bool = False,
     ) -> None:
         self._application = application
         self._outside = OutsideServers(application, may_damage)
         self._guesses = list(self._guess_links())
         self._names: dict[ComposeLink, str] = {}
+        """The name of each link between two nodes."""
         self._reserved: set[str] = set()
+        self._main_ports: dict[tuple[str, str], int] = {}
         self._naming = threading.Lock()
         self.used: set[ComposeLink] = set()
         """The links that have had a connection."""
@@ -42,7 +51,11 @@ class Attachment:
         self._gaps: set[str] = set()
         self.is_closed = False
         self.sidecars = Sidecars(
-            application, image, on_route=self._route, on_release=self._remember
+            application,
+            image,
+            on_route=self._route,
+            on_release=self._remember,
+            names_replicas=names_replicas,
         )
 
     @property
@@ -76,25 +89,24 @@ class Attachment:
 
     def add_guessed_links(self) -> None:
         """Create the links that the compose file suggests, so that they can get toxics early."""
-        running = {sidecar.service for sidecar in self.sidecars}
+        callers = sorted({TEST, *(sidecar.node for sidecar in self.sidecars)})
         for sidecar, ports in self.sidecars.ask_each("listening"):
-            for link in self._guesses:
+            for link, caller in product(self._guesses, callers):
                 is_possible = link.callee == sidecar.service and link.port in ports
-                if is_possible and link.caller in (TEST, *running):
-                    self._find_or_create(link, sidecar)
+                if is_possible and link.caller == service_of(caller):
+                    self._find_or_create(ComposeLink(caller, sidecar.node, link.port), sidecar)
 
     def reserve_links(self) -> None:
-        """Create a link between any two services, so that it can get toxics before it is used.
+        """Create a link between any two nodes, so that it can get toxics before it is used.
 
         Its port is 0 until its first connection. From now on, new links record no traffic.
         """
-        services = sorted(self.sidecars.book.services)
-        replicas = Counter(sidecar.service for sidecar in self.sidecars)
+        nodes = sorted(self.sidecars.book.services)
         with self._naming:
             upstreams = {
-                link_name(caller, callee): f"{callee}:0"
-                for caller, callee in product([*services, TEST], services)
-                if caller != callee or replicas[callee] > 1
+                link_name(caller, callee): f"{service_of(callee)}:0"
+                for caller, callee in product([*nodes, TEST], nodes)
+                if caller != callee
             }
             existing = {*self._reserved, *self._names.values()}
             missing = {name: upstreams[name] for name in upstreams if name not in existing}
@@ -103,16 +115,16 @@ class Attachment:
             self._reserved |= upstreams.keys()
 
     def _route(self, sidecar: Sidecar, route: IncomingRoute) -> None:
-        link = ComposeLink(self._caller_at(route.caller), sidecar.service, route.port)
+        link = ComposeLink(self._node_at(route.caller), sidecar.node, route.port)
         name = self._find_or_create(link, sidecar)
-        self.used = self.used | {link}  # a new set, because other threads may be reading
+        self.used = self.used | {_between_services(link)}  # other threads may be reading
         self.sidecars.hub.ask("", "route", route.sidecar, route.caller, route.port, name)
 
     def _find_or_create(self, link: ComposeLink, sidecar: Sidecar) -> str:
         with self._naming:
             if link not in self._names:
                 name = self._choose_name(link, sidecar)
-                upstream = f"{link.callee}:{link.port}"
+                upstream = f"{sidecar.service}:{link.port}"
                 if self._reserved:
                     self.sidecars.hub.ask("", "put_links", {name: upstream})
                 else:
@@ -126,29 +138,31 @@ class Attachment:
         The main port is the first that the compose file suggests, or else the first that is used.
         """
         plain = link_name(link.caller, link.callee)
-        guessed = [
-            guess.port
-            for guess in self._guesses
-            if (guess.caller, guess.callee) == (link.caller, link.callee)
-        ]
+        ends = link_ends(plain)
+        guessed = [guess.port for guess in self._guesses if (guess.caller, guess.callee) == ends]
         main_port = link.port
         if guessed and guessed[0] != link.port:
             listening = self.sidecars.listening(sidecar)
             main_port = next((port for port in guessed if port in listening), link.port)
-        if main_port == link.port and plain not in self._names.values():
+        if main_port == link.port:
+            self._main_ports.setdefault(ends, link.port)
+        if self._main_ports.get(ends) == link.port:
             return plain
         return link_name(link.caller, link.callee, link.port)
 
     def _caller_at(self, address: str) -> str:
-        """Return the service that has an address. All other callers count as the test."""
+        return service_of(self._node_at(address))
+
+    def _node_at(self, address: str) -> str:
+        """Return the node that has an address. All other callers count as the test."""
         members = self._application.members()
         for summary in members:
             if address in addresses_of(summary):
-                return self._application.service_in(summary) or TEST
+                return self.sidecars.node_in(summary) or TEST
         # The engine lists an address only after the start, but `inspect` waits for that.
         for summary in members:
             if address in addresses_of(self._application.inspect(summary) or {}):
-                return self._application.service_in(summary) or TEST
+                return self.sidecars.node_in(summary) or TEST
         return TEST
 
     def callers(self) -> list[str]:
@@ -161,6 +175,12 @@ class Attachment:
 
     def proxied(self) -> Counter[ComposeLink]:
         """Count the open connections that pass the proxy."""
+        counts: Counter[ComposeLink] = Counter()
+        for link, count in self._count_by_node().items():
+            counts[_between_services(link)] += count
+        return counts
+
+    def _count_by_node(self) -> Counter[ComposeLink]:
         counts = self.sidecars.hub.ask("", "count")
         return +Counter({link: counts.get(name, 0) for link, name in self._names.items()})
 
@@ -179,10 +199,10 @@ class Attachment:
         `only` has names of links.
         """
         closed: Counter[ComposeLink] = Counter()
-        for link, count in self.proxied().items():
+        for link, count in self._count_by_node().items():
             if only is None or self._names[link] in only:
                 self.server.cut(self._names[link])
-                closed[link] = count
+                closed[_between_services(link)] += count
         return closed
 
     def close_gaps(self) -> set[str]:
@@ -230,3 +250,7 @@ class Attachment:
         self._record_translated(sidecar)
         if sidecar.has_missed:
             self._gaps = self._gaps | {sidecar.service}
+
+
+def _between_services(link: ComposeLink) -> ComposeLink:
+    return ComposeLink(service_of(link.caller), service_of(link.callee), link.port)

@@ -93,7 +93,7 @@ class _Cut:
         self._sidecars.learn_link_local()
         book = self._sidecars.book
         for sidecar in self._sidecars:
-            senders, receivers = self._other_ends(sidecar.service)
+            senders, receivers = self._other_ends(sidecar.node)
             if senders or receivers:
                 ends = book.peers(senders), book.peers(receivers)
                 try:
@@ -110,10 +110,10 @@ class _Cut:
 
     def _explain_leak(self, sidecar: Sidecar) -> str:
         """Return why no rule has covered a container for a while, or an empty string."""
-        service = sidecar.service
+        service = sidecar.node
         senders, receivers = self._other_ends(service)
         others = senders | receivers
-        peers = [peer for peer in self._sidecars if peer.service in others and peer is not sidecar]
+        peers = [peer for peer in self._sidecars if peer.node in others and peer is not sidecar]
         if peers and any(self._owners.get(address) != service for address in sidecar.addresses):
             return f"{service} got a new address. Give it a fixed `ipv4_address`"
         if sidecar.name in self._cut_since:
@@ -123,5 +123,5 @@ class _Cut:
         for peer in peers:
             peer_cut_since = self._cut_since.get(peer.name)
             if peer_cut_since is None or peer_cut_since > sidecar.started_at:
-                return f"{service} and {peer.service} started together. Start one after the other"
+                return f"{service} and {peer.node} started together. Start one after the other"
         return ""

@@ -8,10 +8,16 @@ import time
 import msgspec
 
 from straybit.backends.clock import LIVE
+from straybit.capture.messages import CapturedMessage
 from straybit.targets.compose.attach.sidecars import Sidecar, Sidecars
-from straybit.targets.compose.traffic import TEST, link_ends, link_name
+from straybit.targets.compose.seen_flips import NO_CONNECTION
+from straybit.targets.compose.traffic import TEST, link_name, link_nodes
+from straybit_faults.about import clip_fields
 from straybit_faults.attach.frames import SeenDatagrams
 from straybit_faults.client import ProxyError
+from straybit_faults.proxy.flow import read_datagram
+from straybit_faults.toxics.transports import recognise_datagram
+from straybit_faults.wire import Direction
 
 _LOG = logging.getLogger(__name__)
 
@@ -39,9 +45,28 @@ class DatagramTaps:
         """Return what the samples have shown so far."""
         return msgspec.convert(self._hub.ask("", "seen_datagrams"), list[SeenDatagrams])
 
+    def recent_messages(self) -> list[CapturedMessage]:
+        """Return the messages in the latest samples."""
+        messages = []
+        for link, payload in self._hub.ask("", "recent_datagrams"):
+            wire = recognise_datagram(payload)
+            for message in read_datagram(payload, wire):
+                captured = CapturedMessage(
+                    link=link,
+                    wire=wire,
+                    connection=NO_CONNECTION,
+                    direction=Direction.UP,
+                    kind=message.kind,
+                    identity=message.identity or message.kind,
+                    data=payload,
+                    fields=tuple(clip_fields(message.fields, len(payload))),
+                )
+                messages.append(captured)
+        return messages
+
     def listeners(self) -> set[str]:
         """Return the services that have a UDP port."""
-        return {sidecar.service for sidecar, ports in self._sidecars.ask_each("udp_ports") if ports}
+        return {sidecar.node for sidecar, ports in self._sidecars.ask_each("udp_ports") if ports}
 
     def await_samples(self) -> None:
         """Wait briefly until each service with a UDP port has received a datagram."""
@@ -63,7 +88,7 @@ class DatagramTaps:
                     )
             links = self._hub.ask("", "needing_datagrams")
             # A link to a further TCP port, such as `a:b..8080`, has no datagrams.
-            self._wanted = [ends for ends in map(link_ends, links) if link_name(*ends) in links]
+            self._wanted = [ends for ends in map(link_nodes, links) if link_name(*ends) in links]
             for sidecar in self._sidecars:
                 diverted = self._senders.get(sidecar.name)
                 if diverted is not None and diverted != self._senders_for(sidecar):
@@ -87,13 +112,13 @@ class DatagramTaps:
         self._senders.pop(sidecar.name, None)
 
     def _tap(self, sidecar: Sidecar) -> None:
-        self._hub.ask(sidecar.name, "tap", sidecar.service)
+        self._hub.ask(sidecar.name, "tap", sidecar.node)
         self._divert(sidecar)
-        has_toxic = any(sidecar.service in ends for ends in self._wanted)
+        has_toxic = any(sidecar.node in ends for ends in self._wanted)
         if has_toxic and self._hub.ask(sidecar.name, "udp_ports"):
             _LOG.warning(
                 "straybit: %s started during a fault, which may have missed its first datagrams.",
-                sidecar.service,
+                sidecar.node,
             )
 
     def _divert(self, sidecar: Sidecar) -> None:
@@ -103,4 +128,4 @@ class DatagramTaps:
         self._senders[sidecar.name] = senders
 
     def _senders_for(self, sidecar: Sidecar) -> set[str]:
-        return {sender for sender, receiver in self._wanted if receiver == sidecar.service}
+        return {sender for sender, receiver in self._wanted if receiver == sidecar.node}

@@ -1,31 +1,47 @@
-"""The API of the hub's proxy, for toxics that also reach datagrams."""
+"""The API of the hub's proxy, for toxics that also reach datagrams and sets of links."""
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
-from typing import Any
+from collections.abc import Mapping, Sequence
+from typing import Any, Protocol
+
+import msgspec
 
 from straybit.targets.compose.attach.datagrams import DatagramTaps
-from straybit.targets.compose.survey import is_only_for_datagrams
-from straybit.targets.compose.traffic import link_ends, link_name
-from straybit_faults.client import ProxyError, ProxyServer, ToxicInfo
+from straybit.targets.compose.attach.hub import HubConnection
+from straybit.targets.compose.survey import LinkSurvey, is_only_for_datagrams
+from straybit.targets.compose.traffic import link_name, link_nodes
+from straybit_faults.attach.link_set import LinkSet, original_name
+from straybit_faults.client import ProxyError, ProxyInfo, ProxyServer, ToxicInfo
+from straybit_faults.proxy.events import Event
+from straybit_faults.receipt import Receipt
 from straybit_faults.toxics.transports import with_default_aim
+
+
+class KnownLinks(Protocol):
+    """What the server asks of `ComposeLinks`."""
+
+    def link_set(self, link: str) -> LinkSet | None:
+        """Return the links that a name stands for; None for a real link or an unknown name."""
+
+    def survey(self) -> LinkSurvey:
+        """Return what the links have carried so far."""
 
 
 class DivertingServer(ProxyServer):
     """When a call returns, the datagrams that the toxics need are being diverted, and no others.
 
-    `wire_for` returns the wire for a link and a kind of message.
+    A toxic may be added to a name such as `peers:peers`. All its copies are listed under its name.
     """
 
-    def __init__(
-        self, hub: ProxyServer, taps: DatagramTaps, wire_for: Callable[[str, str], str]
-    ) -> None:
+    def __init__(self, hub: HubConnection, taps: DatagramTaps, links: KnownLinks) -> None:
         super().__init__()
         self.clock = hub.clock
         self._hub = hub
         self._taps = taps
-        self._wire_for = wire_for
+        self._links = links
+        self._sets: dict[str, LinkSet] = {}
+        """The names that have got a toxic as a set. A real link of that name may appear later."""
 
     def add_toxic(
         self,
@@ -35,15 +51,64 @@ class DivertingServer(ProxyServer):
         **options: Any,  # noqa: ANN401 - see ProxyServer
     ) -> ToxicInfo:
         """See ProxyServer. The wire may be left out, and so may the aim of a toxic for UDP."""
+        links = self._sets.get(proxy) or self._links.link_set(proxy)
+        stream = options.setdefault("stream", "upstream")
         aimed = with_default_aim(kind, attributes)
         if "message" in aimed and "wire" not in aimed:
-            aimed["wire"] = self._wire_for(proxy, aimed["message"])
+            aimed["wire"] = self._links.survey().wire_for(proxy, aimed["message"])
+        if "links" in aimed:
+            survey = self._links.survey()
+            aimed["links"] = [real for name in aimed["links"] for real in survey.real_links(name)]
         if is_only_for_datagrams(kind, aimed):
-            self._require_datagrams(proxy, is_down=options.get("stream") == "downstream")
-        return super().add_toxic(proxy, kind, aimed, **options)
+            self._require_datagrams(proxy, is_down=stream == "downstream")
+        if links is None:
+            return super().add_toxic(proxy, kind, aimed, **options)
+
+        self._sets[proxy] = links
+        name = options.get("name") or f"{kind}_{stream}"
+        toxic = {"toxicity": 1.0, **options, "type": kind, "name": name, "attributes": aimed}
+        if refusal := self._hub.ask("", "add_to_set", links, toxic):
+            raise ProxyError(f"{kind} cannot be added to {proxy}: {refusal}")
+        self._taps.follow_toxics()
+        return msgspec.convert(toxic, ToxicInfo)
+
+    def remove_toxic(self, proxy: str, name: str) -> None:
+        """See ProxyServer."""
+        if proxy in self._sets:
+            self._hub.ask("", "remove_from_set", self._sets[proxy], name)
+            self._taps.follow_toxics()
+        else:
+            super().remove_toxic(proxy, name)
+
+    def receipts(
+        self, proxy: str | None = None, *, toxic: str | None = None, since: int = 0
+    ) -> list[Receipt]:
+        """See ProxyServer. Each receipt of a set names its real link."""
+        links = self._sets.get(proxy or "")
+        receipts = []
+        for receipt in super().receipts(None if links else proxy, since=since):
+            receipt.toxic = original_name(receipt.toxic)
+            is_on_link = links is None or links.directions(receipt.proxy, links.port or 0)
+            if is_on_link and toxic in (None, receipt.toxic):
+                receipts.append(receipt)
+        return receipts
+
+    def proxies(self) -> dict[str, ProxyInfo]:
+        """See ProxyServer."""
+        proxies = super().proxies()
+        for proxy in proxies.values():
+            for index, toxic in enumerate(proxy.toxics):
+                proxy.toxics[index] = msgspec.structs.replace(toxic, name=original_name(toxic.name))
+        return proxies
+
+    def _list_events(self) -> Sequence[Event]:
+        events = super()._list_events()
+        for event in events:
+            event.toxic = event.toxic and original_name(event.toxic)
+        return events
 
     def _require_datagrams(self, link: str, *, is_down: bool) -> None:
-        caller, callee = link_ends(link)
+        caller, callee = link_nodes(link)
         if self._taps.failure:
             raise ProxyError(f"faults cannot reach datagrams on this engine: {self._taps.failure}")
         if is_down:

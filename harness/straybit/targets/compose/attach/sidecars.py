@@ -23,7 +23,14 @@ from straybit.backends.containers.owner import OWNER, RUN, this_owner
 from straybit.targets.compose.attach.addresses import AddressBook
 from straybit.targets.compose.attach.hub import HubConnection, Notice
 from straybit.targets.compose.errors import CannotAttachError
-from straybit.targets.compose.group import ContainerGroup, Details, addresses_of
+from straybit.targets.compose.group import (
+    ContainerGroup,
+    Details,
+    Summary,
+    addresses_of,
+    container_name,
+)
+from straybit.targets.compose.node_names import node_of
 from straybit_faults.attach.frames import Attached, IncomingRoute, Lost
 from straybit_faults.client import ProxyError
 
@@ -41,6 +48,7 @@ class Sidecar:
 
     name: str
     service: str
+    node: str
     container_id: str
     addresses: set[str]
     started_at: float
@@ -64,6 +72,7 @@ class Sidecars:
 
     `on_route` is called on a separate thread for each route whose link the hub does not know.
     `on_release` is called with each sidecar whose container has exited, while it still answers.
+    With `names_replicas`, each replica is a node. Otherwise a node is a whole service.
     """
 
     def __init__(
@@ -73,7 +82,13 @@ class Sidecars:
         *,
         on_route: Callable[[Sidecar, IncomingRoute], None],
         on_release: Callable[[Sidecar], None],
+        names_replicas: bool = False,
     ) -> None:
+        containers = application.by_name() if names_replicas else {}
+        self._nodes = {
+            container_name(summary): node_of(name, containers)
+            for name, summary in containers.items()
+        }
         self._application = application
         self._engine = application.engine
         self._image = image
@@ -134,6 +149,10 @@ class Sidecars:
         with self.lock:
             return [(sidecar, self.hub.ask(sidecar.name, method, *arguments)) for sidecar in self]
 
+    def node_in(self, summary: Summary) -> str:
+        """Return the node of a container, or an empty string if it belongs to no service."""
+        return self._nodes.get(container_name(summary)) or self._application.service_in(summary)
+
     def listening(self, sidecar: Sidecar) -> list[int]:
         """Return the ports on which a service listens; none if it has just exited."""
         with suppress(ProxyError):
@@ -155,7 +174,7 @@ class Sidecars:
             moved = [old for old in self if old.addresses != wanted[old.name].addresses]
             for sidecar in self:
                 sidecar.addresses = wanted[sidecar.name].addresses
-                self.book.assign(sidecar.service, sidecar.container_id, sidecar.addresses)
+                self.book.assign(sidecar.node, sidecar.container_id, sidecar.addresses)
             if new or moved:
                 for follower in self.followers:
                     follower.refresh()
@@ -163,7 +182,7 @@ class Sidecars:
     def learn_link_local(self) -> None:
         """Add the link-local addresses of the containers to `book`."""
         for sidecar, addresses in self.ask_each("link_local"):
-            self.book.assign_link_local(sidecar.service, addresses)
+            self.book.assign_link_local(sidecar.node, addresses)
 
     # -- which containers need one -----------------------------------------------------------------
 
@@ -178,7 +197,7 @@ class Sidecars:
             service = self._application.service_in(summary)
             mode = details["HostConfig"]["NetworkMode"]
             if service and mode not in ("host", "none") and not mode.startswith("container:"):
-                yield _describe(service, details)
+                yield _describe(service, self.node_in(summary), details)
 
     # -- one sidecar -------------------------------------------------------------------------------
 
@@ -287,10 +306,11 @@ def _name_of(details: Details) -> str:
     return f"{details['Id'][:12]}@{details['State']['StartedAt']}"
 
 
-def _describe(service: str, details: Details) -> Sidecar:
+def _describe(service: str, node: str, details: Details) -> Sidecar:
     return Sidecar(
         name=_name_of(details),
         service=service,
+        node=node,
         container_id=details["Id"],
         addresses=addresses_of(details),
         started_at=datetime.fromisoformat(details["State"]["StartedAt"]).timestamp(),

@@ -1,0 +1,63 @@
+"""The nodes of an application, and the names that stand for several of them; pure.
+
+A service with one container is one node. The replicas of `web` are `web#1`, `web#2`, and so on.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Mapping, Sequence
+from dataclasses import dataclass, field
+
+from straybit.backends.containers.containers import service_of
+from straybit.targets.compose.traffic import link_nodes
+from straybit_faults.attach.link_set import PORT_SEPARATOR, LinkSet
+
+
+def node_of(container: str, containers: Collection[str]) -> str:
+    """Return the node of a container. The first container has the name of its service."""
+    return f"{container}#1" if f"{container}#2" in containers else container
+
+
+def container_of(node: str) -> str:
+    """Return the container of a node."""
+    return node.removesuffix("#1")
+
+
+@dataclass(frozen=True)
+class NodeNames:
+    """`groups` has the services of each group."""
+
+    nodes: Collection[str] = ()
+    groups: Mapping[str, Sequence[str]] = field(default_factory=dict)
+
+    def members(self, name: str) -> list[str]:
+        """Return the nodes of a group, a service or a node; none for an unknown name."""
+        names = self.groups.get(name, [name])
+        return [node for node in self.nodes if node in names or service_of(node) in names]
+
+    def all_groups(self) -> dict[str, list[str]]:
+        """Return the nodes of each group, and of each service that has replicas."""
+        scaled = [service_of(node) for node in self.nodes if service_of(node) != node]
+        return {name: self.members(name) for name in [*self.groups, *scaled]}
+
+    def group_with(self, *nodes: str) -> str | None:
+        """Return the smallest group that has all these nodes, if there is one."""
+        groups = [name for name in self.groups if set(nodes) <= set(self.members(name))]
+        return min(groups, key=lambda name: len(self.members(name)), default=None)
+
+    def is_by_role(self, link: str) -> bool:
+        """Return whether an end of a link is a group; see `LinkSet`."""
+        return any(end in self.groups for end in link_nodes(link))
+
+    def link_set(self, link: str) -> LinkSet | None:
+        """Return the links that a name stands for, or None if it can only be one link's own."""
+        caller, _, end = link.partition(":")
+        callee, has_port, port = end.partition(PORT_SEPARATOR)
+        callers = self.members(caller)
+        callees = self.members(callee)
+        if not callers or not callees or (has_port and not port.isdecimal()):
+            return None
+        if (callers, callees) == ([caller], [end]):
+            return None
+        by_role = self.is_by_role(link)
+        return LinkSet(frozenset(callers), frozenset(callees), int(port) if port else None, by_role)
