@@ -206,6 +206,11 @@ class TestLoad:
         history = outage_history(load=load, probes=[probe(1, 2, "broken")], **harm)
         assert judge_history(history).outcome == outcome
 
+    def test_a_stall_hides_nothing_if_only_lasting_damage_counts(self):
+        """After a flip, a wrong value may have come and gone."""
+        assert judge_history(outage_history(load=STALLED)).outcome == "MASKED"
+        assert judge_history(flip_history(load=STALLED)).outcome == "INVALID"
+
     def test_a_stall_excuses_a_state_that_stalls_can_change(self):
         """A replicated store may hold an election."""
         traits = SystemTraits(stalls_change_state=True)

@@ -108,7 +108,8 @@ def blame_host(findings: TrialFindings) -> str:
         return f"{stall}, which may have caused the damage" if is_excused else ""
 
     is_broken = findings.stays_broken and bool(findings.recovery.problems)
-    if stall and not is_broken:
+    only_lasting_damage_counts = all(period.is_disruptive for period in history.faults)
+    if stall and not is_broken and not only_lasting_damage_counts:
         return f"{stall}, which may have hidden a short-lived wrong value"
     cause = findings.excuse_recovery(findings.recovery_limit_s)
     if cause and (is_broken or history.asserts_recovery):
