@@ -24,6 +24,7 @@ from straybit.targets.reference.clusters import Clusters
 from straybit.trial.budgets import BUDGETS
 from straybit.trial.history_file import append_histories, read_histories
 from straybit.trial.record import judge_history
+from straybit.workload.s3_clients import CHECKSUMS, S3
 from straybit_nodes.topology import Topology
 
 from .written import SmallCluster
@@ -265,6 +266,20 @@ class OwnContract(Contract):
         with cluster.trial(self.covered) as trial:
             with pytest.raises(ValueError, match="only the model of S3"):
                 trial.expect_alarm()
+
+    def test_an_upload_that_nobody_judged_is_not_detected(self, cluster):
+        """Another client's upload counts only if the server is known not to have stored it."""
+
+        def upload_with(checksum):
+            with closing(S3(cluster.endpoint("lb-1"), CHECKSUMS[checksum], deadline_s=10)) as s3:
+                assert s3.create_bucket("straybit-contract").ok
+                with cluster.trial(FaultyBalancer("lb-1"), checksum="md5") as trial:
+                    s3.put("straybit-contract", f"with-{checksum}", b"19.99")
+            return trial
+
+        upload_with("md5").expect_outcome("DETECTED")
+        with pytest.raises(InvalidTrial, match="upload of /straybit-contract/with-none was stored"):
+            upload_with("none")
 
 
 class TestSimulator(ModelContract):

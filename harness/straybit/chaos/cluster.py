@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+import math
 from abc import ABC, abstractmethod
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, ExitStack, contextmanager
+from functools import partial
 
 from straybit.chaos.faulty_balancer import FaultyBalancer
 from straybit.chaos.host_faults import HostFault, HostReceipt, Kill, Pause
@@ -23,6 +25,7 @@ from straybit.trial.instruments import HealthProbe
 from straybit.trial.slow_motion import slow_down_toxic
 from straybit.trial.trial import Trial
 from straybit.trial.trials import Trials
+from straybit.workload.own_requests import OwnRequests, S3Route
 from straybit.workload.s3_clients import (
     CHECKSUMS,
     DEFAULT_CHECKSUM,
@@ -30,6 +33,7 @@ from straybit.workload.s3_clients import (
     S3,
     Mode,
     Reply,
+    S3Request,
     checksum_name,
 )
 from straybit_faults.client import Stream
@@ -65,6 +69,7 @@ class Cluster(ABC):
         clock: Time,
     ) -> None:
         self._machines = machines
+        self._read_clock = clock.now
         self._network = network
         self._site = FaultSite(machines, network, groups)
         self._fault_log = FaultLog(clock, self._before_change)
@@ -224,6 +229,7 @@ class Cluster(ABC):
         `md5`, `crc32`, `crc32c`, `sha256`, or None.
         By default, it sends what boto3 does today: a CRC32 and a signed SHA-256.
         Alternatively, `mode` can name one of the clients of the scenario `june-2008`.
+        A trial judges the requests that the client sends during it, and reads their objects back.
         """
         name = checksum_name(checksum)
         if mode not in MODES:
@@ -231,7 +237,21 @@ class Cluster(ABC):
         chosen = MODES[mode] if name == DEFAULT_CHECKSUM else CHECKSUMS[name]
         client = self._connect(balancer, chosen)
         client.on_reply = self._keep_reply
+        client.send = partial(self._send_own_request, balancer, chosen)
         return client
+
+    def _send_own_request(
+        self, service: str, mode: Mode, request: S3Request, send: Callable[[], Reply]
+    ) -> Reply:
+        requests = self._own_requests()
+        requests.routes = self._s3_routes(mode)
+        return requests.send(
+            request,
+            send,
+            link=requests.routes[service].link,
+            now=self._read_clock,
+            may_lag=bool(self._fault_log.disruptions_since(-math.inf)),
+        )
 
     def _keep_reply(self, reply: Reply) -> None:
         self.last_reply = reply
@@ -282,6 +302,14 @@ class Cluster(ABC):
     @abstractmethod
     def _connect(self, service: str, mode: Mode) -> S3:
         """Return a new S3 client."""
+
+    @abstractmethod
+    def _s3_routes(self, mode: Mode) -> Mapping[str, S3Route]:
+        """Return the route to each service that speaks S3."""
+
+    def _own_requests(self) -> OwnRequests:
+        """Return what the current test has sent with `s3`."""
+        return self._trials.requests
 
     def _repair_probes(self) -> Sequence[HealthProbe]:
         """Return the probes that a repair must pass, besides those of the system."""

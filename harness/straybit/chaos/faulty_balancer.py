@@ -8,11 +8,10 @@ from typing import Protocol
 import msgspec
 
 from straybit.trial.flips import Toxic
+from straybit.workload.balancer_uploads import MIN_RATE, S3_DOWNLOAD, S3_UPLOAD, find_changed_bodies
 from straybit_faults.flip import Flip, FlipIdError
 from straybit_faults.names import suggest_alternatives
-
-S3_UPLOAD = "PUT /*/*"
-"""The identity of a request that uploads an object."""
+from straybit_faults.wire import Direction
 
 
 class Balancers(Protocol):
@@ -22,17 +21,25 @@ class Balancers(Protocol):
         """Return the HTTP links on which each balancer forwards requests."""
 
 
-class FaultyBalancer(msgspec.Struct, frozen=True):
+class FaultyBalancer(msgspec.Struct, frozen=True, repr_omit_defaults=True):
     """A load balancer, such as `lb-2`, that changes one random byte in the body of every upload.
 
     In a trial, it expands to one toxic on each link from the balancer to a server behind it.
     On a link whose TLS the proxy ends, the byte changes inside TLS, as in a balancer that ends it.
+    With a `rate` from 0.0001 to 1, it changes only that share of them, chosen by their paths.
+    With `downloads`, it changes the bodies of downloads instead.
     """
 
     name: str
+    rate: float = 1.0
+    downloads: bool = False
 
-    def flips(self, topology: Balancers, *, identity: str = S3_UPLOAD) -> tuple[Flip, ...]:
-        """Return the toxics for the requests that match `identity`.
+    def __post_init__(self) -> None:
+        if not isinstance(self.rate, int | float) or not MIN_RATE <= self.rate <= 1:
+            raise FlipIdError(f"rate must be a number from {MIN_RATE} to 1, not {self.rate!r}")
+
+    def flips(self, topology: Balancers, *, identity: str | None = None) -> tuple[Flip, ...]:
+        """Return the toxics for the requests that match `identity`; by default, those for objects.
 
         Raises FlipIdError if the cluster has no such balancer.
         """
@@ -45,15 +52,24 @@ class FaultyBalancer(msgspec.Struct, frozen=True):
             if balancers:
                 hint = suggest_alternatives(self.name, balancers, "there are")
             raise FlipIdError(f"there is no load balancer {self.name!r}; {hint}")
-        aim = {"message": "request", "identity": identity, "field": "body", "every": 1}
-        return tuple(Toxic("setbyte", link, direction="up", **aim) for link in balancers[self.name])
+        if self.downloads:
+            direction, message, usual_identity = "down", "reply", S3_DOWNLOAD
+        else:
+            direction, message, usual_identity = "up", "request", S3_UPLOAD
+        share = {"every": 1} if self.rate == 1 else {"rate": self.rate}
+        aim = {"message": message, "identity": identity or usual_identity, "field": "body", **share}
+        links = balancers[self.name]
+        return tuple(Toxic("setbyte", link, direction=direction, **aim) for link in links)
 
 
-def is_faulty_balancer(flips: Collection[Flip], topology: Balancers) -> bool:
-    """Return whether the flips include all toxics of a faulty balancer in front of S3 servers.
+def faulty_balancers(flips: Collection[Flip], topology: Balancers) -> list[str]:
+    """Return the balancers in front of S3 servers whose toxics are all among the flips.
 
     A replay command lists these toxics instead of the `FaultyBalancer` itself.
     """
-    all_flips = set(flips)
-    balancers = {flip.link.caller for flip in flips}.intersection(topology.balancer_links())
-    return any(all_flips.issuperset(FaultyBalancer(name).flips(topology)) for name in balancers)
+    changed = [set(find_changed_bodies(flips, direction).links) for direction in Direction]
+    return [
+        name
+        for name, links in topology.balancer_links().items()
+        if links and any(changed_links.issuperset(links) for changed_links in changed)
+    ]

@@ -26,7 +26,7 @@ from straybit.trial.trial import Trial
 from straybit.workload.checked_client import BUCKET, LedgerClient, Stored
 from straybit.workload.ledger import Ledger
 from straybit.workload.load import Load, RequestResult
-from straybit.workload.s3_clients import Reply
+from straybit.workload.s3_clients import MODES, Reply
 from straybit_faults.flip import Flip
 from straybit_nodes.topology import ServiceKind
 
@@ -162,7 +162,7 @@ class Run(RunAttributes):
         """
         with self._lock:
             if (balancer, mode) not in self._clients:
-                s3 = self.cluster.s3(balancer, mode)
+                s3 = self.cluster.harness_client(balancer, MODES[mode])
                 self._clients[balancer, mode] = LedgerClient(s3, self.ledger)
             return self._clients[balancer, mode]
 

@@ -10,7 +10,7 @@ from functools import partial
 from typing import ClassVar, NoReturn
 
 from straybit.chaos.cluster import CHECKSUM_WITH_WORKLOAD, Cluster
-from straybit.chaos.faulty_balancer import S3_UPLOAD, FaultyBalancer
+from straybit.chaos.faulty_balancer import FaultyBalancer
 from straybit.chaos.host_faults import StorageFault
 from straybit.chaos.hosts import Machines
 from straybit.chaos.network import ClusterNetwork
@@ -24,6 +24,7 @@ from straybit.trial.states import silent_services
 from straybit.trial.target_view import TargetView
 from straybit.trial.trials import Trials
 from straybit.workload.endpoints import S3Endpoint, S3Endpoints
+from straybit.workload.own_requests import S3Route
 from straybit.workload.s3_clients import DEFAULT_CHECKSUM, S3, Mode
 from straybit.workload.uploads import Traffic
 from straybit_faults.flip import Flip, FlipIdError
@@ -99,6 +100,13 @@ class TargetCluster(Cluster, SystemAttributes):
     def _connect(self, service: str, mode: Mode) -> S3:
         return self._s3_endpoints.connect(self._find_endpoint(service).service, mode)
 
+    def _s3_routes(self, mode: Mode) -> dict[str, S3Route]:
+        read_count = self._s3_endpoints.server_count
+        return {
+            name: S3Route(endpoint.link, partial(self._connect, name, mode), read_count)
+            for name, endpoint in self._s3_endpoints.by_service.items()
+        }
+
     @property
     def _trials(self) -> Trials:
         trials = self._target_system.trials
@@ -119,11 +127,12 @@ class TargetCluster(Cluster, SystemAttributes):
             checksum=checksum,
             workload=self._custom_traffic,
             steady=self._custom_probe,
+            announce=announce,
         )
 
     def _flips_of(self, balancer: FaultyBalancer) -> tuple[Flip, ...]:
         callers = _HttpCallers(self._upload_links(), self._machines.names())
-        identity = S3_UPLOAD if self._s3_endpoints.by_service else "*"
+        identity = None if self._s3_endpoints.by_service else "*"
         return balancer.flips(callers, identity=identity)
 
     def _baseline(self, *, is_undamaged: bool) -> State:

@@ -50,6 +50,8 @@ class ClientOperation(msgspec.Struct, frozen=True):
 
     stage: TrialStage
     answer: Answer
+    is_tests_own: bool = False
+    """Whether the test sent it with `cluster.s3`."""
 
 
 class ProbeResult(msgspec.Struct, frozen=True):
@@ -211,6 +213,10 @@ class TrialHistory(msgspec.Struct, kw_only=True):
     """The faults of the trial itself. Each of them needs a receipt."""
     side_faults: list[FaultPeriod] = []
     """The faults that the test applied by other means, such as `cluster.kill`."""
+    changes_uploads: bool = False
+    """Whether a faulty balancer changes S3 uploads, each of which needs a verdict."""
+    left_out: tuple[str, ...] = ()
+    """A line for each kind of upload that was not tested."""
     delivery_timed_out: bool = False
     reverted: float | None = None
     recovery: RecoveryStart | None = None

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import KW_ONLY, dataclass
 
-from straybit.target import System
+from straybit.target import Answer, System
 from straybit_faults.receipt import Receipt
 
 HealthCheck = Callable[[], Iterable[str]]
@@ -32,6 +32,17 @@ class InstrumentedSystem(System):
     """How to make a fault visible to the probes."""
     tainted_baseline = ""
     """The damage from an earlier test or run that has become part of the baseline."""
+    changes_uploads = False
+    """See `TrialHistory`. `prepare` sets this and `left_out`."""
+    left_out: Sequence[str] = ()
+
+    def has_unsent_traffic(self) -> bool:
+        """Return whether `drive` must be called even if every flip has found a message."""
+        return False
+
+    def confirm_absent(self, paths: Iterable[str]) -> Iterable[Answer]:
+        """Look for S3 objects, and return an answer for each that was not stored."""
+        return ()
 
     def health_probes(self, *, is_disrupted: bool) -> Sequence[HealthProbe]:
         """Return the probes, the quickest first.

@@ -12,10 +12,11 @@ import msgspec
 
 from straybit.target import Answer, Backend, State, Step, Watch
 from straybit.trial.checkers.attribution import names_of
-from straybit.trial.checkers.clients import first_sent_at
+from straybit.trial.checkers.clients import describe_damage, first_sent_at
 from straybit.trial.checkers.damage import receivers_of
 from straybit.trial.checkers.delivery import find_read_times, is_in_proxy, needs_reading
 from straybit.trial.checkers.findings import TrialFindings
+from straybit.trial.checkers.uploads import unjudged_uploads
 from straybit.trial.fault import Fault, FaultLog
 from straybit.trial.history import (
     ClientOperation,
@@ -67,6 +68,8 @@ class Observer:
         self._samples: deque[tuple[float, State]] = deque()
         self._last_sample: State = {}
         self._watch: Watch | None = None
+        answered_at = [answer.at or 0.0 for answer in subject.requests.answers]
+        self._next_request = sum(at <= checkpoint.at for at in answered_at)
 
         replicas = subject.system.application_replicas
         history.application_replicas = None if replicas is None else tuple(replicas)
@@ -74,6 +77,8 @@ class Observer:
         history.compared = tuple(checkpoint.baseline)
         history.earlier_damage = tuple(subject.earlier.damage)
         history.tainted_baseline = subject.system.tainted_baseline
+        history.changes_uploads = subject.system.changes_uploads
+        history.left_out = tuple(subject.system.left_out)
 
     @contextmanager
     def watching(self) -> Iterator[None]:
@@ -130,8 +135,25 @@ class Observer:
 
     def reread(self) -> None:
         """Read back what was written."""
-        for answer in self._system.reread():
+        for answer in self._read_back():
             self._add_operation(self.stage, answer, "")
+
+    def _read_back(self) -> Iterator[Answer]:
+        yield from self._system.reread()
+        self._fetch_own_requests()
+        operations = self.history.operations
+        used = [operation.answer.about for operation in operations if operation.is_tests_own]
+        yield from self.subject.requests.reread(used)
+        if self.history.changes_uploads:
+            self.fetch_receipts()
+            self.fetch_notices()
+            yield from self._system.confirm_absent(unjudged_uploads(TrialFindings(self.history)))
+
+    def _fetch_own_requests(self) -> None:
+        for answer in self.subject.requests.answers[self._next_request :]:
+            self._next_request += 1
+            operation = ClientOperation(TrialStage.FAULT, answer, is_tests_own=True)
+            self.history.operations.append(operation)
 
     def _add_operation(self, stage: TrialStage, answer: Answer, link: str) -> None:
         at = self.subject.clock.now() if answer.at is None else answer.at
@@ -150,6 +172,7 @@ class Observer:
     def fetch_notices(self) -> None:
         """Add the new notices, and find out which of them name the messages of other trials."""
         history = self.history
+        self._fetch_own_requests()
         notices = self._system.notices()
         history.notices += [notice for notice in notices if notice.at >= self._checkpoint.at]
         answers = (operation.answer for operation in history.operations)
@@ -258,6 +281,8 @@ class Observer:
 
         earlier = self.subject.earlier
         earlier.damage += (*findings.clients.stored, *findings.clients.after_aftershock)
+        damaged = filter(describe_damage, findings.clients.reread)
+        self.subject.requests.forget(answer.about for answer in damaged)
         if findings.is_sticky:
             self._system.remember_damage()
         if not history.traits.is_shared and not findings.detection.detections:

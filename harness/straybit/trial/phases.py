@@ -267,8 +267,8 @@ class Phases:
 
         def drive_and_check() -> bool:
             unsent = self._unsent_periods()
-            if self._options.drive and unsent:
-                self._drive(unsent[0].links[0])
+            if self._options.drive and (unsent or self._system.has_unsent_traffic()):
+                self._drive(unsent[0].links[0] if unsent else self.history.links[0])
                 unsent = self._unsent_periods()
             if unsent:
                 return False

@@ -13,6 +13,7 @@ import msgspec
 from straybit.journal import records
 from straybit.journal.records import Detection, Local, TrialKind, TrialPhases
 from straybit.outcome import Evidence, by_luck, judge
+from straybit.target import Answer
 from straybit.trial.checkers.findings import TrialFindings
 from straybit.trial.checkers.recovery import unnoticed_outages
 from straybit.trial.checkers.validity import blame_host, describe_inherited, why_invalid
@@ -173,12 +174,22 @@ def _reasons(findings: TrialFindings, evidence: Evidence) -> Iterator[str]:
         reason = f"detected by {', '.join(evidence.detected_by)}, and no wrong value was accepted"
         if excuse := findings.excuse_recovery(findings.recovery_limit_s):
             reason += f"; the recovery was late, but {excuse}"
-        yield reason
+        yield "; ".join((reason, *findings.history.left_out))
     for answer in findings.clients.lost:
-        yield f"{answer.request or 'a client'} got no answer"
+        yield _describe_unanswered(answer, findings.history)
     if not findings.delivery.receipts:
         yield _describe_recovery(findings)
     yield _describe_no_effect(findings)
+
+
+def _describe_unanswered(answer: Answer, history: TrialHistory) -> str:
+    own = [operation.answer for operation in history.operations if operation.is_tests_own]
+    if answer not in own:
+        return f"{answer.request or 'a client'} got no answer"
+    return (
+        f"{sum(other.lost for other in own)} of {len(own)} requests of the test got no answer "
+        f"or a server error; the first was {answer.request}"
+    )
 
 
 def _describe_failed_services(findings: TrialFindings) -> str:

@@ -13,6 +13,7 @@ from straybit.trial.instruments import InstrumentedSystem
 from straybit.trial.slow_motion import MAX_FACTOR
 from straybit.trial.steady import PROBES
 from straybit.trial.target_view import TargetView
+from straybit.workload.own_requests import OwnRequests
 
 LOOK_INTERVAL_S = 0.2
 """The pause between comparisons of a user's system while a trial waits for something else."""
@@ -38,6 +39,7 @@ class Subject:
         self.backend = system.backend
         self.clock = system.backend.clock
         self.earlier = _EARLIER_TRIALS.setdefault(system.backend, EarlierTrials())
+        self.requests: OwnRequests = getattr(system.trials, "requests", None) or OwnRequests()
         slow_motion = self.system.slow_motion
         self.traits = SystemTraits(
             slow_motion=slow_motion,

@@ -2,20 +2,22 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
+
+import msgspec
 
 from straybit.target import Answer, Notice, System
 from straybit.trial.guard import Guard
 from straybit.trial.history import TESTS_OWN_PROBE
 from straybit.trial.instruments import HealthCheck, HealthProbe
+from straybit.workload.balancer_uploads import find_changed_bodies
+from straybit.workload.endpoint_traffic import EndpointTraffic
 from straybit.workload.endpoints import S3_CHECKS, S3Endpoints
+from straybit.workload.own_requests import not_the_tests_own
 from straybit.workload.s3_clients import DEFAULT_CHECKSUM, explain_unsent
-from straybit.workload.uploads import Traffic, Uploads
+from straybit.workload.uploads import Traffic
 from straybit_faults.flip import Flip
-
-QUICK_UPLOADS = 16
-UPLOAD_INTERVAL_S = 0.5
-"""The time between uploads after the quick ones, while a trial waits for some other message."""
+from straybit_faults.wire import Direction
 
 
 class TargetView(Guard):
@@ -23,6 +25,7 @@ class TargetView(Guard):
 
     With a `checksum` other than the default, these uploads are the only traffic.
     `workload` replaces all traffic, and `steady` all probes.
+    `announce` tells the user about each kind of upload that is left out.
     """
 
     def __init__(
@@ -32,6 +35,7 @@ class TargetView(Guard):
         checksum: str = DEFAULT_CHECKSUM,
         workload: Traffic | None = None,
         steady: HealthCheck | None = None,
+        announce: Callable[[str], None] = lambda _: None,
     ) -> None:
         super().__init__(system)
         self.trials = system.trials
@@ -42,9 +46,8 @@ class TargetView(Guard):
             self.probe_advice = ""
         self._endpoints: S3Endpoints = getattr(self.backend, "s3_endpoints", None) or S3Endpoints()
         self._only_uploads = checksum != DEFAULT_CHECKSUM
-        self._uploads: dict[str, Uploads] = {}
-        self._upload_count = 0
-        self._next_upload_at = 0.0
+        self._traffic: list[EndpointTraffic] = []
+        self._announce = announce
 
         is_replayable = not self._only_uploads and workload is None and steady is None
         self.found_as = system.found_as if is_replayable else ""
@@ -62,18 +65,43 @@ class TargetView(Guard):
         doubts = [*super().prepare(flips), *self._endpoints.probe(self._s3_services)]
         if self._custom_probe is not None:
             doubts += self.steady()
-        return doubts
+        if doubts or not flips or self._workload is not None:
+            return doubts
+        return self._rehearse(flips)
+
+    def _rehearse(self, flips: Sequence[Flip]) -> list[str]:
+        self._traffic = self._create_traffic(flips)
+        failures = [traffic.rehearse() for traffic in self._traffic]
+        changed = find_changed_bodies(flips, Direction.UP)
+        self.changes_uploads = bool(self._traffic and changed.links)
+        self.left_out = []
+        for traffic in self._traffic:
+            self.left_out += traffic.uploads.describe_left_out()
+        if any(failures):
+            return list(filter(None, failures))
+        for line in self.left_out:
+            self._announce(line)
+        return []
+
+    def _create_traffic(self, flips: Sequence[Flip] = ()) -> list[EndpointTraffic]:
+        return [
+            EndpointTraffic(
+                self._endpoints, service, backend=self.backend, checksum=self._checksum, flips=flips
+            )
+            for service in self._s3_services
+        ]
 
     def steady(self) -> Iterable[str]:
         """See System."""
         if self._custom_probe is not None:
-            return list(self._custom_probe())
+            with not_the_tests_own():
+                return list(self._custom_probe())
         return self._endpoints.probe(self._s3_services) or super().steady()
 
     def health_probes(self, *, is_disrupted: bool) -> Sequence[HealthProbe]:
         """See InstrumentedSystem."""
         if self._custom_probe is not None:
-            return [HealthProbe(TESTS_OWN_PROBE, self._custom_probe)]
+            return [HealthProbe(TESTS_OWN_PROBE, self.steady)]
         probes = super().health_probes(is_disrupted=is_disrupted)
         if not self._s3_services:
             return probes
@@ -82,38 +110,34 @@ class TargetView(Guard):
     def drive(self, link: str) -> Iterable[Answer]:
         """See System."""
         if self._workload is not None:
-            return list(self._workload.step() or ())
-        answers = self._upload()
+            with not_the_tests_own():
+                return list(self._workload.step() or ())
+        self._traffic = self._traffic or self._create_traffic()
+        answers = [self._timed(answer) for traffic in self._traffic for answer in traffic.step()]
         if not self._only_uploads:
             answers += super().drive(link)
         return answers
 
-    def _upload(self) -> list[Answer]:
-        now = self.backend.clock.now()
-        if self._upload_count >= QUICK_UPLOADS and now < self._next_upload_at:
-            return []
-        self._upload_count += 1
-        self._next_upload_at = now + UPLOAD_INTERVAL_S
-        answers: list[Answer] = []
-        for service in self._s3_services:
-            if service not in self._uploads:
-                self._uploads[service] = self._endpoints.uploads(
-                    service,
-                    self._checksum,
-                    prefix=f"t{next(self.backend.serials):05}",
-                    seed=getattr(self.backend, "seed", 0),
-                )
-            answers += self._uploads[service].step()
-        return answers
+    def _timed(self, answer: Answer) -> Answer:
+        return msgspec.structs.replace(answer, at=self.backend.clock.now())
+
+    def has_unsent_traffic(self) -> bool:
+        """See InstrumentedSystem. Without `checksum=`, the test may mean only its own client's."""
+        return self._only_uploads and any(traffic.has_unsent_kinds for traffic in self._traffic)
 
     def reread(self) -> Iterable[Answer]:
         """See System."""
         answers = list(super().reread())
         if self._workload is not None:
-            answers += self._workload.reread() or ()
-        for uploads in self._uploads.values():
-            answers += uploads.reread()
+            with not_the_tests_own():
+                answers += self._workload.reread() or ()
+        for traffic in self._traffic:
+            answers += traffic.uploads.reread()
         return answers
+
+    def confirm_absent(self, paths: Iterable[str]) -> Iterable[Answer]:
+        """See InstrumentedSystem."""
+        return self._endpoints.confirm_absent(paths)
 
     def notices(self) -> Iterable[Notice]:
         """See System."""

@@ -16,6 +16,7 @@ from straybit.trial.history import TrialHistory
 from straybit.trial.repair import Repair
 from straybit.trial.trial import Trial
 from straybit.trial.with_blocks import WithBlocks
+from straybit.workload.own_requests import OwnRequests
 from straybit_faults.flip import Flip
 
 
@@ -42,6 +43,8 @@ class Trials:
     """Every `expect_recovery`, in order."""
     with_blocks: WithBlocks = field(default_factory=WithBlocks)
     """The context managers that the cluster returned to the test."""
+    requests: OwnRequests = field(default_factory=OwnRequests)
+    """What the test has sent with `cluster.s3`."""
 
     def __call__(
         self,

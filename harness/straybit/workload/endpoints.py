@@ -2,16 +2,18 @@
 
 from __future__ import annotations
 
+import itertools
 import secrets
 import time
 from collections import deque
 from collections.abc import Callable, Collection, Iterable, Iterator
+from urllib.parse import unquote
 
 import msgspec
 import tenacity
 
 from straybit.quoting import gate
-from straybit.target import Notice
+from straybit.target import Answer, Notice
 from straybit.workload.s3_clients import (
     BAD_SIGNED_HASH,
     CHECKSUMS,
@@ -19,8 +21,9 @@ from straybit.workload.s3_clients import (
     S3,
     Mode,
     Reply,
+    S3Request,
 )
-from straybit.workload.uploads import UploadProbe, Uploads
+from straybit.workload.uploads import UploadKind, UploadProbe, Uploads
 
 CONTENT_CHECKSUM = "content-checksum"
 """The name of a server's check of an upload, whatever its algorithm."""
@@ -75,16 +78,15 @@ class _ReportingS3(S3):
         self._service = endpoint.service
         self._report = report
 
-    def put(self, bucket: str, key: str, body: bytes | str) -> Reply:
-        """See S3."""
-        reply = super().put(bucket, key, body)
-        if reply.is_bad_checksum:
+    def _request(self, request: S3Request, call: Callable[[], object]) -> Reply:
+        reply = super()._request(request, call)
+        if request.method == "PUT" and reply.is_bad_checksum:
             notice = Notice(
                 by=CONTENT_CHECKSUM,
                 algorithm=_failed_algorithm(self.mode, reply),
                 service=self._service,
                 at=time.monotonic(),
-                about=f"/{bucket}/{key}",
+                about=request.path,
                 is_single=True,
             )
             self._report(notice)
@@ -114,7 +116,8 @@ class S3Endpoints:
         """How many requests in a row meet every server or replica, if these take turns."""
         self._rejections: deque[Notice] = deque(maxlen=MAX_REJECTIONS)
         self._probes: dict[str, UploadProbe] = {}
-        self._shared_clients: dict[tuple[str, str], S3] = {}
+        self._shared_clients: dict[tuple[str, str, bool], S3] = {}
+        self._rehearsals = itertools.count()
         self._used: set[str] = set()
 
     def add(self, endpoint: S3Endpoint) -> None:
@@ -167,7 +170,51 @@ class S3Endpoints:
     def uploads(self, service: str, checksum: str, *, prefix: str, seed: int) -> Uploads:
         """Return new uploads through a service. A probe must have created the bucket."""
         clients = {self.by_service[service].link: self._shared_client(service, checksum)}
-        return Uploads(clients, self.bucket, prefix=f"{prefix}-{service}", seed=seed)
+        others = {
+            endpoint.link: self._shared_client(name, checksum, is_aside=True)
+            for name, endpoint in self.by_service.items()
+            if name != service
+        }
+        return Uploads(
+            clients,
+            self.bucket,
+            prefix=f"{prefix}-{service}",
+            seed=seed,
+            others=others,
+            read_count=self.server_count,
+        )
+
+    def rehearsal(self, service: str, checksum: str) -> Uploads:
+        """Return new uploads that leave the keys and connections of trials as they are."""
+        s3 = self._shared_client(service, checksum, is_aside=True)
+        prefix = f"unchanged-{next(self._rehearsals)}"
+        return Uploads({self.by_service[service].link: s3}, self.bucket, prefix=prefix, seed=0)
+
+    def send_baseline(self, count: int) -> None:
+        """Upload without a fault, to show where uploads go and what the servers log about them.
+
+        This reaches `count` servers that take turns, by request or by connection.
+        """
+        for service in self.automatic:
+            uploads = self.rehearsal(service, "md5")
+            for kind in (*[UploadKind.SMALL] * count, UploadKind.LARGE, UploadKind.MULTIPART):
+                key = uploads.new_key()
+                uploads.write(key, kind)
+                if kind is not UploadKind.SMALL:
+                    uploads.read(key)
+            for _ in range(count):
+                uploads.disconnect()
+                uploads.write(uploads.new_key())
+
+    def confirm_absent(self, paths: Iterable[str]) -> Iterator[Answer]:
+        """Yield an answer for each of these objects that no server has."""
+        clients = [self._shared_client(name, "md5", is_aside=True) for name in self.by_service]
+        reads = [s3 for s3 in clients for _ in range(self.server_count)]
+        for path in paths if clients else ():
+            bucket, _, key = unquote(path.partition("?")[0]).removeprefix("/").partition("/")
+            if not all(s3.get(bucket, key).status == 404 for s3 in reads):
+                return  # one upload without a verdict decides the trial
+            yield Answer(request=f"GET {path}")
 
     def remove_bucket(self) -> str:
         """Remove the bucket from every store. Return what was left behind, or an empty string."""
@@ -196,7 +243,9 @@ class S3Endpoints:
         for client in self._shared_clients.values():
             client.close()
 
-    def _shared_client(self, service: str, checksum: str) -> S3:
-        if (service, checksum) not in self._shared_clients:
-            self._shared_clients[service, checksum] = self.connect(service, CHECKSUMS[checksum])
-        return self._shared_clients[service, checksum]
+    def _shared_client(self, service: str, checksum: str, *, is_aside: bool = False) -> S3:
+        """Return a client. One `is_aside` has other connections, since flips may count those."""
+        name = (service, checksum, is_aside)
+        if name not in self._shared_clients:
+            self._shared_clients[name] = self.connect(service, CHECKSUMS[checksum])
+        return self._shared_clients[name]

@@ -18,6 +18,7 @@ import threading
 import warnings
 from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING, Any
+from urllib.parse import quote
 
 import google_crc32c
 import msgspec
@@ -44,7 +45,10 @@ BAD_CHECKSUM_CODES = frozenset(
 
 
 class Mode(msgspec.Struct, frozen=True):
-    """A kind of client. `checksum` names the headers that protect the body, if any."""
+    """A kind of client. `checksum` names the headers that protect the body, if any.
+
+    `algorithm` is what it announces at the start of a multipart upload.
+    """
 
     name: str
     era: str
@@ -52,6 +56,7 @@ class Mode(msgspec.Struct, frozen=True):
     signed: bool = False
     calculate: str = "when_required"
     arguments: Callable[[bytes], dict[str, Any]] = lambda _: {}
+    algorithm: str = ""
 
 
 def _md5(body: bytes) -> dict[str, Any]:
@@ -66,13 +71,20 @@ MODES: dict[str, Mode] = {
         Mode("2008-md5", "2008", "Content-MD5", arguments=_md5),
         Mode("today-off", "today", ""),
         Mode("today-signed", "today", "x-amz-content-sha256", signed=True),
-        Mode("today-crc32", "today", "x-amz-checksum-crc32", calculate="when_supported"),
+        Mode(
+            "today-crc32",
+            "today",
+            "x-amz-checksum-crc32",
+            calculate="when_supported",
+            algorithm="CRC32",
+        ),
         Mode(
             "today-sha256",
             "today",
             "x-amz-checksum-sha256",
             calculate="when_supported",
             arguments=lambda _: {"ChecksumAlgorithm": "SHA256"},
+            algorithm="SHA256",
         ),
         Mode(
             "today-default",
@@ -80,6 +92,7 @@ MODES: dict[str, Mode] = {
             "x-amz-checksum-crc32, x-amz-content-sha256",
             signed=True,
             calculate="when_supported",
+            algorithm="CRC32",
         ),
     )
 }
@@ -96,7 +109,9 @@ DEFAULT_CHECKSUM = "default"
 CHECKSUMS: dict[str, Mode] = {
     "md5": MODES["2008-md5"],
     "crc32": MODES["today-crc32"],
-    "crc32c": Mode("today-crc32c", "today", "x-amz-checksum-crc32c", arguments=_crc32c),
+    "crc32c": Mode(
+        "today-crc32c", "today", "x-amz-checksum-crc32c", arguments=_crc32c, algorithm="CRC32C"
+    ),
     "sha256": MODES["today-sha256"],
     "none": MODES["2008-plain"],
     DEFAULT_CHECKSUM: MODES["today-default"],
@@ -159,6 +174,20 @@ class Reply(msgspec.Struct, frozen=True):
         return not (self.status or self.noticed_by)
 
 
+class S3Request(msgspec.Struct, frozen=True):
+    """A call of a client. `key` is empty for a bucket, and `body` is None for a file."""
+
+    method: str
+    bucket: str
+    key: str = ""
+    body: bytes | None = None
+
+    @property
+    def path(self) -> str:
+        """The path as it is sent, and as receipts name it."""
+        return quote(f"/{self.bucket}/{self.key}" if self.key else f"/{self.bucket}")
+
+
 class S3:
     """One boto3 client in one mode against one endpoint; thread-safe.
 
@@ -183,6 +212,8 @@ class S3:
     ) -> None:
         self.mode = mode
         self.on_reply: Callable[[Reply], None] = lambda _: None
+        self.send: Callable[[S3Request, Callable[[], Reply]], Reply] = lambda _, send: send()
+        """Wraps each request. It must call its second argument, and return the result."""
         if not all(keys):
             keys = PLACEHOLDER_KEYS
         self._client = _boto3_client(endpoint, mode, deadline_s, keys, region, verifies=verifies)
@@ -194,7 +225,9 @@ class S3:
 
     def create_bucket(self, bucket: str) -> Reply:
         """Create a bucket if it does not exist."""
-        return self._call(lambda: self._client.create_bucket(Bucket=bucket))
+        return self._request(
+            S3Request("PUT", bucket), lambda: self._client.create_bucket(Bucket=bucket)
+        )
 
     def put(self, bucket: str, key: str, body: bytes | str) -> Reply:
         """PUT an object in this client's mode. Text is sent as UTF-8.
@@ -209,9 +242,33 @@ class S3:
             raise TypeError(f"the body must be bytes or str, not {type(body).__name__}")
         # Computed outside `_call`, which would mistake a TypeError for an unreadable reply.
         checksum_arguments = self.mode.arguments(body)
-        return self._call(
-            lambda: self._client.put_object(Bucket=bucket, Key=key, Body=body, **checksum_arguments)
+        return self._request(
+            S3Request("PUT", bucket, key, body if isinstance(body, bytes) else None),
+            lambda: self._client.put_object(
+                Bucket=bucket, Key=key, Body=body, **checksum_arguments
+            ),
         )
+
+    def put_multipart(self, bucket: str, key: str, body: bytes) -> Reply:
+        """Upload an object as the only part of a multipart upload. Abort it if that fails."""
+        client = self._client
+        algorithm = self.mode.algorithm
+        announced: dict[str, Any] = {"ChecksumAlgorithm": algorithm} if algorithm else {}
+        checksum_arguments = self.mode.arguments(body)
+        upload: dict[str, Any] = {"Bucket": bucket, "Key": key}
+
+        def call() -> Mapping[str, Any]:
+            upload["UploadId"] = client.create_multipart_upload(**upload, **announced)["UploadId"]
+            sent = dict(client.upload_part(**upload, PartNumber=1, Body=body, **checksum_arguments))
+            part: Any = {"PartNumber": 1, "ETag": sent["ETag"]}
+            if (name := f"Checksum{algorithm}") in sent:
+                part[name] = sent[name]
+            return client.complete_multipart_upload(**upload, MultipartUpload={"Parts": [part]})
+
+        reply = self._request(S3Request("PUT", bucket, key, body), call)
+        if not reply.ok and "UploadId" in upload:
+            self._reply_to(lambda: client.abort_multipart_upload(**upload))
+        return reply
 
     def get(self, bucket: str, key: str) -> Reply:
         """GET an object completely. If its checksum is wrong, `noticed_by` is `client:checksum`."""
@@ -220,11 +277,14 @@ class S3:
             response = self._client.get_object(Bucket=bucket, Key=key)
             return {**response, "read": response["Body"].read()}
 
-        return self._call(call)
+        return self._request(S3Request("GET", bucket, key), call)
 
     def delete(self, bucket: str, key: str) -> Reply:
         """DELETE an object. Deleting a missing object succeeds."""
-        return self._call(lambda: self._client.delete_object(Bucket=bucket, Key=key))
+        return self._request(
+            S3Request("DELETE", bucket, key),
+            lambda: self._client.delete_object(Bucket=bucket, Key=key),
+        )
 
     def remove_bucket(self, bucket: str) -> Reply:
         """Delete a bucket and all its objects."""
@@ -235,11 +295,14 @@ class S3:
                     self._client.delete_object(Bucket=bucket, Key=stored["Key"])
             return self._client.delete_bucket(Bucket=bucket)
 
-        return self._call(call)
+        return self._request(S3Request("DELETE", bucket), call)
 
     def close(self) -> None:
         """Close the client's connections."""
         self._client.close()
+
+    def _request(self, request: S3Request, call: Callable[[], Any]) -> Reply:
+        return self.send(request, lambda: self._call(call))
 
     def _call(self, call: Callable[[], Any]) -> Reply:
         reply = self._reply_to(call)

@@ -4,8 +4,12 @@ from __future__ import annotations
 
 import itertools
 import threading
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from enum import StrEnum
+from functools import partial
 from typing import Protocol
+
+import msgspec
 
 from straybit.target import Answer
 from straybit.workload.checked_client import LedgerClient
@@ -17,6 +21,8 @@ OBJECT_BYTES = 512
 
 This size leaves enough bits to flip, and keeps a hexdump short.
 """
+LARGE_BYTES = 300_000
+"""Size of a large object: several buffers of 64 KiB, but below nginx's default limit of 1 MiB."""
 PROBE_BYTES = 64
 UNPROCESSED_CODES = frozenset({"ServiceUnavailable", "SlowDown", "400", "502", "503", "504"})
 """Error codes for requests that were not processed.
@@ -42,50 +48,139 @@ class Traffic(Protocol):
         """Read the written data back after the fault was removed."""
 
 
+class UploadKind(StrEnum):
+    """The kinds of uploads, for which servers tend to have separate code."""
+
+    SMALL = "small upload"
+    OVERWRITE = "overwrite"
+    LARGE = "large upload"
+    MULTIPART = "multipart upload"
+
+
+def first_failure(read: Callable[[], Answer], count: int) -> Answer:
+    """Read `count` times in a row. Return the first damage, or else an unanswered read, if any."""
+    answers: list[Answer] = []
+    for _ in range(count):
+        answer = read()
+        if answer.wrong or answer.noticed_by:
+            return answer
+        answers.append(answer)
+        if sum(earlier.lost for earlier in answers) > 1:  # each may have waited for its timeout
+            break
+    return max(answers, key=lambda answer: answer.lost)
+
+
 class Uploads:
     """Writes and reads new keys of one store, using `clients` in turn. They are given by link.
 
     `prefix` begins every key, and must be used only once in the life of the bucket.
     The bodies do not depend on it, so a replay flips the same bit of the same body.
+    Reading back takes `read_count` reads in a row. It also asks `others`,
+    which may lead to another store, so that only changed bytes count there.
     """
 
-    def __init__(self, clients: Mapping[str, S3], bucket: str, *, prefix: str, seed: int) -> None:
+    def __init__(
+        self,
+        clients: Mapping[str, S3],
+        bucket: str,
+        *,
+        prefix: str,
+        seed: int,
+        others: Mapping[str, S3] | None = None,
+        read_count: int = 1,
+    ) -> None:
+        self.left_out: dict[UploadKind, str] = {}
+        """The kinds that are not sent, each with the reason."""
         self._bucket = bucket
         self._prefix = prefix
+        self._read_count = read_count
         self._ledger = Ledger(seed)
         self._clients = {
-            link: LedgerClient(s3, self._ledger, bucket=bucket) for link, s3 in clients.items()
+            link: LedgerClient(s3, self._ledger, bucket=bucket)
+            for link, s3 in {**clients, **(others or {})}.items()
         }
+        self._own_links = tuple(clients)
         self._links = itertools.cycle(clients)
-        self._numbers = itertools.count()
+        self._link = self._own_links[0]
+        self._key_numbers = itertools.count()
+        self._body_numbers = itertools.count()
 
-    def step(self) -> Iterator[Answer]:
-        """Write one object and read it."""
-        return self._write_and_read(next(self._numbers))
+    def new_key(self) -> str:
+        """Return a key that was never used."""
+        return f"{self._prefix}/{next(self._key_numbers)}"
+
+    def request(self, method: str, key: str) -> str:
+        """Return the name that receipts have for a request."""
+        return f"{method} /{self._bucket}/{key}"
+
+    def step(self, count: int = 1) -> Iterator[Answer]:
+        """Write small objects through the next client, and then read them."""
+        self._link = next(self._links)
+        keys = [self.new_key() for _ in range(count)]
+        yield from map(self.write, keys)
+        yield from map(self.read, keys)
+
+    def write(self, key: str, kind: UploadKind = UploadKind.SMALL) -> Answer:
+        """Write a new body."""
+        return self._answer("PUT", key, self._link, self._put(key, kind))
+
+    def read(self, key: str) -> Answer:
+        """Read an object once."""
+        return self._read(key, self._link)
+
+    def rehearse(self, key: str, kind: UploadKind) -> str:
+        """Write an object without a fault, and return what went wrong, or an empty string.
+
+        A rejection proves nothing if the unchanged upload is rejected, too.
+        A kind that the store does not support is added to `left_out`.
+        """
+        if kind in self.left_out:
+            return ""
+        reply = self._put(key, kind)
+        if _is_unsupported(reply):
+            self.left_out[kind] = f"{self._link} answers {reply.code}"
+        elif not reply.ok:
+            return f"an unchanged {kind} on {self._link} failed: {_describe_error(reply)}"
+        return ""
+
+    def describe_left_out(self) -> list[str]:
+        """Return a line for each kind in `left_out`."""
+        return [f"no {kind} was tested: {reason}" for kind, reason in self.left_out.items()]
+
+    def disconnect(self) -> None:
+        """Let the next request open a new connection."""
+        self._clients[self._link].close()
 
     def reread(self) -> Iterator[Answer]:
         """Read every key that was written, through every client."""
-        for key in sorted(self._ledger.keys()):
-            for link in self._clients:
-                yield self._read(key, link)
+        links = list(self._clients)
+        for key in self._ledger.keys():  # noqa: SIM118 - a ledger is no dictionary
+            for link in tuple(links):
+                answer = first_failure(partial(self._read, key, link), self._read_count)
+                if link in self._own_links or answer.wrong or answer.noticed_by:
+                    yield answer
+                elif answer.lost:
+                    links.remove(link)
 
-    def _write_and_read(self, number: int) -> Iterator[Answer]:
-        key = f"{self._prefix}/{number}"
-        link = next(self._links)
-        reply = self._clients[link].put(key, self._ledger.payload("", OBJECT_BYTES, number))
-        yield self._answer("PUT", key, link, reply)
-        yield self._read(key, link)
+    def _put(self, key: str, kind: UploadKind) -> Reply:
+        size = LARGE_BYTES if kind is UploadKind.LARGE else OBJECT_BYTES
+        body = self._ledger.payload("", size, next(self._body_numbers))
+        return self._clients[self._link].put(key, body, multipart=kind is UploadKind.MULTIPART)
 
     def _read(self, key: str, link: str) -> Answer:
-        stored = self._clients[link].get(key)
-        return self._answer("GET", key, link, stored.reply, stored.verdict)
+        is_other = link not in self._own_links
+        stored = self._clients[link].get(key, may_lag=is_other)
+        answer = self._answer("GET", key, link, stored.reply, stored.verdict)
+        if is_other:  # another store may refuse the request
+            return msgspec.structs.replace(answer, noticed_by=stored.reply.noticed_by)
+        return answer
 
     def _answer(self, method: str, key: str, link: str, reply: Reply, verdict: str = "") -> Answer:
         is_lost = reply.is_lost or reply.code in UNPROCESSED_CODES
         # Report no error twice: a failed checksum is a notice, and the ledger judges a 404.
         is_explained = reply.is_bad_checksum or (reply.status == 404 and verdict)
         return Answer(
-            request=f"{method} /{self._bucket}/{key}",
+            request=self.request(method, key),
             wrong=WRONG.get(verdict, ""),
             noticed_by="" if is_lost or is_explained else reply.refusal,
             lost=is_lost,
@@ -133,7 +228,15 @@ class UploadProbe:
         self._s3.close()
 
     def _describe_failure(self, operation: str, reply: Reply) -> str:
-        return (
-            f"{operation} through {self._service} failed: "
-            f"{reply.status or 'no reply'} {reply.code or reply.noticed_by}"
-        )
+        return f"{operation} through {self._service} failed: {_describe_error(reply)}"
+
+
+def _describe_error(reply: Reply) -> str:
+    return f"{reply.status or 'no reply'} {reply.code or reply.noticed_by}"
+
+
+def _is_unsupported(reply: Reply) -> bool:
+    """Return whether a store refused a request as not implemented, not allowed or too large."""
+    if reply.is_bad_checksum:
+        return False
+    return reply.status in (405, 413, 501) or reply.code in ("NotImplemented", "EntityTooLarge")

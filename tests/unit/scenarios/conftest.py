@@ -45,9 +45,9 @@ class FakeCluster:
     def endpoint(self, balancer):
         return f"http://{balancer}"
 
-    def s3(self, balancer, mode="today-default", checksum="default"):
+    def harness_client(self, balancer, mode=MODES["today-default"]):
         return s3_clients.S3(
-            self.endpoint(balancer), MODES[mode], deadline_s=1.0, keys=("", ""), answer=None
+            self.endpoint(balancer), mode, deadline_s=1.0, keys=("", ""), answer=None
         )
 
     def watch_host(self):

@@ -210,7 +210,8 @@ def objects(cluster):
     """The objects of a cluster with two balancers, by bucket and key."""
     stored = {}
     cluster.topology, cluster.spec = Topology.sized(eu=(3, 2)), SimpleNamespace(seed=0)
-    cluster.s3, cluster.keep = lambda _, **__: FakeS3(stored), lambda _, make: make()
+    cluster.harness_client = lambda *_: FakeS3(stored)
+    cluster.keep = lambda _, make: make()
     cluster.endpoints = lambda: dict.fromkeys(("lb-1", "lb-2"))
     cluster.views = dict
     return stored
@@ -268,7 +269,7 @@ def test_an_object_is_rotten_only_if_a_client_accepts_the_rotten_byte(
     """Each balancer is asked for the object;
     rot from before the trial and other faults are ignored.
     """
-    cluster.s3 = lambda _: SimpleNamespace(
+    cluster.harness_client = lambda _: SimpleNamespace(
         get=lambda bucket, key: {("box", "price"): reply}[bucket, key]
     )
     system = ClusterSystem(cluster)

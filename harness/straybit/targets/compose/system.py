@@ -50,8 +50,6 @@ CALL_TIMEOUT_S = 300.0
 """Time limit for a function that sends the traffic. Commands have their own, which are shorter."""
 RECENT_STATE_S = 0.02
 """A state that is younger than this is not read again before the traffic runs."""
-BASELINE_UPLOADS = 4
-"""Number of uploads in each baseline run, so that a balancer uses all its servers."""
 
 
 @dataclass
@@ -115,8 +113,8 @@ class ComposeSystem(InstrumentedSystem):
             if failure := describe_failure(self._run()):
                 raise FailingTestError(failure)
             states.append(self._services.print_state())
-            for _ in range(BASELINE_UPLOADS):
-                self.try_uploads()
+            self.try_uploads()
+            self.backend.s3_endpoints.send_baseline(len(self._services.names))
             self._log_notices.learn(is_last_run=run == BASELINE_RUNS)
         self._services.learn_state(*states[-2:])
         self.tainted_baseline = find_earlier_damage(self._services)

@@ -20,7 +20,7 @@ def read_rotten_objects(cluster: ReferenceCluster, *, since: int) -> Iterator[An
     """
     for rot, corrupted_byte in _find_rot(cluster.struck, since):
         for balancer in cluster.endpoints():
-            client = cluster.keep(f"rot:{balancer}", partial(cluster.s3, balancer))
+            client = cluster.keep(f"rot:{balancer}", partial(cluster.harness_client, balancer))
             reply = client.get(rot.bucket, rot.key)
             is_rotten = reply.ok and reply.body.startswith(bytes([corrupted_byte]), rot.offset)
             yield Answer(

@@ -6,6 +6,7 @@ import itertools
 import threading
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
+from functools import partial
 from pathlib import Path
 from typing import Any, Protocol, Self, TypeVar
 
@@ -37,12 +38,13 @@ from straybit.targets.reference.machines import ReferenceMachines
 from straybit.targets.reference.service_names import names_of_kind, service_names
 from straybit.trial.instruments import InstrumentedSystem
 from straybit.trial.trials import Trials
-from straybit.workload.s3_clients import S3, Mode
+from straybit.workload.own_requests import OwnRequests, S3Route
+from straybit.workload.s3_clients import MODES, S3, Mode
 from straybit_faults.client import ProxyError, ProxyServer
-from straybit_faults.flip import Flip
+from straybit_faults.flip import Flip, Link
 from straybit_nodes.gossip.messages import UP
 from straybit_nodes.gossip.rules import Rules
-from straybit_nodes.topology import Service, ServiceKind, Topology
+from straybit_nodes.topology import CLIENT, Service, ServiceKind, Topology
 
 MAX_CONTROL_CALLS = 8
 """Maximum number of concurrent control calls. More would not be faster on a few cores."""
@@ -209,6 +211,21 @@ class ReferenceCluster(Cluster, ClusterMethods):
             keys=self.spec.keys,
             answer=self.s3_network,
         )
+
+    def _s3_routes(self, mode: Mode) -> dict[str, S3Route]:
+        return {
+            name: S3Route(str(Link(CLIENT, name)), partial(self._connect, name, mode))
+            for name in self._endpoints
+        }
+
+    def _own_requests(self) -> OwnRequests:
+        return super()._own_requests() if hasattr(self, "system") else OwnRequests()
+
+    def harness_client(self, balancer: str, mode: Mode = MODES["today-default"]) -> S3:
+        """Return a new client whose requests are not judged as a test's, unlike those of `s3`."""
+        client = self._connect(balancer, mode)
+        client.on_reply = self._keep_reply
+        return client
 
     # Repairs
 

@@ -58,6 +58,7 @@ def probe_uploads(cluster: ReferenceCluster, names: Collection[str] | None = Non
 
 def _put_and_get(cluster: ReferenceCluster, balancer: str) -> str:
     prober = cluster.keep(
-        f"steady:{balancer}", lambda: UploadProbe(balancer, cluster.s3(balancer), BUCKET)
+        f"steady:{balancer}",
+        lambda: UploadProbe(balancer, cluster.harness_client(balancer), BUCKET),
     )
     return prober.probe()

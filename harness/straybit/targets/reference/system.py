@@ -7,7 +7,7 @@ from contextlib import suppress
 from copy import copy
 
 from straybit.chaos.cluster import CHECKSUM_WITH_WORKLOAD
-from straybit.chaos.faulty_balancer import is_faulty_balancer
+from straybit.chaos.faulty_balancer import faulty_balancers
 from straybit.compat.traffic import today
 from straybit.outcome import LUCK
 from straybit.target import Answer, Notice, State, Step
@@ -28,6 +28,7 @@ from straybit.trial.errors import InvalidTrial, Retry, TrialFailed, UnsupportedE
 from straybit.trial.history import TESTS_OWN_PROBE
 from straybit.trial.instruments import HealthProbe
 from straybit.trial.trials import Trials
+from straybit.workload.own_requests import not_the_tests_own
 from straybit.workload.s3_clients import CHECKSUMS, DEFAULT_CHECKSUM, explain_unsent
 from straybit.workload.uploads import Traffic
 from straybit_faults.flip import Flip
@@ -148,6 +149,10 @@ class ClusterSystem(OperatedSystem):
 
         if flips and self._custom_traffic is None and not obstacles:
             self._traffic = self._default_traffic(flips)
+            if isinstance(self._traffic, CustomerTraffic):
+                obstacles = self._traffic.rehearse()
+                self.changes_uploads = True
+                self.left_out = self._traffic.describe_left_out()
         if targets_http:
             self._monitor = BadDigestMonitor(self._cluster, clock=self._cluster.clock.now)
             self._monitor.ignore_past()
@@ -161,7 +166,7 @@ class ClusterSystem(OperatedSystem):
         if self._custom_probe is None:
             return self._cluster.doubts()
         # A custom probe may miss wrong values, which would then be blamed on this trial.
-        return (*self._custom_probe(self._cluster), *map(str, self._cluster.wrong()))
+        return (*self.steady(), *map(str, self._cluster.wrong()))
 
     def _find_avoided_nodes(self) -> tuple[str, ...]:
         """Return a line for each storage node that requests still avoid after an earlier fault."""
@@ -175,10 +180,18 @@ class ClusterSystem(OperatedSystem):
     def _default_traffic(self, flips: Sequence[Flip]) -> Traffic:
         cluster = self._cluster
         prefix = self._key_prefix or f"t{next(cluster.serials):05}"
-        link = flips[0].link
-        if is_faulty_balancer(flips, cluster.topology) and link.caller in cluster.endpoints():
-            return CustomerTraffic(cluster, link.caller, name=prefix, checksum=self._checksum)
-        return traffic_for(cluster, link, name=prefix, checksum=self._checksum)
+        in_use = cluster.endpoints()
+        if faulty := [name for name in faulty_balancers(flips, cluster.topology) if name in in_use]:
+            return CustomerTraffic(
+                cluster, faulty, flips=flips, name=prefix, checksum=self._checksum
+            )
+        return traffic_for(cluster, flips[0].link, name=prefix, checksum=self._checksum)
+
+    def has_unsent_traffic(self) -> bool:
+        """See InstrumentedSystem. Without `checksum=`, the test may mean only its own client's."""
+        if self._checksum == DEFAULT_CHECKSUM:
+            return False
+        return isinstance(self._traffic, CustomerTraffic) and self._traffic.has_unsent_kinds
 
     def alarms(self) -> Iterator[tuple[str, str]]:
         """Yield the name and culprit of each alarm that the trial's faults can have caused.
@@ -221,20 +234,23 @@ class ClusterSystem(OperatedSystem):
     def steady(self) -> Iterable[str]:
         """Return the cluster's problems, ignoring services that a test paused or stopped."""
         if self._custom_probe:
-            return self._custom_probe(self._cluster)
+            with not_the_tests_own():
+                return list(self._custom_probe(self._cluster))
         return probe_steady(self._cluster, tolerate_away=True)
 
     def drive(self, link: str) -> Iterator[Answer]:
         """Send one step of traffic, and yield the answers."""
         if self._traffic is None:
             return
-        with suppress(ControlError):  # the trial detects unresponsive nodes by itself
+        # The trial detects unresponsive nodes by itself.
+        with suppress(ControlError), not_the_tests_own():
             yield from self._traffic.step() or ()
 
     def reread(self) -> Iterator[Answer]:
         """Read back what the traffic wrote, and the objects hit by bit rot during the trial."""
         if self._traffic is not None:
-            yield from self._traffic.reread() or ()
+            with not_the_tests_own():
+                yield from self._traffic.reread() or ()
         yield from read_rotten_objects(self._cluster, since=self._first_host_fault)
 
     def golden(self) -> State:

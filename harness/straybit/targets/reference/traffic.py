@@ -9,9 +9,10 @@ from functools import partial
 from straybit.target import Answer
 from straybit.targets.reference.cluster import ReferenceCluster
 from straybit.targets.reference.service_names import names_of_kind
-from straybit.workload.s3_clients import DEFAULT_CHECKSUM
+from straybit.workload.balancer_uploads import BalancerUploads
+from straybit.workload.s3_clients import CHECKSUMS, DEFAULT_CHECKSUM
 from straybit.workload.uploads import Traffic, Uploads
-from straybit_faults.flip import Link
+from straybit_faults.flip import Flip, Link
 from straybit_nodes.storage.placement import holders
 from straybit_nodes.topology import CLIENT, ServiceKind
 
@@ -59,42 +60,37 @@ class S3Traffic(Uploads):
     ) -> None:
         clients = {}
         for balancer in balancers:
-            connect = partial(cluster.s3, balancer, checksum=checksum)
+            connect = partial(cluster.harness_client, balancer, CHECKSUMS[checksum])
             s3 = cluster.keep(f"trial:{balancer}:{checksum}:{client}", connect)
             clients[str(Link(CLIENT, balancer))] = s3
         super().__init__(clients, BUCKET, prefix=name, seed=cluster.spec.seed)
         first_client = next(iter(clients.values()))
         first_client.create_bucket(BUCKET)
 
-    def step_via(self, coordinator: str, nodes: Collection[str]) -> Iterator[Answer]:
-        """Write and read an object that balancers send to `coordinator`, one of `nodes`."""
-        while True:
-            number = next(self._numbers)
-            first_choice = holders(nodes, BUCKET, f"{self._prefix}/{number}")[0]
-            if first_choice == coordinator:
-                return self._write_and_read(number)
-
 
 class CustomerTraffic:
     """Traffic from several clients through several balancers, for comparing the balancers.
 
-    Uses the balancers in the region of `balancer`, or all balancers if that region has only one.
+    Uses the balancers in the regions of the `faulty` ones, or all balancers if that is only one.
     `name` is the key prefix, as in `S3Traffic`.
-    Each step uses the next client and the next storage node,
-    so that a few steps use every link of a balancer.
+    The first step delivers the `flips`. Each step then uses the next client of every balancer.
     """
 
     def __init__(
-        self, cluster: ReferenceCluster, balancer: str, *, name: str, checksum: str
+        self,
+        cluster: ReferenceCluster,
+        faulty: Collection[str],
+        *,
+        flips: Collection[Flip],
+        name: str,
+        checksum: str,
     ) -> None:
         self._cluster = cluster
-        topology = cluster.topology
-        region = topology.service(balancer).region
-        balancers = [
-            other for other in cluster.endpoints() if topology.service(other).region == region
-        ]
+        region_of = {other: cluster.topology.service(other).region for other in cluster.endpoints()}
+        regions = {region_of[balancer] for balancer in faulty}
+        balancers = [other for other, region in region_of.items() if region in regions]
         if len(balancers) <= 1:
-            balancers = list(cluster.endpoints())
+            balancers = list(region_of)
 
         self._steps = itertools.count()
         self._clients: dict[str, list[S3Traffic]] = {}
@@ -104,18 +100,38 @@ class CustomerTraffic:
                 prefix = f"{name}/{other}/{number}"
                 client = S3Traffic(cluster, [other], name=prefix, checksum=checksum, client=number)
                 self._clients[other].append(client)
+        self._unsent = {balancer: self._aim_at(balancer, flips) for balancer in faulty}
+
+    def _aim_at(self, balancer: str, flips: Collection[Flip]) -> BalancerUploads:
+        links = self._cluster.topology.balancer_links()[balancer]
+        nodes = [Link.parse(link).callee for link in links]
+        # All from one client, which the alarm ignores, so that they do not inflate a low rate.
+        return BalancerUploads(
+            self._clients[balancer][0],
+            [flip for flip in flips if flip.link.caller == balancer],
+            server_of=lambda key: nodes.index(holders(nodes, BUCKET, key)[0]),
+        )
+
+    @property
+    def has_unsent_kinds(self) -> bool:
+        """Whether a faulty balancer has yet to get each kind of upload."""
+        return bool(self._unsent)
+
+    def rehearse(self) -> tuple[str, ...]:
+        """Send each kind of upload unchanged, and return what went wrong."""
+        return tuple(filter(None, (uploads.rehearse() for uploads in self._unsent.values())))
+
+    def describe_left_out(self) -> list[str]:
+        """Return a line for each kind of upload that is not sent."""
+        return [line for first, *_ in self._clients.values() for line in first.describe_left_out()]
 
     def step(self) -> Iterator[Answer]:
-        """Write one object through each balancer that was not taken out, and read it."""
+        """Write and read through each balancer that was not taken out."""
         step = next(self._steps)
         for balancer, clients in self._clients.items():
-            if balancer not in self._cluster.endpoints():
-                continue
-            links = self._cluster.topology.links(balancer)
-            storage_nodes = [link.callee for link in links if link.wire == "http1"]
-            client = clients[step % len(clients)]
-            coordinator = storage_nodes[step % len(storage_nodes)]
-            yield from client.step_via(coordinator, storage_nodes)
+            traffic = self._unsent.pop(balancer, None) or clients[step % len(clients)]
+            if balancer in self._cluster.endpoints():
+                yield from traffic.step()
 
     def reread(self) -> Iterator[Answer]:
         """Read every key that was written."""

@@ -28,12 +28,19 @@ from straybit_faults.wire import Direction
 
 def names_of(receipt: Receipt) -> frozenset[str]:
     """Return the names by which a notice can refer to this message: its target and its checksum."""
-    names = set()
+    names: set[str] = set()
     if target := Answer(request=receipt.identity or "").about:
-        names.add(target)
+        names.update((target, object_of(receipt)))
     if receipt.crc is not None:
         names.add(f"crc {receipt.crc}")
     return frozenset(names)
+
+
+def object_of(receipt: Receipt) -> str:
+    """Return a request's target; for a part of a multipart upload, that of the whole object."""
+    target = Answer(request=receipt.identity or "").about
+    path, _, query = target.partition("?")
+    return path if "uploadId=" in query else target
 
 
 def receiver_of(receipt: Receipt) -> str:

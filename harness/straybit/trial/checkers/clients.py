@@ -26,7 +26,7 @@ class ClientFindings(msgspec.Struct, frozen=True, kw_only=True):
     """The damage that was read back after the recovery."""
     after_aftershock: tuple[DamagedAnswer, ...]
     lost: tuple[Answer, ...]
-    """The requests that got no answer after the first flip was sent."""
+    """The requests that got no answer: the test's own, and others after the first flip."""
     hung: tuple[Answer, ...]
     """The requests whose client had to be killed after the first flip was sent."""
 
@@ -57,9 +57,19 @@ def first_sent_at(history: TrialHistory) -> float:
 
 
 def driven_answers(history: TrialHistory) -> list[Answer]:
-    """Return the answers to the traffic that carried the faults."""
-    operations = history.operations
-    return [operation.answer for operation in operations if operation.stage is TrialStage.FAULT]
+    """Return the answers to the traffic that carried the faults.
+
+    A test may provoke errors on purpose, so its own count only if a fault changed the request.
+    """
+    changed = set[str]().union(*map(names_of, history.receipts))
+    answers = []
+    for operation in history.operations:
+        answer = operation.answer
+        if operation.is_tests_own and answer.about not in changed:
+            answer = msgspec.structs.replace(answer, noticed_by="")
+        if operation.stage is TrialStage.FAULT:
+            answers.append(answer)
+    return answers
 
 
 def check_clients(history: TrialHistory) -> ClientFindings:
@@ -89,6 +99,8 @@ def check_clients(history: TrialHistory) -> ClientFindings:
 
     sent_at = first_sent_at(history)
     after_flip = [answer for answer in (*driven, *reread) if (answer.at or 0.0) >= sent_at]
+    own = [operation.answer for operation in history.operations if operation.is_tests_own]
+    lost = dict.fromkeys(answer for answer in (*own, *after_flip) if answer.lost)
     return ClientFindings(
         driven=tuple(driven),
         reread=tuple(reread),
@@ -96,6 +108,6 @@ def check_clients(history: TrialHistory) -> ClientFindings:
         is_ambiguous=is_ambiguous,
         stored=tuple(damaged.get(TrialStage.RECOVERY, ())),
         after_aftershock=tuple(damaged.get(TrialStage.AFTERSHOCK, ())),
-        lost=tuple(answer for answer in after_flip if answer.lost),
+        lost=tuple(lost),
         hung=tuple(answer for answer in after_flip if answer.hung),
     )

@@ -9,6 +9,7 @@ from straybit.target import Answer
 from straybit.trial.checkers.clients import describe_damage
 from straybit.trial.checkers.findings import TrialFindings
 from straybit.trial.checkers.load import has_stalled
+from straybit.trial.checkers.uploads import describe_unjudged
 from straybit.trial.errors import Retry
 from straybit.trial.history import TrialHistory, TrialStage
 from straybit_faults.receipt import undone
@@ -32,6 +33,7 @@ def _reasons(findings: TrialFindings) -> Iterator[str]:
     yield from _delivery_problems(findings)
     yield from _earlier_damage(findings)
     yield blame_host(findings)
+    yield describe_unjudged(findings)
 
 
 def host_problems(history: TrialHistory) -> list[str]:

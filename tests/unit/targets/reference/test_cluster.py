@@ -446,7 +446,7 @@ def test_a_bit_that_rots_twice_is_right_again(bits, is_rotten):
     with SimBackend() as backend:
         cluster = backend.start(Topology.gossip_only(2))
         cluster.endpoints = lambda: {"lb-1": ""}
-        cluster.s3 = lambda _: SimpleNamespace(
+        cluster.harness_client = lambda _: SimpleNamespace(
             get=lambda *_: Reply(True, body=bytes(body)), close=tuple
         )
         cluster.system.prepare([flip])

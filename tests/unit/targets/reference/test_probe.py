@@ -113,7 +113,7 @@ def behind(balancer):
         side_by_side=lambda work, names: {name: work(name) for name in names},
         disagreements=lambda names, **how: asked.append((names, how)) or (),
         keep=lambda name, make: kept.setdefault(name, kept.get(name) or make()),
-        s3=lambda _: balancer,
+        harness_client=lambda _: balancer,
         kept=kept,
         asked=asked,
     )
