@@ -52,7 +52,7 @@ def container(engine, cluster, name):
     found = [
         c["Id"]
         for c in engine.containers(f"com.docker.compose.service={name}")
-        if c["Labels"][RUN] == cluster.run
+        if c["Labels"].get(RUN) == cluster.run
     ]
     assert len(found) == 1
     return found[0]
