@@ -89,6 +89,7 @@ class BusyWatch:
     """Says that the machine was busy."""
 
     excuse, overload, late_s = "other programs took 60% of the processors", "", 0.0
+    taken = 0.6
 
     def __enter__(self):
         return self
