@@ -226,7 +226,7 @@ class OwnContract(Contract):
         """`gossip-3` needs 1.5 s, whichever way the test is written."""
         with cluster.trial(Kill("gossip-3")) as trial:
             pass
-        with pytest.raises((TrialFailed, InvalidTrial), match="recovered after"):
+        with pytest.raises((TrialFailed, InvalidTrial), match="expected within 1.2 s"):
             trial.expect_recovered(within_s=1.2)
         with cluster.fault(Kill("gossip-3")):
             pass

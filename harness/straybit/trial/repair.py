@@ -116,6 +116,7 @@ def _describe_overrun(findings: TrialFindings) -> str:
     if (slow_motion := findings.history.traits.slow_motion) > 1:
         budget += f" in slow motion by {slow_motion}"
     if bounds.at_most_s is not None:
-        return f"recovery took {format_duration(bounds.at_most_s)}; the budget is {budget}"
+        took = format_duration(bounds.at_most_s)
+        return bounds.with_cause(f"recovery took {took}; the budget is {budget}")
     waited = format_duration(bounds.at_least_s)
     return f"did not recover within {waited}; the budget is {budget}: {bounds.problems[0]}"

@@ -312,7 +312,7 @@ class Trial(Phases):
             deferred = self._deferred_failures()
             if deferred and self._require_ended().outcome is Outcome.DEGRADED:
                 deferred.pop(self, None)  # it is the same failure, which is raised only once
-            self._fail(failure)
+            self._fail(bounds.with_cause(failure))
         if reason := why_untimed(self.history):
             self._void(f"{reason}. {self._system.probe_advice}".strip(), Retry.NEVER)
 

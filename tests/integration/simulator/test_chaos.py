@@ -85,7 +85,8 @@ def test_a_recovery_is_measured_beyond_its_budget(cluster, limit):
     (recovery,) = running.system.trials.recoveries
     assert recovery.took_s > recovery.budget_s == 0.01
     assert "as failed" in recovery.problem
-    assert str(failure.value) == f"recovery took {seconds(recovery.took_s)}; the budget is 10 ms"
+    headline = str(failure.value).splitlines()[0]
+    assert headline == f"recovery took {seconds(recovery.took_s)}; the budget is 10 ms"
 
 
 @pytest.mark.parametrize(

@@ -114,7 +114,7 @@ def test_a_relapse_fails_a_limit_that_was_met(shop):
         pass
     trial.expect_recovered(within_s=1)
     break_for(shop, 3)
-    with pytest.raises(TrialFailed, match="expected within 1 s"):
+    with pytest.raises(TrialFailed, match="expected within 1 s\nThe last problem: no quorum"):
         trial.watch(5)
 
 

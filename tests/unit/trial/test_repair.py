@@ -79,6 +79,12 @@ def test_a_busy_machine_excuses_only_a_moderate_delay(measure, broken_s, host, e
     assert len(measure.recorded) == (error is TrialFailed)
 
 
+def test_a_late_recovery_quotes_the_last_failed_probe(measure):
+    """The time alone does not say what to fix."""
+    with pytest.raises(TrialFailed, match="the budget is 1 s\nThe last problem: db is down"):
+        measure(1.5)
+
+
 def test_a_recovery_in_time_counts_on_a_busy_machine(measure):
     """Load cannot make a recovery faster."""
     (recovery,) = measure(0.5, **BUSY)

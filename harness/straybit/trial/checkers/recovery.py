@@ -33,6 +33,8 @@ class RecoveryBounds(msgspec.Struct, frozen=True, kw_only=True):
     """What is still wrong."""
     why_vague: str = ""
     """What keeps the bounds apart."""
+    last_problem: str = ""
+    """What the last failed probe found before the recovery."""
 
     def meets(self, limit_s: float) -> bool:
         """Return whether the system is known to have recovered within the limit."""
@@ -41,6 +43,10 @@ class RecoveryBounds(msgspec.Struct, frozen=True, kw_only=True):
     def is_late(self, limit_s: float) -> bool:
         """Return whether the system has recovered, and is known to have taken too long."""
         return self.at_most_s is not None and self.at_least_s > limit_s
+
+    def with_cause(self, failure: str) -> str:
+        """Add what delayed the recovery to the message of a missed limit."""
+        return f"{failure}\nThe last problem: {self.last_problem}" if self.last_problem else failure
 
     def describe_gap(self, limit_s: float) -> str:
         """Say why there is no verdict on a limit that lies between the bounds."""
@@ -78,7 +84,11 @@ def check_recovery(history: TrialHistory) -> RecoveryBounds:
         )
     at_most_s = seconds(since, first_success.results[-1].ended)
     return RecoveryBounds(
-        at_least_s=at_least_s, at_most_s=at_most_s, since=since, why_vague=why_vague
+        at_least_s=at_least_s,
+        at_most_s=at_most_s,
+        since=since,
+        why_vague=why_vague,
+        last_problem=last_failure.problems[0] if last_failure else "",
     )
 
 
