@@ -27,12 +27,14 @@ if TYPE_CHECKING:
     from straybit.trial.errors import InvalidTrial, TrialFailed
     from straybit.trial.flips import BitFlip, Toxic
     from straybit.trial.trial import Trial
+    from straybit.workload.stores import Client
     from straybit_faults.flip import Flip
 
 __all__ = [
     "DANGEROUS",
     "BitFlip",
     "BitRot",
+    "Client",
     "Cluster",
     "Compose",
     "FaultyBalancer",
@@ -58,6 +60,7 @@ __all__ = [
 _MODULE_OF = {
     "DANGEROUS": "straybit.outcome",
     "BitFlip": "straybit.trial.flips",
+    "Client": "straybit.workload.stores",
     "Cluster": "straybit.chaos.cluster",
     "Compose": "straybit.targets.compose.target",
     "FaultyBalancer": "straybit.chaos.faulty_balancer",

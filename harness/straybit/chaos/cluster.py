@@ -16,7 +16,8 @@ from straybit.chaos.network_toxics import ListedToxic
 from straybit.chaos.partition import Isolate, Partition
 from straybit.chaos.site import FaultDescription, FaultSite
 from straybit.chaos.unjudged import UnjudgedFaults
-from straybit.target import State, System, Time
+from straybit.chaos.users_clients import users_store
+from straybit.target import State, System
 from straybit.trial.budgets import budgets_with, find_budget, to_seconds
 from straybit.trial.errors import UnsupportedError
 from straybit.trial.fault import Fault, FaultLog
@@ -25,6 +26,7 @@ from straybit.trial.instruments import HealthProbe
 from straybit.trial.slow_motion import slow_down_toxic
 from straybit.trial.trial import Trial
 from straybit.trial.trials import Trials
+from straybit.trial.workloads import Workloads
 from straybit.workload.own_requests import OwnRequests, S3Route
 from straybit.workload.s3_clients import (
     CHECKSUMS,
@@ -36,6 +38,8 @@ from straybit.workload.s3_clients import (
     S3Request,
     checksum_name,
 )
+from straybit.workload.session import WorkloadClock
+from straybit.workload.stores import Client, DataStore
 from straybit_faults.client import Stream
 from straybit_faults.flip import Flip
 
@@ -66,15 +70,16 @@ class Cluster(ABC):
         network: ClusterNetwork,
         *,
         groups: Mapping[str, Collection[str]],
-        clock: Time,
+        clock: WorkloadClock,
     ) -> None:
         self._machines = machines
         self._read_clock = clock.now
         self._network = network
         self._site = FaultSite(machines, network, groups)
         self._fault_log = FaultLog(clock, self._before_change)
-        self._hosts = ClusterHosts(machines, self._fault_log)
-        self._unjudged = UnjudgedFaults(self._fault_log, self._baseline)
+        self._hosts = ClusterHosts(machines, self._fault_log, groups)
+        self._workloads = Workloads(clock, self._fault_log, self.slow_motion)
+        self._unjudged = UnjudgedFaults(self._fault_log, self._baseline, self._workloads)
 
     def _before_change(self) -> None:
         self._unjudged.begin_recording(self._trials)
@@ -107,7 +112,7 @@ class Cluster(ABC):
             if isinstance(fault, FaultyBalancer):
                 on_links += self._flips_of(fault)
             elif isinstance(fault, HostFault):
-                others.append(self._hosts.bind(fault))
+                others += self._hosts.bind(fault)
             elif isinstance(fault, FaultDescription):
                 others.append(fault.bind(self._site))
             else:
@@ -120,6 +125,7 @@ class Cluster(ABC):
             on=system,
             other_faults=others,
             fault_log=self._fault_log,
+            workloads=self._workloads,
         )
         self._announce_limits(on_links, aftershock=aftershock)
         return trial
@@ -190,7 +196,8 @@ class Cluster(ABC):
 
         @contextmanager
         def applied() -> Iterator[tuple[ListedToxic, ...]]:
-            toxic = NetworkToxic(kind, self._network.toxic(kind, attributes, links, stream))
+            on_network = self._network.toxic(kind, attributes, links, stream)
+            toxic = NetworkToxic(kind, attributes, on_network)
             with self._fault_log.lasting(toxic):
                 yield toxic.listed
 
@@ -217,6 +224,13 @@ class Cluster(ABC):
     def restart(self, name: str) -> None:
         """Stop a service, whatever its state, and start it again with the same data."""
         self._hosts.restart(name)
+
+    def leader(self) -> str:
+        """Return the node in which the command `leader` of x-straybit succeeds.
+
+        This waits for an election, and ignores the nodes that a fault has taken away.
+        """
+        raise UnsupportedError("only a compose file can say which node is the leader")
 
     # -- S3 ----------------------------------------------------------------------------------------
 
@@ -307,6 +321,13 @@ class Cluster(ABC):
     def _s3_routes(self, mode: Mode) -> Mapping[str, S3Route]:
         """Return the route to each service that speaks S3."""
 
+    @abstractmethod
+    def _stores(self) -> Sequence[DataStore]:
+        """Return the stores for the next workload."""
+
+    def _admit(self, store: DataStore) -> None:  # noqa: B027 - optional
+        """Raise TargetError if the workload cannot use a store of the user's."""
+
     def _own_requests(self) -> OwnRequests:
         """Return what the current test has sent with `s3`."""
         return self._trials.requests
@@ -322,9 +343,30 @@ class Cluster(ABC):
         """React to the beginning or the end of a fault."""
 
 
+Clients = Mapping[str, Client] | Callable[[Cluster], Mapping[str, Client]]
+"""The value of the fixture `straybit_clients`."""
+
+
 def faults_of(cluster: Cluster) -> list[FaultPeriod]:
     """Return the faults of the current test.
 
     This is not a method, because an attribute of a user's system would hide it.
     """
     return list(cluster._fault_log.periods)
+
+
+@contextmanager
+def with_workload(cluster: Cluster, clients: Clients | None = None) -> Iterator[None]:
+    """Run a workload around each fault in the block. Raises TargetError if `clients` fail."""
+    workloads = cluster._workloads
+    own_stores = []
+    if clients is not None:
+        by_node = clients(cluster) if callable(clients) else clients
+        own_stores.append(users_store(by_node, workloads.clock))
+        cluster._admit(own_stores[0])
+    workloads.stores = lambda: [*cluster._stores(), *own_stores]
+    try:
+        yield
+    finally:
+        workloads.stores = tuple
+        workloads.end()

@@ -79,13 +79,13 @@ class WrongClock(msgspec.Struct, frozen=True, tag=True):
 
 
 class Kill(msgspec.Struct, frozen=True, tag=True):
-    """A process that is killed, as by SIGKILL."""
+    """A process, or each one of a group, that is killed as by SIGKILL."""
 
     host: str
 
 
 class Pause(msgspec.Struct, frozen=True, tag=True):
-    """A suspended process; its connections stay open."""
+    """A suspended process, or a group of them; its connections stay open."""
 
     host: str
 

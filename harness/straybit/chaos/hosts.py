@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Callable, Collection, Iterator
-from contextlib import contextmanager
-from typing import Protocol
+from collections.abc import Callable, Collection, Iterator, Mapping
+from contextlib import ExitStack, contextmanager
+from typing import Protocol, TypeVar
+
+import msgspec
 
 from straybit.chaos.host_faults import (
     HostFault,
@@ -21,6 +23,8 @@ from straybit.chaos.host_faults import (
 from straybit.trial.fault import Fault, FaultLog
 from straybit_faults.flip import FlipIdError
 from straybit_faults.names import suggest_alternatives
+
+F = TypeVar("F", bound=HostFault)
 
 
 class Machines(Protocol):
@@ -130,17 +134,24 @@ class _Stop(Fault):
 class ClusterHosts:
     """Applies host faults through `machines`. Methods raise FlipIdError for an unknown service.
 
+    A group can be killed, paused and restarted, too.
     `receipts` has those of all faults from `bind` and `inject`.
     """
 
-    def __init__(self, machines: Machines, log: FaultLog) -> None:
+    def __init__(
+        self, machines: Machines, log: FaultLog, groups: Mapping[str, Collection[str]]
+    ) -> None:
+        self._groups = groups
         self._machines = machines
         self._log = log
         self._is_timed = False
         self.receipts: list[HostReceipt] = []
 
-    def bind(self, fault: HostFault) -> Fault:
-        """Return the fault for a trial. Raises FlipIdError if the cluster cannot have it."""
+    def bind(self, fault: HostFault) -> list[Fault]:
+        """Return the faults for a trial. Raises FlipIdError if the cluster cannot have them."""
+        return list(map(self._bind_one, self._on_each_member(fault)))
+
+    def _bind_one(self, fault: HostFault) -> Fault:
         if isinstance(fault, Restart):
             return _Stop(self._checked(fault.host), self._machines)
         return _FaultOnHost(fault, self._hosts_for(fault, lambda: False), self.receipts.append)
@@ -157,9 +168,27 @@ class ClusterHosts:
             self.receipts.append(HostReceipt(fault, time.monotonic(), "running", "running"))
             yield self.receipts[-1]
             return
-        hosts = self._hosts_for(fault, lambda: not self._is_timed)
-        with self._log.lasting(_FaultOnHost(fault, hosts, self.receipts.append)):
+        faults = self._on_each_member(fault)
+        with ExitStack() as stack:
+            for member in faults:
+                hosts = self._hosts_for(member, lambda: self._waits_for(faults))
+                on_host = _FaultOnHost(member, hosts, self.receipts.append)
+                stack.enter_context(self._log.lasting(on_host))
             yield self.receipts[-1]
+
+    def _waits_for(self, members: Collection[object]) -> bool:
+        """Return whether a start waits. One of a group may not be ready without the others."""
+        return not self._is_timed and len(members) == 1
+
+    def _members(self, name: str) -> list[str]:
+        if name in self._groups and name not in self._machines.names():
+            return list(self._groups[name])
+        return [self._checked(name)]
+
+    def _on_each_member(self, fault: F) -> list[F]:
+        if isinstance(fault, StorageFault):
+            return [fault]
+        return [msgspec.structs.replace(fault, host=name) for name in self._members(fault.host)]
 
     def _hosts_for(self, fault: HostFault, waits: Callable[[], bool]) -> _DirectHosts:
         hosts = _DirectHosts(self._machines, waits)
@@ -184,7 +213,9 @@ class ClusterHosts:
 
     def interrupt(self, fault: Kill | Pause) -> None:
         """Kill or pause a service until `restart` or `unpause`."""
-        self._log.apply(_FaultOnHost(fault, self._hosts_for(fault, lambda: True), lambda _: None))
+        for member in self._on_each_member(fault):
+            hosts = self._hosts_for(member, lambda: True)
+            self._log.apply(_FaultOnHost(member, hosts, lambda _: None))
 
     def stop(self, name: str) -> None:
         """Stop a service in the ordinary way, whatever its state."""
@@ -195,14 +226,19 @@ class ClusterHosts:
 
     def restart(self, name: str) -> None:
         """Stop a service and start it again. The fault ends when the service is told to start."""
-        self.stop(name)
-        self._end_outages(name)
-        self._machines.start(name, wait=not self._is_timed)
+        members = self._members(name)
+        for member in members:
+            self.stop(member)
+        for member in members:
+            self._end_outages(member)
+        for member in members:
+            self._machines.start(member, wait=self._waits_for(members))
 
     def unpause(self, name: str) -> None:
         """Resume a paused service."""
-        self._end_outages(self._checked(name))
-        self._machines.unpause(name)
+        for member in self._members(name):
+            self._end_outages(member)
+            self._machines.unpause(member)
 
     def _outages_of(self, name: str) -> list[Fault]:
         active = tuple(self._log.active)

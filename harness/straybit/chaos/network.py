@@ -9,6 +9,7 @@ from typing import Any, Protocol
 from straybit.chaos.network_toxics import ListedToxic, network_toxic
 from straybit.target import Links
 from straybit.trial.fault import Fault
+from straybit.trial.link_fault import selects_messages
 from straybit_faults.client import STREAMS, ProxyServer, Stream
 
 DropCounter = Callable[[], int | None]
@@ -33,8 +34,14 @@ class ClusterNetwork(Protocol):
 class NetworkToxic(Fault):
     """The toxic of `cluster.toxic`. `applied` comes from `ClusterNetwork.toxic`."""
 
-    def __init__(self, kind: str, applied: AbstractContextManager[tuple[ListedToxic, ...]]) -> None:
+    def __init__(
+        self,
+        kind: str,
+        attributes: Mapping[str, Any],
+        applied: AbstractContextManager[tuple[ListedToxic, ...]],
+    ) -> None:
         self.name = f"the toxic {kind}"
+        self.selects_messages = selects_messages(kind, attributes)
         self.listed: tuple[ListedToxic, ...] = ()
         self._applied = applied
         self._undo = ExitStack()

@@ -15,6 +15,7 @@ from straybit.trial.observer import Checkpoint, Observer
 from straybit.trial.repair import Repair
 from straybit.trial.subject import Subject
 from straybit.trial.trials import Trials
+from straybit.trial.workloads import Workloads, WorkloadStart
 
 
 class UnjudgedFaults:
@@ -23,7 +24,9 @@ class UnjudgedFaults:
     `baseline` is `Cluster._baseline`.
     """
 
-    def __init__(self, log: FaultLog, baseline: Callable[..., State]) -> None:
+    def __init__(self, log: FaultLog, baseline: Callable[..., State], workloads: Workloads) -> None:
+        self._workloads = workloads
+        self._workload_start = WorkloadStart()
         self._log = log
         self._baseline = baseline
         self._checkpoint: Checkpoint | None = None
@@ -35,11 +38,16 @@ class UnjudgedFaults:
         self._checkpoint = None
 
     def begin_recording(self, trials: Trials) -> None:
-        """Take a checkpoint, unless there is one or a trial is recording."""
+        """Take a checkpoint and start the workload, unless something is recording already."""
         if trials.is_running or self._valid_checkpoint(trials):
             return
         has_damage = any(TrialFindings(history).has_damage for history in trials.histories)
-        baseline = self._baseline(is_undamaged=not has_damage and not self._log.active)
+        is_undamaged = not has_damage and not self._log.active
+        workloads = self._workloads
+        self._workload_start = workloads.begin() if is_undamaged else workloads.resume()
+        baseline = self._baseline(is_undamaged=is_undamaged)
+        if is_undamaged and workloads.current is not None:
+            workloads.current.write_everywhere()  # the latest writes are the easiest to lose
         self._checkpoint = Checkpoint.take(trials.system.backend, baseline)
 
     def _valid_checkpoint(self, trials: Trials) -> Checkpoint | None:
@@ -58,6 +66,9 @@ class UnjudgedFaults:
         if checkpoint is None:
             checkpoint = Checkpoint.take(system.backend, self._baseline(is_undamaged=False))
             self._checkpoint = checkpoint
+            self._workload_start = (
+                WorkloadStart() if trials.is_running else self._workloads.resume()
+            )
         history = TrialHistory(
             id=f"r{len(trials.repairs) + 1}",
             title=trials.id,
@@ -66,6 +77,7 @@ class UnjudgedFaults:
             is_repair=True,
         )
         observer = Observer(Subject(system), history, log=self._log, checkpoint=checkpoint)
+        observer.use_workload(self._workload_start)
         repair = Repair(observer, extra, is_in_trial=trials.is_running)
         trials.repairs += (repair,)
         try:

@@ -268,6 +268,14 @@ def straybit_workload() -> None:
 
 
 @pytest.fixture
+def straybit_clients() -> None:
+    """More clients for the workload: None, or a `straybit.Client` for each node, by its name.
+
+    It can also be a function that takes the cluster and returns that dictionary.
+    """
+
+
+@pytest.fixture
 def straybit_steady() -> None:
     """Check that the cluster works: None for the default, or a function that takes the cluster.
 
@@ -367,6 +375,7 @@ def cluster(
     straybit_slow_motion: str | int,
     straybit_workload: Any,  # noqa: ANN401 - None or a user's own traffic
     straybit_steady: Any,  # noqa: ANN401 - None or a user's own probe
+    straybit_clients: Any,  # noqa: ANN401 - None or a user's own clients
 ) -> Iterator[Cluster]:
     """The running system, in a clean state: the reference cluster, or your own `straybit_target`.
 
@@ -438,7 +447,7 @@ def cluster(
     trials = _begin_trials(test, system, request.node.nodeid, straybit_budgets)
     tries.trials = trials
     tries.watch = starting.watch_for_starvation(system, running)
-    with watch_test(test, running):
+    with watch_test(test, running), starting.workload(running, straybit_clients):
         yield running
     request.node.user_properties += _junit_properties(trials)
 

@@ -8,15 +8,15 @@ from __future__ import annotations
 import os
 import site
 import sys
-from collections.abc import Mapping
-from contextlib import ExitStack
+from collections.abc import Iterator, Mapping
+from contextlib import ExitStack, contextmanager
 from importlib.machinery import PathFinder
 from pathlib import Path
 
 import pytest
 
 from straybit.backends import BackendError
-from straybit.chaos.cluster import Cluster
+from straybit.chaos.cluster import Clients, Cluster, with_workload
 from straybit.check.pytest.options import dest
 from straybit.inputs.advice import for_pytest
 from straybit.pytest_plugin.attempts import Attempts
@@ -124,3 +124,14 @@ def get_cluster(
 def watch_for_starvation(system: System, cluster: Cluster) -> StarvationWatch:
     """Return the watch for the test that is about to use a cluster."""
     return StarvationWatch(system.backend, lambda: cluster.last_reply, (NodeSilentError,))
+
+
+@contextmanager
+def workload(cluster: Cluster, clients: Clients | None) -> Iterator[None]:
+    """Run the workload around each fault of a test. Fail the test if its clients do not work."""
+    with ExitStack() as stack:
+        try:
+            stack.enter_context(with_workload(cluster, clients))
+        except TargetError as error:
+            raise pytest.fail.Exception(str(error), pytrace=False) from None
+        yield

@@ -9,6 +9,7 @@ from dataclasses import dataclass
 from functools import partial
 from typing import ClassVar, NoReturn
 
+from straybit.backends.clock import LIVE
 from straybit.chaos.cluster import CHECKSUM_WITH_WORKLOAD, Cluster
 from straybit.chaos.faulty_balancer import FaultyBalancer
 from straybit.chaos.host_faults import StorageFault
@@ -26,6 +27,7 @@ from straybit.trial.trials import Trials
 from straybit.workload.endpoints import S3Endpoint, S3Endpoints
 from straybit.workload.own_requests import S3Route
 from straybit.workload.s3_clients import DEFAULT_CHECKSUM, S3, Mode
+from straybit.workload.stores import DataStore
 from straybit.workload.uploads import Traffic
 from straybit_faults.flip import Flip, FlipIdError
 from straybit_faults.names import suggest_alternatives
@@ -73,7 +75,7 @@ class TargetCluster(Cluster, SystemAttributes):
         groups: Mapping[str, Collection[str]],
         endpoints: S3Endpoints,
     ) -> None:
-        super().__init__(machines, network, groups=groups, clock=system.backend.clock)
+        super().__init__(machines, network, groups=groups, clock=LIVE)
         self._s3_endpoints = endpoints
         self._custom_traffic: Traffic | None = today(overrides.workload)
         self._custom_probe = overrides.steady and partial(overrides.steady, self)
@@ -106,6 +108,9 @@ class TargetCluster(Cluster, SystemAttributes):
             name: S3Route(endpoint.link, partial(self._connect, name, mode), read_count)
             for name, endpoint in self._s3_endpoints.by_service.items()
         }
+
+    def _stores(self) -> Sequence[DataStore]:
+        return self._s3_endpoints.stores(LIVE)
 
     @property
     def _trials(self) -> Trials:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from straybit.trial.audit import audit_data
 from straybit.trial.checkers.findings import TrialFindings
 from straybit.trial.history import TrialStage
 from straybit.trial.observer import Observer
@@ -39,6 +40,9 @@ def run_aftershock(observer: Observer) -> None:
         clock.wait_until(is_state_known, timeout_s, every_s=EVERY_S)
     if history.traits.time_scale:  # otherwise, nothing can change after the last step
         await_no_problems(Prober(observer).check_health, clock, timeout_s, give_up=has_crashed)
+        if not is_sticky:
+            history.audited_aftershock = True
+            audit_data(observer, since=clock.now(), budget_s=timeout_s)
         observer.reread()
     if is_sticky:
         observer.read_state()

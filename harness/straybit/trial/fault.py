@@ -5,7 +5,7 @@ from __future__ import annotations
 from abc import ABC, abstractmethod
 from collections import deque
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import contextmanager
+from contextlib import AbstractContextManager, contextmanager, nullcontext
 
 from straybit.target import Time
 from straybit.trial.history import FaultPeriod
@@ -34,6 +34,8 @@ class Fault(ABC):
     """Whether the messages in its receipts are unchanged, so that nobody needs to read them."""
     comes_last = False
     """Whether a trial applies it at the end of its block, instead of at the beginning."""
+    selects_messages = False
+    """Whether it is waiting for some message, which the workload must not send."""
 
     @abstractmethod
     def apply(self) -> None:
@@ -66,6 +68,7 @@ class FaultLog:
         self._before_change = before_change
         self.active: dict[Fault, FaultPeriod] = {}
         self.periods: deque[FaultPeriod] = deque(maxlen=MAX_PERIODS)
+        self.without_workload: Callable[[], AbstractContextManager[None]] = nullcontext
 
     def apply(self, fault: Fault) -> FaultPeriod:
         """Begin a fault, and return its period."""
@@ -81,8 +84,10 @@ class FaultLog:
             is_outage=fault.is_outage,
             only_delays=fault.only_delays,
         )
-        fault.apply()
-        self.active[fault] = period
+        with self.without_workload() if fault.selects_messages else nullcontext():
+            fault.apply()
+            self.active[fault] = period
+        period.applied = self._clock.now()
         self.periods.append(period)
         return period
 
@@ -108,6 +113,11 @@ class FaultLog:
             yield
         finally:
             self.revert(fault)
+
+    def cut_off(self) -> set[str]:
+        """Return the services that an active fault takes away."""
+        outages = [fault for fault in tuple(self.active) if fault.is_outage]
+        return {service for fault in outages for service in fault.services}
 
     def disruptions_since(self, moment: float) -> list[FaultPeriod]:
         """Return the disruptive faults that were active at `moment`, or have begun since."""

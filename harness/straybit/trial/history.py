@@ -12,12 +12,17 @@ from enum import StrEnum
 import msgspec
 
 from straybit.target import Answer, Exit, Notice, Step
+from straybit.workload.operations import StoreHistory
 from straybit_faults.receipt import Receipt
 
 SCHEMA = 1
 """The version of stored histories."""
 TESTS_OWN_PROBE = "straybit_steady"
 """The name of the probe with which a test replaces those of the system."""
+WORKLOAD_PROBE = "workload"
+"""The name of the probe that reports how the workload has felt a fault."""
+AUDIT_PROBE = "read"
+"""The name of the probe that reads all writes of the workload."""
 
 
 class TrialStage(StrEnum):
@@ -33,6 +38,8 @@ class FaultPeriod(msgspec.Struct, kw_only=True):
 
     name: str
     began: float
+    applied: float = 0.0
+    """When it was in full effect."""
     ended: float | None = None
     description: str = ""
     services: tuple[str, ...] = ()
@@ -191,6 +198,8 @@ class TrialHistory(msgspec.Struct, kw_only=True):
     """Whether this is an `expect_recovery`, which has no faults of its own."""
     asserts_recovery: bool = True
     """False in a test, where the time of the recovery is left to `expect_recovered`."""
+    available_within_s: float | None = None
+    """The limit of `expect_available`."""
 
     # The system before the faults
     start: float = 0.0
@@ -221,12 +230,18 @@ class TrialHistory(msgspec.Struct, kw_only=True):
     reverted: float | None = None
     recovery: RecoveryStart | None = None
     had_aftershock: bool = False
+    audited_aftershock: bool = False
+    """Whether the workload's data was intact before the aftershock, and read again after it."""
     ended: float | None = None
 
     # What was seen
     reads: dict[int, float | None] = {}
     """When each receiver says that it read its message, by receipt; None if it says it did not."""
     operations: list[ClientOperation] = []
+    data: list[StoreHistory] = []
+    """The operations of the workload."""
+    why_no_data: str = ""
+    """Why there was no workload, although the system has a store."""
     probes: list[ProbeRound] = []
     states: list[StateReading] = []
     notices: list[Notice] = []

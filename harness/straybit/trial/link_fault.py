@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
 
 import msgspec
@@ -12,8 +12,10 @@ from straybit.trial.fault import Fault
 from straybit.trial.flips import AttachedLinks, check_flip, require_flips, toxic_of
 from straybit.trial.slow_motion import slow_down_toxic
 from straybit_faults.client import ProxyError
-from straybit_faults.flip import Flip
+from straybit_faults.flip import Flip, ToxicAim
 from straybit_faults.receipt import Receipt
+from straybit_faults.toxics import TOXICS
+from straybit_faults.toxics.content import Content
 from straybit_faults.wire import Direction
 
 
@@ -34,6 +36,11 @@ def link_faults(system: System, flips: Sequence[Flip]) -> list[Fault]:
     return [LinkFault(system, flip, f"t{serial:05}-{index}") for index, flip in enumerate(flips)]
 
 
+def selects_messages(kind: str, attributes: Mapping[str, object]) -> bool:
+    """Return whether a toxic acts on chosen messages, and not on a connection as a whole."""
+    return "message" in attributes or issubclass(TOXICS.get(kind, object), Content)
+
+
 class LinkFault(Fault):
     """A toxic on the proxy of one link. Methods raise ProxyError.
 
@@ -49,6 +56,7 @@ class LinkFault(Fault):
         self.services = (flip.receiver,)
         self.links = (toxic.link,)
         self.only_delays = toxic.kind in ("stall", "hold")
+        self.selects_messages = self.only_delays or selects_messages(toxic.kind, attributes)
         self._system = system
         self._flip = flip
         self._proxy = system.backend.proxy
@@ -71,6 +79,8 @@ class LinkFault(Fault):
         on_link = self._proxy.receipts(self._toxic.link)
         receipts = [receipt for receipt in on_link if receipt.toxic == self._toxic_name]
         self._has_matched = bool(receipts)
+        if receipts and not isinstance(self._flip.aim, ToxicAim):  # a flip hits only once
+            self.selects_messages = False
         return list(map(self._without_ack_of_front_proxy, receipts))
 
     def revert(self) -> None:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 from collections import deque
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass
 
 import msgspec
@@ -28,6 +28,8 @@ from straybit.trial.history import (
 )
 from straybit.trial.states import compare_states
 from straybit.trial.subject import Subject
+from straybit.trial.workloads import WorkloadStart
+from straybit.workload.runner import Workload
 from straybit_faults.receipt import Receipt
 
 MAX_CLOCK_ERROR_S = 5.0
@@ -59,6 +61,7 @@ class Observer:
         self.subject = subject
         self.history = history
         self.stage = TrialStage.FAULT
+        self.workload: Workload | None = None
         self._system = subject.system
         self._backend = subject.backend
         self._log = log
@@ -80,20 +83,34 @@ class Observer:
         history.changes_uploads = subject.system.changes_uploads
         history.left_out = tuple(subject.system.left_out)
 
+    def use_workload(self, start: WorkloadStart) -> None:
+        """Let the history follow a workload."""
+        self.workload = start.workload
+        self.history.why_no_data = start.why_none
+        if start.workload is not None:
+            self.history.data = start.workload.histories
+        if start.is_doubt:
+            self.history.unsteady += (start.why_none,)
+
     @contextmanager
     def watching(self) -> Iterator[None]:
-        """Watch the machine and the state in the background, during the block."""
-        if not self.history.traits.time_scale:  # nothing happens between two calls
-            yield
-            return
-        self._watch = self._backend.watch_host()
-        with self._watch, self._system.sampling_in_background(self._keep_sample):
+        """Run the workload, and watch the machine and the state, during the block."""
+        with ExitStack() as stack:
+            if self.workload is not None:
+                stack.callback(self.workload.stop)
+                self.workload.start()
+            if self.history.traits.time_scale:  # otherwise, nothing happens between two calls
+                self._watch = self._backend.watch_host()
+                stack.enter_context(self._watch)
+                stack.enter_context(self._system.sampling_in_background(self._keep_sample))
             yield
 
     # -- faults ------------------------------------------------------------------------------------
 
     def apply(self, fault: Fault) -> None:
         """Begin one of the trial's own faults."""
+        if self.workload is not None and fault.is_outage and not self.cut_off():
+            self.workload.write_unless_waiting()  # the latest writes are the easiest to lose
         self._periods[fault] = self._log.apply(fault)
         self.history.faults.append(self._periods[fault])
 
@@ -206,8 +223,7 @@ class Observer:
 
     def cut_off(self) -> set[str]:
         """Return the services that an active fault takes away."""
-        outages = [fault for fault in tuple(self._log.active) if fault.is_outage]
-        return {service for fault in outages for service in fault.services}
+        return self._log.cut_off()
 
     def _keep_sample(self, state: State) -> None:
         """Keep a state for the next comparison. Another thread calls this."""
@@ -283,6 +299,8 @@ class Observer:
         earlier.damage += (*findings.clients.stored, *findings.clients.after_aftershock)
         damaged = filter(describe_damage, findings.clients.reread)
         self.subject.requests.forget(answer.about for answer in damaged)
+        if findings.has_lost_writes and not findings.spread.all_damage:
+            history.replay = ""  # only a test has a workload
         if findings.is_sticky:
             self._system.remember_damage()
         if not history.traits.is_shared and not findings.detection.detections:

@@ -31,6 +31,7 @@ from straybit.trial.record import judge_history, make_record
 from straybit.trial.states import silent_services
 from straybit.trial.steady import await_no_problems
 from straybit.trial.subject import LOOK_INTERVAL_S, Subject
+from straybit.trial.workloads import Workloads, WorkloadStart
 from straybit_faults.client import ProxyError
 from straybit_faults.flip import Flip
 
@@ -68,6 +69,7 @@ class Phases:
         other_faults: Sequence[Fault] | None = None,
         asserts_recovery: bool = True,
         fault_log: FaultLog | None = None,
+        workloads: Workloads | None = None,
     ) -> None:
         others = other_faults or ()
         self._subject = Subject(system)
@@ -80,6 +82,7 @@ class Phases:
                 "a trial needs a flip, such as BitFlip('gossip-1:gossip-2', message='state', ...)"
             )
         self._log = fault_log or FaultLog(self._clock)
+        self._workloads = workloads
         self._options = _Options(drive=drive, aftershock=aftershock, start=start, raises=raises)
 
         self.id = id
@@ -183,7 +186,11 @@ class Phases:
     def _start_observing(self) -> None:
         system = self._system
         timeout_s = self._timeout_s("recovered") * self._subject.traits.time_scale
+        workloads = self._workloads
+        if workloads is not None and not self._cleanup.enter_context(workloads.reserved()):
+            workloads = None  # the surrounding trial judges the data
         problems = await_no_problems(lambda: system.prepare(self.flips), self._clock, timeout_s)
+        workload_start = WorkloadStart() if workloads is None or problems else workloads.begin()
 
         list(system.notices())  # discard what was noticed before the trial
         checkpoint = Checkpoint.take(system.backend, system.golden())
@@ -194,11 +201,12 @@ class Phases:
 
         observer = Observer(self._subject, self.history, log=self._log, checkpoint=checkpoint)
         self._started_observer = observer
+        self.history.unsteady = problems
+        observer.use_workload(workload_start)
         self._cleanup.enter_context(observer.watching())
         self._suspects = self._subject.earlier.unnoticed_flips[-1:]
         start = self._options.start
         self.history.start = self._clock.now() if start is None else start
-        self.history.unsteady = problems
 
     def _timeout_s(self, budget: str) -> float:
         return self._subject.timeout_s(self.budgets, budget)
@@ -224,12 +232,16 @@ class Phases:
             return
         deadline = self._clock.now() + seconds
         while self._clock.now() < deadline:
-            for link in self.history.links:
-                self._drive(link)
-            # A failover may hide an outage later on. But a toxic would disturb the probes.
-            if not self.history.links and unnoticed_outages(self.history):
-                Prober(self._observer).look_for_symptom()
-            self._pass_time()
+            self._observe_fault()
+
+    def _observe_fault(self) -> None:
+        """Let a moment of the faults pass."""
+        for link in self.history.links:
+            self._drive(link)
+        # A failover may hide an outage later on. But a toxic would disturb the probes.
+        if not self.history.links and unnoticed_outages(self.history):
+            Prober(self._observer).look_for_symptom()
+        self._pass_time()
 
     def _pass_time(self) -> None:
         """Call `go_on`, which takes no time in a system that only acts on request."""

@@ -7,6 +7,7 @@ from collections.abc import Iterable, Sequence
 from contextlib import suppress
 from functools import partial
 
+from straybit.trial.audit import audit_data, symptom_probes, write_probes
 from straybit.trial.budgets import wait_for
 from straybit.trial.checkers.damage import excused_span
 from straybit.trial.checkers.load import patience_s
@@ -49,7 +50,7 @@ class Prober:
         probes = self._subject.system.health_probes(is_disrupted=True)
         symptoms = [probe for probe in probes if probe.is_symptom]
         if symptoms[0].name != TESTS_OWN_PROBE:  # that one alone says what is broken
-            symptoms = self._with_state(symptoms)
+            symptoms = [*self._with_state(symptoms), *symptom_probes(self._observer)]
         return self._run_round(symptoms)
 
     def await_symptom(self) -> str:
@@ -62,12 +63,21 @@ class Prober:
     # -- after it ----------------------------------------------------------------------------------
 
     def await_recovery(self, timeout_s: float | None = None) -> None:
-        """Probe until the system is steady and undamaged, or until the time is up.
+        """Probe until the system is steady and undamaged, or until the time is up; then audit it.
 
         The default time depends on the budget. A busy machine gets more, in proportion.
         """
         self._observer.stage = TrialStage.RECOVERY
         self._observer.fetch_side_faults()
+        start = self._history.recovery
+        assert start is not None, "the faults have been removed"
+        budget_s = self._history.budgets[start.budget]
+        if timeout_s is not None:
+            budget_s = self._clock.now() - start.began + timeout_s
+        self._await_steady(timeout_s)
+        audit_data(self._observer, since=start.began, budget_s=budget_s)
+
+    def _await_steady(self, timeout_s: float | None) -> None:
         time_scale = self._subject.traits.time_scale
         if timeout_s is None:
             timeout_s = self._default_timeout_s() if time_scale else 0.0
@@ -98,7 +108,10 @@ class Prober:
         is_disrupted = self._history.is_repair or (
             self._was_disrupted() and not self._observer.cut_off()
         )
-        return self._subject.system.health_probes(is_disrupted=is_disrupted)
+        probes = self._subject.system.health_probes(is_disrupted=is_disrupted)
+        if probes[0].name == TESTS_OWN_PROBE:
+            return probes
+        return [*probes, *write_probes(self._observer)]
 
     def _was_disrupted(self) -> bool:
         return any(period.is_disruptive for period in self._history.periods)

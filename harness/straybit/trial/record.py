@@ -124,7 +124,7 @@ def _evidence(findings: TrialFindings, *, is_valid: bool) -> Evidence:
         golden_ok=is_valid,
         spread=0 if findings.is_latent else len(findings.spread.reached),
         latent=findings.is_latent,
-        adopted=findings.spread.adopted or bool(clients.stored),
+        adopted=findings.spread.adopted or bool(clients.stored) or findings.has_lost_writes,
         served=bool(clients.misled),
         detected_by=tuple(detected_by),
         crashed=findings.crashed,
@@ -158,6 +158,8 @@ def describe_harm(findings: TrialFindings) -> Iterator[str]:
         yield f"{answer.request} {answer.wrong}".strip()
     for stored in (*clients.stored, *clients.after_aftershock):
         yield f"{stored.request} {stored.damage}"
+    if findings.has_lost_writes:
+        yield findings.data_problems[0]
     if findings.crashed or findings.unresponsive:
         yield _describe_failed_services(findings)
     for answer in clients.hung:
@@ -240,7 +242,7 @@ def _effect_on_receiver(findings: TrialFindings, evidence: Evidence) -> Local:
         return Local.CRASHED
     if any(map(is_receiver, findings.hung)):
         return Local.HUNG
-    if findings.clients.stored:
+    if findings.clients.stored or (findings.has_lost_writes and not findings.spread.all_damage):
         return Local.STORED
     if evidence.wrong:
         return Local.ADOPTED

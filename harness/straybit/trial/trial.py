@@ -17,6 +17,12 @@ from straybit.trial.checkers.damage import damage_handed_on
 from straybit.trial.checkers.findings import TrialFindings
 from straybit.trial.checkers.load import excuse_absence, excuse_delay, patience_s
 from straybit.trial.checkers.validity import choose_retry, find_timing_doubt, why_invalid
+from straybit.trial.data_expectations import (
+    await_available,
+    check_available,
+    check_fresh_reads,
+    require_workload,
+)
 from straybit.trial.errors import (
     InvalidTrial,
     Retry,
@@ -52,7 +58,7 @@ class Trial(Phases):
     by default the time at which the flips are armed.
     With `raises=False`, harm does not raise an exception.
     With `asserts_recovery=False`, a late recovery on a busy machine does not void the trial.
-    A cluster passes its `other_faults`, and the `fault_log` of its test.
+    A cluster passes its `other_faults`, and the `fault_log` and `workloads` of its test.
     `ended_by` is the type of the exception that ended the `with` block.
     Raises ValueError if there are no flips or two are the same,
     and FlipIdError for an impossible flip.
@@ -70,6 +76,7 @@ class Trial(Phases):
     unjudged: records.Trial | None = None
     """The evidence of a test's trial that an exception ended, as an INVALID record."""
     _expected: frozenset[Outcome] = frozenset()
+    _expects_fresh_reads = False
 
     def __enter__(self) -> Self:
         self.begin()
@@ -96,6 +103,7 @@ class Trial(Phases):
             if self._options.aftershock:
                 self.aftershock()
             self._check_or_defer(self.finish())
+            self._check_workload()
 
     def _keep_evidence(self, error: BaseException) -> None:
         """Record a trial whose block raised, for the report of its test.
@@ -108,7 +116,7 @@ class Trial(Phases):
         with suppress(Exception):  # nothing may hide the test's own error
             self.unjudged = self.snapshot(f"{type(error).__name__} ended the trial early")
             delivery = TrialFindings(self.history).delivery
-            is_delivered = bool(delivery.receipts) and delivery.is_complete
+            is_delivered = bool(delivery.receipts or self.history.data) and delivery.is_complete
             if isinstance(error, TrialFailed) and is_delivered:
                 self.settle()
                 self.recover()
@@ -251,6 +259,45 @@ class Trial(Phases):
         )
         return bool(self.alarms)
 
+    def expect_available(self, *, within_s: float | str) -> None:
+        """Check that writes succeed within `within_s` seconds of the fault, and until its end.
+
+        One node that the fault has spared is enough. Call this inside the `with` block.
+        Raises TrialFailed, here or at the end of the block.
+        """
+        self._require_workload("expect_available")
+        within_s = self._stretched(within_s)
+        self.history.available_within_s = within_s
+        if self.record is None:
+            if not self.wait_delivered(self._system.sent_within_s):
+                self._require_valid()
+            await_available(self._observer, within_s, meanwhile=self._observe_fault)
+        check_available(self.history, within_s, until=self.history.reverted or self._clock.now())
+
+    def expect_fresh_reads(self) -> None:
+        """Check that no read missed a write that was acknowledged before the read began.
+
+        Inside the `with` block, this is checked at its end.
+        Raises TrialFailed, or InvalidTrial if no read during the fault could have missed one.
+        """
+        self._require_workload("expect_fresh_reads")
+        self._expects_fresh_reads = True
+        if self.record is not None:
+            check_fresh_reads(self.history)
+
+    def _require_workload(self, method: str) -> None:
+        if self._observer.history.unsteady or self.record is not None:
+            self._require_valid()
+        require_workload(self.history, method)
+
+    def _check_workload(self) -> None:
+        """Check what the block has expected of the whole time of the fault."""
+        history = self.history
+        if history.available_within_s is not None and history.reverted is not None:
+            check_available(history, history.available_within_s, until=history.reverted)
+        if self._expects_fresh_reads:
+            check_fresh_reads(history)
+
     def expect_contained(self) -> None:
         """Check that only the receiver ever held a wrong value, and that no client received one.
 
@@ -263,7 +310,17 @@ class Trial(Phases):
         findings = self._findings()
         if damage := damage_handed_on(self.history, findings.spread):
             self._fail(f"the damage did not stay with its receiver: {damage[0]}")
-        if not self.history.compared:
+        for ledger in findings.ledgers:
+            is_local = ledger.wrong_nodes and all(
+                map(findings.spread.is_receiver, ledger.wrong_nodes)
+            )
+            if ledger.has_wrong_data and not is_local:
+                self._fail(
+                    f"the damage did not stay with its receiver: {findings.data_problems[0]}"
+                )
+        # Objects that are read through a balancer say nothing about other messages between nodes.
+        has_read_nodes = any(len(ledger.read_through) > 1 for ledger in findings.ledgers)
+        if not self.history.compared and not has_read_nodes:
             raise InvalidTrial(
                 self._with_context(f"INVALID: {NO_STATE}, so cannot tell whether damage spread")
             )

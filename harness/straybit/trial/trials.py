@@ -16,6 +16,7 @@ from straybit.trial.history import TrialHistory
 from straybit.trial.repair import Repair
 from straybit.trial.trial import Trial
 from straybit.trial.with_blocks import WithBlocks
+from straybit.trial.workloads import Workloads
 from straybit.workload.own_requests import OwnRequests
 from straybit_faults.flip import Flip
 
@@ -54,6 +55,7 @@ class Trials:
         on: System | None = None,
         other_faults: Sequence[Fault] = (),
         fault_log: FaultLog | None = None,
+        workloads: Workloads | None = None,
     ) -> Trial:
         """Return a trial of these flips.
 
@@ -77,6 +79,7 @@ class Trials:
             replay=replay,
             other_faults=other_faults,
             fault_log=fault_log,
+            workloads=workloads,
             asserts_recovery=False,
         )
         self.made += (trial,)

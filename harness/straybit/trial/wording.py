@@ -28,11 +28,15 @@ def describe_unexpected(
     effect = describe_outcome(record.outcome, count)
     if record.outcome is Outcome.DEGRADED and findings.stays_broken:
         effect = "left the system broken"
+    if findings.has_lost_writes and not record.receipts:
+        effect = "damaged data that the system had acknowledged"
     lines = [f"{subject} {effect} ({record.outcome}).", record.why]
 
+    if findings.has_lost_writes:
+        lines += [line for line in findings.data_problems if line != record.why]
     problems = findings.recovery.problems
     is_explained = bool(record.receipts) and findings.has_wrong_data
-    if problems and not is_explained and problems[0] not in record.why:
+    if problems and not is_explained and problems[0] not in "\n".join(lines):
         lines.append(f"It did not recover: {findings.describe_problems()}")
     if expected:
         labels = sorted(outcome.label for outcome in expected)

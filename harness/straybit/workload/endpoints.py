@@ -14,6 +14,7 @@ import tenacity
 
 from straybit.quoting import gate
 from straybit.target import Answer, Notice
+from straybit.workload.object_client import object_store
 from straybit.workload.s3_clients import (
     BAD_SIGNED_HASH,
     CHECKSUMS,
@@ -23,6 +24,8 @@ from straybit.workload.s3_clients import (
     Reply,
     S3Request,
 )
+from straybit.workload.session import WorkloadClock, survey
+from straybit.workload.stores import DataStore
 from straybit.workload.uploads import UploadKind, UploadProbe, Uploads
 
 CONTENT_CHECKSUM = "content-checksum"
@@ -119,6 +122,7 @@ class S3Endpoints:
         self._shared_clients: dict[tuple[str, str, bool], S3] = {}
         self._rehearsals = itertools.count()
         self._used: set[str] = set()
+        self._stores: list[DataStore] = []
 
     def add(self, endpoint: S3Endpoint) -> None:
         """Add an endpoint, and keep its secret key out of reports."""
@@ -161,6 +165,18 @@ class S3Endpoints:
             if self._probes[service].has_bucket:
                 self._used.add(service)
         return failures
+
+    def stores(self, clock: WorkloadClock) -> list[DataStore]:
+        """Return the store for the workload, if any endpoint takes uploads."""
+        if self._stores or not self.automatic:
+            return self._stores
+        self._used.update(self.automatic)
+        clients = {name: self._shared_client(name, "md5", is_aside=True) for name in self.automatic}
+        store = object_store(clients, self.bucket, server_count=self.server_count)
+        if len(clients) > 1:
+            survey(store, clock)  # if it finds a problem, so will each trial
+        self._stores.append(store)
+        return self._stores
 
     def forget_bucket(self) -> None:
         """Let the next probe create the bucket again, in case an earlier test has lost it."""

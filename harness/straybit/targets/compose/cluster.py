@@ -13,12 +13,14 @@ from straybit.chaos.network import DropCounter
 from straybit.chaos.network_toxics import ListedToxic, network_toxic
 from straybit.targets.announce import announce
 from straybit.targets.cluster import Overrides, TargetCluster, refuse_storage_fault
+from straybit.targets.compose.data_commands import find_leader
 from straybit.targets.compose.errors import LeakyCutError
 from straybit.targets.compose.host import ComposeHost
 from straybit.targets.compose.system import ComposeSystem
 from straybit.targets.compose.traffic import TEST, link_name, link_nodes
 from straybit.trial.errors import InvalidTrial
 from straybit.trial.flips import toxic_of
+from straybit.workload.stores import DataStore
 from straybit_faults.client import Stream
 from straybit_faults.flip import Flip
 from straybit_faults.wire import Direction
@@ -40,6 +42,17 @@ class ComposeCluster(TargetCluster):
             groups=host.node_names.all_groups(),
             endpoints=host.s3_endpoints,
         )
+        system.data.has_workload = lambda: self._workloads.current is not None
+
+    def leader(self) -> str:
+        """See Cluster."""
+        return find_leader(self._target_system.backend, cut_off=self._fault_log.cut_off())
+
+    def _stores(self) -> Sequence[DataStore]:
+        return self._target_system.data.stores
+
+    def _admit(self, store: DataStore) -> None:
+        self._target_system.data.admit(store)
 
     def _upload_links(self) -> Iterable[str]:
         return self._target_system.backend.upload_links

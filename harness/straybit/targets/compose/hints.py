@@ -58,6 +58,9 @@ class Hints(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     `tls` names the services whose TLS the proxies end.
     `sqlite` has the path of each service's SQLite database.
     `exclude` has the tables that are not compared, with the wildcards of a shell.
+    `write` has commands that store the id `$ID`, and succeed if that was acknowledged.
+    `read` has commands that print every stored id.
+    `leader` has commands that succeed only in the leader.
     """
 
     reset: dict[str, str] = {}
@@ -73,6 +76,9 @@ class Hints(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     tls: dict[str, TlsHint] = {}
     sqlite: dict[str, str] = {}
     exclude: dict[str, tuple[str, ...]] = {}
+    write: dict[str, str] = {}
+    read: dict[str, str] = {}
+    leader: dict[str, str] = {}
 
     @property
     def describes_cluster(self) -> bool:
@@ -94,6 +100,9 @@ _EXAMPLES = {
     "tls": "{db: {certificate: PATH, key: PATH}}",
     "sqlite": "{web: PATH}",
     "exclude": "{db: [TABLE]}",
+    "write": "{nodes: COMMAND $$ID}",
+    "read": "{nodes: COMMAND}",
+    "leader": "{nodes: COMMAND}",
 }
 """The form of each key's value, for error messages."""
 
@@ -122,6 +131,9 @@ def hints_in(model: Model, overrides: Hints) -> Hints:
         tls=_by_service(in_file.tls, groups) | _by_service(overrides.tls, groups),
         sqlite=_by_service(in_file.sqlite, groups) | _by_service(overrides.sqlite, groups),
         exclude=exclude,
+        write=_by_service(in_file.write, groups),
+        read=_by_service(in_file.read, groups),
+        leader=_by_service(in_file.leader, groups),
     )
     _validate(hints, model)
     return hints
@@ -201,8 +213,15 @@ def _validate(hints: Hints, model: Model) -> None:
         if re.search(pattern, ""):
             raise TargetError(f"checks: the pattern of {check}, {pattern!r}, matches any line.")
 
+    if bool(hints.write) != bool(hints.read):
+        missing = "read" if hints.write else "write"
+        raise TargetError(
+            f"`write` and `read` need each other. Add `{missing}: {_EXAMPLES[missing]}`."
+        )
+
     names = [*hints.reset, *hints.state, *hints.notices, *hints.may_restart]
     names += [*hints.s3, *hints.healthy, *hints.tls, *hints.sqlite, *hints.exclude]
+    names += [*hints.write, *hints.read, *hints.leader]
     if not isinstance(hints.traffic, str):
         names += hints.traffic
     _require_known(names, [*model["services"], *hints.groups])

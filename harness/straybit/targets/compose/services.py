@@ -22,6 +22,7 @@ from straybit.targets.compose.hints import Hints
 from straybit.targets.compose.proxies import ApplicationProxies
 from straybit.targets.compose.shells import ContainerShells, UserCommand
 from straybit.targets.compose.stopping import StopRefusal, StopRules, find_stop_effects
+from straybit.workload.values import without_workload
 from straybit_faults.flip import FlipIdError
 from straybit_faults.names import suggest_alternatives
 
@@ -340,15 +341,17 @@ class ComposeServices(Containers):
 
     def reset(self) -> None:
         """Run the commands that prepare a run of the test."""
-        for name, command in self._by_container(self.hints.reset).items():
+        for name, command in self.by_container(self.hints.reset).items():
             self.shell(name, command, key="reset")
 
     def print_state(self) -> dict[str, str]:
         """Return the output of each `state` command, by container."""
-        commands = self._by_container(self.hints.state)
-        return {name: self.shell(name, command) for name, command in commands.items()}
+        return {name: self._print_state(name) for name in self.by_container(self.hints.state)}
 
-    def _by_container(self, commands: Mapping[str, str]) -> dict[str, str]:
+    def _print_state(self, name: str) -> str:
+        return without_workload(self.shell(name, self.hints.state[service_of(name)]))
+
+    def by_container(self, commands: Mapping[str, str]) -> dict[str, str]:
         """Return the command of each container. The first has the name of its service."""
         by_container: dict[str, str] = {}
         for service, command in commands.items():
@@ -368,8 +371,7 @@ class ComposeServices(Containers):
 
     def read_state(self, name: str) -> Counter[str]:
         """Run `state` in a container, and count its lines in the same way as the baseline."""
-        output = self.shell(name, self.hints.state[service_of(name)])
-        return self.baseline_states[name].count(output)
+        return self.baseline_states[name].count(self._print_state(name))
 
     def shell(self, name: str, command: str, *, key: str = "state") -> str:
         """Run the command of a key of x-straybit in a container, and return its output."""

@@ -5,7 +5,8 @@ Baseline runs of the traffic, each after a reset, show which lines the `state` c
 Any other line is damage.
 A missing or repeated line is damage only if the traffic passed:
 otherwise, a service may simply have rejected the message and stored nothing.
-Measuring must repair nothing: during a trial, the reset is skipped if there is damage,
+Measuring must repair nothing: during a trial, the reset is skipped if there is damage
+or if it would erase the workload's data,
 and the traffic waits while it could rewrite a lost line.
 The application has recovered when it is healthy and the traffic passes again.
 
@@ -27,6 +28,7 @@ from straybit.experiment.runner import BASELINE_RUNS
 from straybit.target import QUIET_S, Answer, Notice, State, Step
 from straybit.targets.announce import announce
 from straybit.targets.compose.damage_memory import find_earlier_damage, remember_damage
+from straybit.targets.compose.data import ComposeData
 from straybit.targets.compose.errors import FailingTestError
 from straybit.targets.compose.health import ContainerHealth
 from straybit.targets.compose.host import ComposeHost
@@ -96,6 +98,11 @@ class ComposeSystem(InstrumentedSystem):
         self._events: list[TrafficEvent] = []
         self._state = StateReader(host.services)
         self._status = _TrafficStatus()
+        self.data = ComposeData(
+            host,
+            run_traffic=lambda: not describe_failure(self._run()),
+            is_as_learned=self._is_as_learned,
+        )
         self._last_run_at = 0.0
         self._resetting = threading.Lock()
         """Held from a reset to the end of its traffic, since the state may differ in between."""
@@ -119,6 +126,7 @@ class ComposeSystem(InstrumentedSystem):
         self._services.learn_state(*states[-2:])
         self.tainted_baseline = find_earlier_damage(self._services)
         self._services.forget_finished()
+        self.data.learn()
         self.backend.recognise()
 
     def _await_health(self) -> tuple[str, ...]:
@@ -262,7 +270,7 @@ class ComposeSystem(InstrumentedSystem):
         has_reset = bool(self._services.hints.reset)
         is_reset = not has_reset and status.is_settled and not status.was_disturbed
         with self._resetting if has_reset else nullcontext():
-            if has_reset and not self._is_damaged():
+            if has_reset and not self.data.forbids_reset and not self._is_damaged():
                 status.is_complete = False
                 with suppress(BackendError):  # the fault may have stopped that service
                     self._services.reset()

@@ -64,7 +64,7 @@ def start_compose(target: Compose, seed: int) -> Iterator[System]:
         if len(application.files) > 1:  # the header has named the first
             announce(f"compose files: {', '.join(map(os.path.relpath, application.files))}")
         hints = read_hints(application, Hints(), announce)
-        if not (target.traffic or hints.traffic or hints.state or hints.s3):
+        if not (target.traffic or hints.traffic or hints.state or hints.s3 or hints.write):
             announce("x-straybit has no `traffic`, `state` or `s3`, so damage cannot be seen.")
         with behind_proxies(
             application,

@@ -38,8 +38,10 @@ from straybit.targets.reference.machines import ReferenceMachines
 from straybit.targets.reference.service_names import names_of_kind, service_names
 from straybit.trial.instruments import InstrumentedSystem
 from straybit.trial.trials import Trials
+from straybit.workload.object_client import object_store
 from straybit.workload.own_requests import OwnRequests, S3Route
-from straybit.workload.s3_clients import MODES, S3, Mode
+from straybit.workload.s3_clients import CHECKSUMS, MODES, S3, Mode
+from straybit.workload.stores import DataStore
 from straybit_faults.client import ProxyError, ProxyServer
 from straybit_faults.flip import Flip, Link
 from straybit_nodes.gossip.messages import UP
@@ -53,6 +55,7 @@ OWN_BUCKET_PREFIX = "straybit-"
 
 Their objects do not disturb other tests.
 """
+WORKLOAD_BUCKET = f"{OWN_BUCKET_PREFIX}workload"
 
 
 class Spec(msgspec.Struct, frozen=True, kw_only=True):
@@ -155,6 +158,7 @@ class ReferenceCluster(Cluster, ClusterMethods):
         self._controls = dict(controls)
         self._endpoints = dict(endpoints)
         self._taken_out: set[str] = set()
+        self._workload_runs = itertools.count()
         self._inspector = ViewInspector(self, spec.rules.heartbeat_interval_s)
         self._workers = clock.workers(MAX_CONTROL_CALLS, "straybit-control")
         self._resources: dict[str, Closeable] = {}
@@ -217,6 +221,16 @@ class ReferenceCluster(Cluster, ClusterMethods):
             name: S3Route(str(Link(CLIENT, name)), partial(self._connect, name, mode))
             for name in self._endpoints
         }
+
+    def _stores(self) -> list[DataStore]:
+        by_region: dict[str, dict[str, S3]] = {}
+        for name in self.endpoints():
+            s3 = self.keep(f"workload {name}", partial(self._connect, name, CHECKSUMS["md5"]))
+            by_region.setdefault(self.topology.service(name).region, {})[name] = s3
+        stores = [object_store(clients, WORKLOAD_BUCKET) for clients in by_region.values()]
+        for store in stores:  # keys decide where objects go, and a run must be repeatable
+            store.new_run = partial(next, self._workload_runs)
+        return stores
 
     def _own_requests(self) -> OwnRequests:
         return super()._own_requests() if hasattr(self, "system") else OwnRequests()

@@ -10,8 +10,19 @@ from straybit.trial.checkers.clients import ClientFindings, check_clients
 from straybit.trial.checkers.damage import check_damage, receivers_of
 from straybit.trial.checkers.delivery import Delivery, check_delivery
 from straybit.trial.checkers.detection import DetectionFindings, check_detection
+from straybit.trial.checkers.ledger import (
+    LedgerFindings,
+    check_ledger,
+    describe_problems,
+    fault_began_at,
+)
 from straybit.trial.checkers.load import excuse_absence, excuse_delay
-from straybit.trial.checkers.recovery import RecoveryBounds, check_recovery
+from straybit.trial.checkers.recovery import (
+    RecoveryBounds,
+    check_recovery,
+    unseen_returns,
+    without_data,
+)
 from straybit.trial.checkers.spread import Spread
 from straybit.trial.history import TESTS_OWN_PROBE, TrialHistory, TrialStage
 from straybit.trial.steady import MAX_PROBLEMS_SHOWN
@@ -43,12 +54,29 @@ class TrialFindings:
         """The damage in the state of the services."""
         return check_damage(self.history)
 
+    @cached_property
+    def ledgers(self) -> list[LedgerFindings]:
+        """What became of the workload's writes to each store."""
+        return list(map(check_ledger, self.history.data))
+
     # -- wrong data --------------------------------------------------------------------------------
+
+    @property
+    def has_lost_writes(self) -> bool:
+        """Whether an acknowledged write of the workload is missing or changed."""
+        return any(ledger.has_wrong_data for ledger in self.ledgers)
+
+    @cached_property
+    def data_problems(self) -> tuple[str, ...]:
+        """Lines about the writes that are missing, changed or unreadable, worst first."""
+        fault_at = fault_began_at(self.history)
+        ledgers = sorted(self.ledgers, key=lambda ledger: not ledger.has_wrong_data)
+        return tuple(line for ledger in ledgers for line in describe_problems(ledger, fault_at))
 
     @property
     def has_damage(self) -> bool:
         """Whether a service held a wrong value or lost one, or clients read one back."""
-        return bool(self.spread.all_damage or self.clients.stored)
+        return bool(self.spread.all_damage or self.clients.stored or self.has_lost_writes)
 
     @property
     def has_wrong_data(self) -> bool:
@@ -59,14 +87,15 @@ class TrialFindings:
     def is_sticky(self) -> bool:
         """Whether any damage remained after the recovery."""
         state = self.history.last_state(TrialStage.RECOVERY)
-        return bool(state.wrong or state.missing or self.clients.stored)
+        had_lost_writes = self.has_lost_writes and not self.history.audited_aftershock
+        return bool(state.wrong or state.missing or self.clients.stored or had_lost_writes)
 
     @property
     def is_latent(self) -> bool:
         """Whether the damage appeared only with the aftershock."""
         if not self.history.had_aftershock or self.is_sticky:
             return False
-        return bool(self.spread.all_damage or self.clients.after_aftershock)
+        return bool(self.spread.all_damage or self.clients.after_aftershock or self.has_lost_writes)
 
     @property
     def survives_aftershock(self) -> bool:
@@ -125,8 +154,11 @@ class TrialFindings:
     def recovery(self) -> RecoveryBounds:
         """How long the system took to work again, with all its services and the right data."""
         bounds = check_recovery(self.history)
-        if lasting := self.lasting_problems:
-            problems = (*lasting, *bounds.problems)
+        unread = (*self.data_problems, *unseen_returns(self.history))
+        problems = (*self.lasting_problems, *bounds.problems, *unread)
+        if unread:
+            bounds = without_data(bounds, self.history)
+        if problems:
             return msgspec.structs.replace(bounds, at_most_s=None, problems=problems)
         return bounds
 

@@ -13,6 +13,8 @@ import msgspec
 
 from straybit.trial.durations import format_duration
 from straybit.trial.history import (
+    AUDIT_PROBE,
+    WORKLOAD_PROBE,
     FaultPeriod,
     ProbeResult,
     ProbeRound,
@@ -74,6 +76,10 @@ def check_recovery(history: TrialHistory) -> RecoveryBounds:
         problems = rounds[-1].problems
         return RecoveryBounds(at_least_s=at_least_s, since=start.began, problems=problems)
 
+    if _has_only_workload_noticed(history):  # then only reading from a node shows its return
+        later = rounds[rounds.index(first_success) :]
+        audits = (probes for probes in later if probes.results[0].name == AUDIT_PROBE)
+        first_success = next(audits, first_success)
     since = start.began
     why_vague = _name_slowest([*first_success.results, *filter(None, [last_failure])])
     if earlier := _first_ended_before(history, start):
@@ -101,6 +107,32 @@ def unnoticed_outages(history: TrialHistory) -> list[str]:
         return []
     outages = [period for period in history.faults if period.is_outage]
     return [service for period in outages for service in period.services]
+
+
+def without_data(bounds: RecoveryBounds, history: TrialHistory) -> RecoveryBounds:
+    """Raise the lower bound to the last reading of the workload's data, which was incomplete."""
+    times = [read.began for store in history.data for read in store.audit.values()]
+    if history.recovery is None or not times:
+        return bounds
+    waited_s = max(times) - history.recovery.began
+    return msgspec.structs.replace(bounds, at_least_s=max(bounds.at_least_s, waited_s))
+
+
+def unseen_returns(history: TrialHistory) -> list[str]:
+    """Describe the nodes that still cannot be read, if no other probe would notice that."""
+    if history.away or not _has_only_workload_noticed(history):
+        return []
+    lines = []
+    for store in history.data:
+        for node, read in store.audit.items():
+            if read.unread and node in store.readers:
+                lines.append(f"{node} cannot be read: {read.error}")
+    return lines
+
+
+def _has_only_workload_noticed(history: TrialHistory) -> bool:
+    results = [result for probes in history.rounds(TrialStage.FAULT) for result in probes.results]
+    return {result.name for result in results if result.problems} == {WORKLOAD_PROBE}
 
 
 def _find_turn(rounds: Sequence[ProbeRound]) -> tuple[ProbeResult | None, ProbeRound | None]:

@@ -1,0 +1,249 @@
+"""Write to one store and read from it, and record each operation."""
+
+from __future__ import annotations
+
+import itertools
+from collections import Counter
+from collections.abc import Callable, Collection, Sequence
+from contextlib import closing
+from functools import partial
+from typing import Protocol, TypeVar
+
+import msgspec
+
+from straybit.quoting import gate
+from straybit.target import Time
+from straybit.workload.load import Scheduler
+from straybit.workload.operations import DataRead, DataWrite, StoreHistory, WriteResult
+from straybit.workload.stores import DataStore
+from straybit.workload.values import make_key, value_of
+
+T = TypeVar("T")
+
+SEED_WRITES = 6
+"""How many acknowledged writes exist before each fault."""
+SURVEY_WRITES = 40
+"""How many writes tell a replica from a shard.
+
+A node that holds three quarters of all data shows all of them once in 100,000 times.
+"""
+SURVEY_TIMEOUT_S = 15.0
+"""How long a store may take to accept those writes, and again to copy them."""
+SHARD_WAIT_S = 2.0
+"""How long to wait for copies if no node has all writes."""
+RETRY_INTERVAL_S = 0.1
+RECENT_KEYS = 2
+"""How many of the latest objects a read during a fault asks for."""
+MAX_FAILURES_IN_A_ROW = 3
+"""After this many objects that cannot be read, a read gives up on its node."""
+MAX_EXAMPLES = 10
+MAX_ERROR_LENGTH = 200
+
+
+class WorkloadClock(Time, Scheduler, Protocol):
+    """A system's clock, which also runs concurrent work."""
+
+
+class StoreSession:
+    """The operations of one trial on one store. `write` and `read_recent` are thread-safe."""
+
+    def __init__(self, store: DataStore, clock: WorkloadClock) -> None:
+        self.store = store
+        self.history = StoreHistory(name=store.name, writers=store.writers)
+        self._clock = clock
+        self._run = store.new_run()
+        self._numbers = itertools.count()
+        self._acknowledged: list[str] = []
+        self._readers = store.readers
+
+    # -- operations --------------------------------------------------------------------------------
+
+    def write(self, node: str) -> None:
+        """Write a new key through a node."""
+        key = make_key(self._run, next(self._numbers))
+        began = self._clock.now()
+        result = WriteResult.ACKNOWLEDGED
+        reason = ""
+        try:
+            self.store.clients[node].write(key, value_of(key))
+        except Exception as error:
+            result = WriteResult.UNKNOWN if isinstance(error, TimeoutError) else WriteResult.FAILED
+            reason = _describe(error)
+        self.history.writes.append(DataWrite(key, node, began, self._clock.now(), result, reason))
+        if result is WriteResult.ACKNOWLEDGED:
+            self._acknowledged.append(key)
+
+    def write_everywhere(self) -> None:
+        """Write one key through each node."""
+        self._on_each(self.write, self.history.writers)
+
+    def read_recent(self, node: str) -> None:
+        """Read the acknowledged writes through a node; if that is costly, only the latest."""
+        first = -RECENT_KEYS if self.store.reads_singly else 0
+        self._record(self._read(self._acknowledged[first:], node))
+
+    def audit(self, *, skip: Collection[str] = ()) -> None:
+        """Read all acknowledged writes through every node. No write may be in progress."""
+        history = self.history
+        for node in set(skip).intersection(self.store.readers):
+            now = self._clock.now()
+            unread = tuple(self._acknowledged)
+            history.audit[node] = DataRead(node, now, now, unread=unread, error="it was left down")
+        for read in self._read_all([node for node in self.store.readers if node not in skip]):
+            self._record(read)
+            history.audit[read.node] = _keep_losses(history.audit.get(read.node), read)
+
+    def _record(self, read: DataRead) -> None:
+        brief = msgspec.structs.replace(
+            read,
+            missing=read.missing[:MAX_EXAMPLES],
+            changed=read.changed[:MAX_EXAMPLES],
+            unread=read.unread[:1],
+        )
+        self.history.reads.append(brief)
+
+    def _read_all(self, nodes: Sequence[str]) -> list[DataRead]:
+        read = partial(self._read, tuple(self._acknowledged))
+        if self.store.reads_singly:  # concurrent requests would upset a balancer's rotation
+            return list(map(read, nodes))
+        return self._on_each(read, nodes)
+
+    def _read(self, keys: Sequence[str], node: str) -> DataRead:
+        began = self._clock.now()
+        batches = [[key] for key in keys] if self.store.reads_singly else [list(keys)]
+        missing: list[str] = []
+        changed: list[str] = []
+        unread: list[str] = []
+        reason = ""
+        failures = 0
+        for batch in batches:
+            if failures == MAX_FAILURES_IN_A_ROW:
+                unread += batch
+                continue
+            try:
+                values = self.store.clients[node].read(batch)
+            except Exception as error:
+                unread += batch
+                reason = _describe(error)
+                failures += 1
+                continue
+            failures = 0
+            missing += [key for key in batch if key not in values]
+            changed += [key for key in batch if key in values and values[key] != value_of(key)]
+        ended = self._clock.now()
+        return DataRead(node, began, ended, tuple(missing), tuple(changed), tuple(unread), reason)
+
+    def _on_each(self, work: Callable[[str], T], nodes: Sequence[str]) -> list[T]:
+        with closing(self._clock.workers(len(nodes) or 1, "straybit-workload")) as workers:
+            return workers.each(work, nodes)
+
+    # -- before any fault --------------------------------------------------------------------------
+
+    def leave_out(self, nodes: Collection[str]) -> None:
+        """Do not write through nodes that are down already, or wait for their first data."""
+        self.history.writers = tuple(node for node in self.store.writers if node not in nodes)
+        self._readers = tuple(node for node in self.store.readers if node not in nodes)
+
+    def take_over(self, earlier: StoreHistory, *, without: Collection[DataWrite]) -> None:
+        """Begin with the acknowledged writes of an earlier session, instead of new ones."""
+        writes = [write for write in earlier.acknowledged if write not in without]
+        self.history = msgspec.structs.replace(earlier, writes=writes, reads=[], audit={})
+        self._acknowledged = [write.key for write in writes]
+
+    def survey(self) -> str:
+        """Find out which nodes of the store are replicas. Return what is wrong, or ""."""
+        if problem := self._write_some(SURVEY_WRITES, SURVEY_TIMEOUT_S):
+            return problem
+        began = self._clock.now()
+
+        def is_settled(reads: Sequence[DataRead]) -> bool:
+            if any(read.is_complete for read in reads):
+                return all(read.is_complete for read in reads)  # the others may be catching up
+            return self._count_copies(reads) > 0 and self._clock.now() - began > SHARD_WAIT_S
+
+        reads = self._read_until(is_settled, SURVEY_TIMEOUT_S)
+        count = len(self._acknowledged)
+        self.store.replicas = {read.node for read in reads if read.is_complete}
+        self.store.shards = {read.node for read in reads if 0 < len(read.missing) < count}
+        return self._why_unseen(reads)
+
+    def seed(self, timeout_s: float) -> str:
+        """Store some data, and see which nodes show it. Return what is wrong, or ""."""
+        if problem := self._write_some(SEED_WRITES, timeout_s):
+            return problem
+        reads = self._read_until(lambda reads: not self._why_unseen(reads), timeout_s)
+        complete = {read.node for read in reads if read.is_complete}
+        self.history.replicas = tuple(sorted(self.store.replicas | (complete - self.store.shards)))
+        self.history.readers = tuple(read.node for read in reads if not read.error)
+        self.history.copies = self._count_copies(reads)
+        return self._why_unseen(reads)
+
+    def has_kept_data(self) -> bool:
+        """Return whether every acknowledged write is still there."""
+        return not self._why_unseen(self._read_all(self._readers))
+
+    def _write_some(self, count: int, timeout_s: float) -> str:
+        if not self.history.writers:
+            return "all nodes are down"
+        deadline = self._clock.now() + timeout_s
+        while (before := len(self._acknowledged)) < count:
+            self.write_everywhere()
+            if self._clock.now() >= deadline:
+                break
+            if len(self._acknowledged) == before:
+                self._clock.pause(RETRY_INTERVAL_S)
+        if self._acknowledged:
+            return ""
+        return f"no write is acknowledged: {self.history.writes[-1].error}"
+
+    def _read_until(
+        self, is_done: Callable[[Sequence[DataRead]], bool], timeout_s: float
+    ) -> list[DataRead]:
+        reads: list[DataRead] = []
+
+        def read_and_check() -> bool:
+            reads[:] = self._read_all(self._readers)
+            return is_done(reads)
+
+        self._clock.wait_until(read_and_check, timeout_s, every_s=RETRY_INTERVAL_S)
+        return reads
+
+    def _count_copies(self, reads: Sequence[DataRead]) -> int:
+        """Return the smallest number of nodes that showed any one write."""
+        lacking: Counter[str] = Counter()
+        for read in reads:
+            lacking.update((*read.missing, *read.changed, *read.unread))
+        return len(reads) - max(lacking.values(), default=0)
+
+    def _why_unseen(self, reads: Sequence[DataRead]) -> str:
+        for read in reads:
+            if read.changed:
+                return f"a read through {read.node} returns another value than was written"
+            if read.missing and read.node in self.store.replicas:
+                return f"{read.node} no longer shows new writes"
+        if self._count_copies(reads):
+            return ""
+        errors = [read.error for read in reads if read.error]
+        return ": ".join(["no read shows a write that was acknowledged", *errors[:1]])
+
+
+def survey(store: DataStore, clock: WorkloadClock) -> str:
+    """Find out which nodes of a store are replicas. Return what is wrong, or an empty string."""
+    problem = StoreSession(store, clock).survey()
+    return problem and f"{store.name}: without any fault, {problem}"
+
+
+def _keep_losses(earlier: DataRead | None, read: DataRead) -> DataRead:
+    """Return a read in which a failure does not withdraw what an earlier one found missing."""
+    if earlier is None or not read.unread:
+        return read
+    unread = set(read.unread)
+    still_missing = [key for key in earlier.missing if key in unread]
+    unread.difference_update(still_missing)
+    missing = (*read.missing, *still_missing)
+    return msgspec.structs.replace(read, missing=missing, unread=tuple(sorted(unread)))
+
+
+def _describe(error: Exception) -> str:
+    words = " ".join(str(error).split()) or type(error).__name__
+    return gate.mask(words)[:MAX_ERROR_LENGTH]

@@ -1,0 +1,36 @@
+"""The keys and values that the workload writes. They are easy to find in any output or traffic."""
+
+from __future__ import annotations
+
+import re
+
+MARKER = "sbdata"
+"""The beginning of every value. Hexadecimal digits follow."""
+_KEY_MARKER = "sbkey"
+"""Keys have their own marker, so that a fault can aim at values alone."""
+
+_VALUE = re.compile(MARKER + "([0-9a-f]{14})")
+_KEY_OR_VALUE = re.compile(f"(?:{MARKER}|{_KEY_MARKER})([0-9a-f]{{14}})")
+
+
+def make_key(run: int, number: int) -> str:
+    """Return the key of a write. `run` has 32 bits, and `number` has 24."""
+    return f"{_KEY_MARKER}{run:08x}{number:06x}"
+
+
+def value_of(key: str) -> bytes:
+    """Return the only value that is ever written to a key."""
+    return (MARKER + key.removeprefix(_KEY_MARKER)).encode()
+
+
+def find_values(text: str) -> dict[str, bytes]:
+    """Return all values in a text of any format, by key."""
+    return {_KEY_MARKER + match[1]: match[0].encode() for match in _VALUE.finditer(text)}
+
+
+def without_workload(text: str) -> str:
+    """Remove each line that shows one write. A line with several may show other data, too."""
+    if not _KEY_OR_VALUE.search(text):
+        return text
+    lines = text.split("\n")
+    return "\n".join(line for line in lines if len(set(_KEY_OR_VALUE.findall(line))) != 1)
