@@ -38,6 +38,10 @@ CASES = [
     Case("test_crc32", "gets-stuck", "ServiceUnavailable"),
     Case("test_replication", "none"),
     Case("test_replication", "copies-unchecked", CHANGED),
+    Case("test_kill", "none"),
+    Case("test_kill", "erases-on-start", LOST),
+    Case("test_partition", "none"),
+    Case("test_partition", "erases-when-alone", LOST),
     *WITHOUT_VERDICT,
 ]
 

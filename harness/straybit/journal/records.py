@@ -12,6 +12,7 @@ from typing import Any
 
 import msgspec
 
+from straybit.journal.data_checks import DataCheck
 from straybit.outcome import DANGEROUS, Outcome
 from straybit_faults.receipt import Receipt
 
@@ -365,6 +366,7 @@ class SpanKind(StrEnum):
     DETECTION = "detection"
     ALARM = "alarm"
     DAMAGE = "damage"
+    AVAILABILITY = "availability"
     REPAIR = "repair"
     RECOVERY = "recovery"
 
@@ -424,6 +426,7 @@ class SuiteTest(JournalRecord, frozen=True, kw_only=True):
     earlier_attempts: tuple[str, ...] = ()
     trials: tuple[int, ...] = ()
     spans: tuple[TimelineSpan, ...] = ()
+    data: tuple[DataCheck, ...] = ()
     log: tuple[ServiceLine, ...] = ()
 
     @property

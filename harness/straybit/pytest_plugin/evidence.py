@@ -11,6 +11,7 @@ from contextlib import contextmanager
 from straybit.chaos.cluster import Cluster, faults_of
 from straybit.journal.records import ServiceLine
 from straybit.pytest_plugin.reports import ClusterTest
+from straybit.report.suite.lanes import check_data
 from straybit.report.suite.logs import LogFiles, choose_lines
 from straybit.report.suite.story import list_spans, services_in, shift_to_zero
 from straybit.targets.compose.host import ComposeHost
@@ -21,7 +22,7 @@ MAX_LINES_IF_PASSED = 10
 
 @contextmanager
 def watch_test(test: ClusterTest, cluster: Cluster) -> Iterator[None]:
-    """Set the `spans` and the `log` of a test at the end of the block."""
+    """Set the `spans`, the `data` and the `log` of a test at the end of the block."""
     assert test.trials is not None, "the cluster has started"
     backend = test.trials.system.backend
     began = backend.clock.now()
@@ -41,6 +42,9 @@ def watch_test(test: ClusterTest, cluster: Cluster) -> Iterator[None]:
     limit = MAX_LINES_IF_FAILED if test.has_failed else MAX_LINES_IF_PASSED
     lines = choose_lines(lines, spans, involved=services_in(test.trials.made), limit=limit)
     test.spans, test.log = shift_to_zero(spans, lines, default=began)
+    zero = min((span.at_s for span in spans), default=began)
+    histories = [history for history in test.trials.histories if history.ended or history.data]
+    test.data = tuple(check_data(history, zero=zero) for history in histories)
 
 
 def _container_lines(host: ComposeHost, since: float) -> Iterator[ServiceLine]:

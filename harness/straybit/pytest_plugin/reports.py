@@ -19,6 +19,7 @@ from straybit.check.pytest.options import is_on, report_folder
 from straybit.pytest_plugin.commands import repeat_command
 
 if TYPE_CHECKING:
+    from straybit.journal.data_checks import DataCheck
     from straybit.journal.records import ServiceLine, TimelineSpan
     from straybit.trial.trials import Trials
 
@@ -45,6 +46,7 @@ class ClusterTest:
     needs_pytest: bool = False
     has_failed: bool = False
     spans: tuple[TimelineSpan, ...] = ()
+    data: tuple[DataCheck, ...] = ()
     log: tuple[ServiceLine, ...] = ()
     pace: float = 1.0
     earlier_attempts: list[str] = field(default_factory=list)
@@ -202,6 +204,7 @@ def _attach_evidence(
         recoveries=test.trials.recoveries if test.trials else (),
         histories=tuple(test.trials.histories) if test.trials else (),
         spans=test.spans,
+        data=test.data,
         log=test.log,
     )
     vars(report)[SUMMARY] = items.export(summary)

@@ -32,7 +32,7 @@ _RUN_ID = re.compile("[0-9a-f]{16}")
 
 
 def describe_test(test: ReportedTest, *, verbose: bool) -> Iterator[str]:
-    """Yield the name of a test that measured a recovery, and the recovery time.
+    """Yield the name of a test with its recovery times and the data that it checked.
 
     If `verbose` is true, also describe all trials and alarms.
     """
@@ -44,6 +44,7 @@ def describe_test(test: ReportedTest, *, verbose: bool) -> Iterator[str]:
                 lines += _quote_detection(trial)
         lines += map(_describe_alarm, test.alarms)
     lines += map(facts.describe_recovery, test.recoveries)
+    lines += dict.fromkeys(check.summary for check in test.data)
     if lines:
         yield gate.quote(test.test)
         yield from (f"  {gate.quote(line)}" for line in lines)

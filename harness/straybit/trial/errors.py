@@ -6,6 +6,7 @@ A trial *fails* if an expectation was not met. It ends with an *error* if it pro
 from __future__ import annotations
 
 from enum import Enum, auto
+from types import FrameType, TracebackType
 
 from straybit_faults.flip import FlipIdError
 
@@ -60,3 +61,12 @@ class UnknownCheckError(ValueError):
 
 class UnsupportedError(FlipIdError):
     """A test asks for something that its target cannot do. The message says what to do instead."""
+
+
+def traceback_from(frame: FrameType | None) -> TracebackType | None:
+    """Return the traceback of an exception that is raised in `frame`."""
+    trace: TracebackType | None = None
+    while frame is not None:
+        trace = TracebackType(trace, frame, frame.f_lasti, frame.f_lineno)
+        frame = frame.f_back
+    return trace

@@ -186,11 +186,11 @@ class Phases:
     def _start_observing(self) -> None:
         system = self._system
         timeout_s = self._timeout_s("recovered") * self._subject.traits.time_scale
-        workloads = self._workloads
-        if workloads is not None and not self._cleanup.enter_context(workloads.reserved()):
-            workloads = None  # the surrounding trial judges the data
+        begin_workload: Callable[[], WorkloadStart] = WorkloadStart
+        if self._workloads is not None:
+            begin_workload = self._cleanup.enter_context(self._workloads.reserved())
         problems = await_no_problems(lambda: system.prepare(self.flips), self._clock, timeout_s)
-        workload_start = WorkloadStart() if workloads is None or problems else workloads.begin()
+        workload_start = WorkloadStart(why_none=problems[0]) if problems else begin_workload()
 
         list(system.notices())  # discard what was noticed before the trial
         checkpoint = Checkpoint.take(system.backend, system.golden())

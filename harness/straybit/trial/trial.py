@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import sys
 from contextlib import suppress
-from types import FrameType, TracebackType
+from types import TracebackType
 from typing import NoReturn, Self
 
 import msgspec
@@ -13,10 +13,15 @@ from straybit.journal import records
 from straybit.outcome import DANGEROUS, Outcome
 from straybit.trial.budgets import to_seconds
 from straybit.trial.checkers.clients import first_sent_at
-from straybit.trial.checkers.damage import damage_handed_on
+from straybit.trial.checkers.containment import can_see_spread, describe_escapes, describe_unchecked
 from straybit.trial.checkers.findings import TrialFindings
 from straybit.trial.checkers.load import excuse_absence, excuse_delay, patience_s
-from straybit.trial.checkers.validity import choose_retry, find_timing_doubt, why_invalid
+from straybit.trial.checkers.validity import (
+    choose_retry,
+    excuse_outcome,
+    find_timing_doubt,
+    why_invalid,
+)
 from straybit.trial.data_expectations import (
     await_available,
     check_available,
@@ -29,6 +34,7 @@ from straybit.trial.errors import (
     TrialFailed,
     UnknownCheckError,
     UnsupportedError,
+    traceback_from,
 )
 from straybit.trial.phases import POLL_INTERVAL_S, Phases
 from straybit.trial.record import NO_STATE, describe_harm, why_untimed
@@ -302,36 +308,17 @@ class Trial(Phases):
         """Check that only the receiver ever held a wrong value, and that no client received one.
 
         Raises TrialFailed if the damage spread, or if an unreachable service may hide damage.
-        Raises InvalidTrial if the system has no `state` to compare.
+        Raises InvalidTrial if the system has no `state` or `read` to compare.
         """
         record = self._require_ended()
-        if record.reached:
-            self._fail(f"the damage spread to {', '.join(record.reached)}: {record.why}")
         findings = self._findings()
-        if damage := damage_handed_on(self.history, findings.spread):
-            self._fail(f"the damage did not stay with its receiver: {damage[0]}")
-        for ledger in findings.ledgers:
-            is_local = ledger.wrong_nodes and all(
-                map(findings.spread.is_receiver, ledger.wrong_nodes)
-            )
-            if ledger.has_wrong_data and not is_local:
-                self._fail(
-                    f"the damage did not stay with its receiver: {findings.data_problems[0]}"
-                )
-        # Objects that are read through a balancer say nothing about other messages between nodes.
-        has_read_nodes = any(len(ledger.read_through) > 1 for ledger in findings.ledgers)
-        if not self.history.compared and not has_read_nodes:
+        if escape := next(describe_escapes(record, findings), ""):
+            self._fail(escape)
+        if not can_see_spread(findings):
             raise InvalidTrial(
                 self._with_context(f"INVALID: {NO_STATE}, so cannot tell whether damage spread")
             )
-        unchecked: list[str] = []
-        receiver_was_harmed = record.local not in {records.Local.REFUSED, records.Local.IGNORED}
-        if receiver_was_harmed:
-            unchecked += self.history.away
-        for service in findings.hung:
-            if not findings.spread.is_receiver(service):
-                unchecked.append(f"{service} does not answer")
-        if unchecked:
+        if unchecked := list(describe_unchecked(record, findings)):
             self._fail(f"cannot tell whether the damage spread: {'; '.join(unchecked)}")
 
     def expect_recovered(self, *, within_s: float | str | None = None) -> None:
@@ -416,7 +403,7 @@ class Trial(Phases):
             if self._expected or deferred is None:
                 raise
             with_block = sys._getframe(2)  # the test's own line
-            deferred[self] = failure.with_traceback(_traceback_from(with_block))
+            deferred[self] = failure.with_traceback(traceback_from(with_block))
 
     def _deferred_failures(self) -> dict[Trial, TrialFailed] | None:
         return getattr(self._trials, "unnamed", None)
@@ -431,17 +418,9 @@ class Trial(Phases):
         message = describe_unexpected(
             record, findings, flips=self.flips, expected=self._expected, suspects=self._suspects
         )
-        self._fail(message, unless=self._excuse_outcome(record.outcome, findings))
-
-    def _excuse_outcome(self, outcome: Outcome, findings: TrialFindings) -> str:
-        """Return the load without which the outcome could have been the expected one, or ""."""
-        if outcome not in HARMLESS or findings.stays_broken:
-            return ""
-        if outcome is Outcome.DEGRADED and findings.clients.lost:
-            return self.history.load.excuse
-        if Outcome.DEGRADED in {outcome, *self._expected}:
-            return findings.excuse_recovery(findings.recovery_limit_s)
-        return ""
+        if record.outcome not in HARMLESS or findings.stays_broken:
+            self._fail(message)
+        self._fail(message, unless=excuse_outcome(findings, record.outcome, self._expected))
 
     def _stretched(self, within_s: float | str) -> float:
         return to_seconds(within_s) * self._system.slow_motion
@@ -473,12 +452,3 @@ class Trial(Phases):
         if unless:
             self._void(f"{unless}; {message}", Retry.SLOWER)
         raise TrialFailed(self._with_context(message), self.history.replay)
-
-
-def _traceback_from(frame: FrameType | None) -> TracebackType | None:
-    """Return the traceback of an exception that is raised in `frame`."""
-    trace: TracebackType | None = None
-    while frame is not None:
-        trace = TracebackType(trace, frame, frame.f_lasti, frame.f_lineno)
-        frame = frame.f_back
-    return trace

@@ -39,14 +39,14 @@ class Workloads:
         log.without_workload = self._paused
 
     @contextmanager
-    def reserved(self) -> Iterator[bool]:
-        """End the current workload for a new trial. Yield False if another trial is using it."""
+    def reserved(self) -> Iterator[Callable[[], WorkloadStart]]:
+        """End the current workload for a new trial, and yield what begins the trial's own."""
         if not self._reservation.acquire(blocking=False):
-            yield False
+            yield lambda: WorkloadStart(why_none="that is left to the surrounding trial")
             return
         try:
             self.end()
-            yield True
+            yield self.begin
         finally:
             self._reservation.release()
 

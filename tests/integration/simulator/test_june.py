@@ -118,7 +118,7 @@ def test_june_is_met_with_the_defences_of_2008(defended):
     assert ends == {(Outcome.DETECTED, ("content-checksum",), True), (Outcome.SILENT, (), False)}
     assert [alarm.culprit for alarm in defended.alarms] == [june_plan(SMALL, SEED).balancer]
     assert defended.false_alarms == ()
-    assert {trial.phases.recovered_s for trial in defended.trials} == {0.0}
+    assert max(trial.phases.recovered_s for trial in defended.trials) < 0.2  # one round of probes
     assert all(trial.replay.startswith("straybit run june-2008 ") for trial in defended.trials)
     check_receipts(
         defended

@@ -9,6 +9,7 @@ from straybit.chaos.hosts import ClusterHosts
 from straybit.chaos.unjudged import UnjudgedFaults
 from straybit.trial.fault import FaultLog
 from straybit.trial.trials import Trials
+from straybit.trial.workloads import Workloads
 
 from ..trial.conftest import FakeCluster
 from ..trial.test_own_system import Shop
@@ -24,8 +25,10 @@ class Bench:
         self.trials = Trials(self.shop)
         self.machines = Mock(names=lambda: ["db", "web"])
         log = FaultLog(self.clock, lambda: self.unjudged.begin_recording(self.trials))
-        self.unjudged = UnjudgedFaults(log, lambda is_undamaged: self.shop.golden())
-        self.hosts = ClusterHosts(self.machines, log)
+        self.unjudged = UnjudgedFaults(
+            log, lambda is_undamaged: self.shop.golden(), Workloads(self.clock, log, 1)
+        )
+        self.hosts = ClusterHosts(self.machines, log, {})
 
     def time_repair(self):
         """Return the time of a recovery whose repair works at once."""

@@ -10,10 +10,13 @@ from typing import Any
 import msgspec
 
 from straybit.journal import records
+from straybit.journal.data_checks import DataCheck
 from straybit.journal.records import ServiceLine, SourceExcerpt, SpanKind, TimelineSpan
 from straybit.outcome import Outcome
 from straybit.report.picture import ends_of
 from straybit.report.suite.wording import describe_faults, name_checks, name_services
+from straybit.trial.checkers.availability import time_to_available
+from straybit.trial.checkers.ledger import fault_began_at
 from straybit.trial.history import FaultPeriod, TrialHistory
 from straybit.trial.repair import Repair
 from straybit.trial.trial import Trial
@@ -39,6 +42,7 @@ class ReportedTest(msgspec.Struct, frozen=True, kw_only=True):
     recoveries: tuple[records.Recovery, ...] = ()
     histories: tuple[TrialHistory, ...] = ()
     spans: tuple[TimelineSpan, ...] = ()
+    data: tuple[DataCheck, ...] = ()
     log: tuple[ServiceLine, ...] = ()
 
 
@@ -66,7 +70,8 @@ def list_spans(trials: Trials, periods: Sequence[FaultPeriod]) -> list[TimelineS
         what = period.description.removeprefix("the ")
         spans.append(TimelineSpan(kind=SpanKind.FAULT, what=what, at_s=period.began, took_s=took_s))
     for number, (trial, record) in enumerate(records_of(trials.made).items()):
-        for span in (*_flip_spans(trial, record), *_recovery_spans(trial, record)):
+        during = (*_flip_spans(trial, record), *_availability_spans(trial.history))
+        for span in (*during, *_recovery_spans(trial, record)):
             spans.append(msgspec.structs.replace(span, trial=number))
     faults = [span for span in spans if span.kind is SpanKind.FAULT]
     for repair in trials.repairs:
@@ -107,6 +112,19 @@ def _flip_spans(trial: Trial, record: records.Trial) -> Iterator[TimelineSpan]:
         what = f"found in {name_services(record.believed_s)}"
         took_s = max(record.believed_s.values()) - record.at_s
         yield span(kind=SpanKind.DAMAGE, what=what, took_s=took_s)
+
+
+def _availability_spans(history: TrialHistory) -> Iterator[TimelineSpan]:
+    if history.available_within_s is None or history.reverted is None:
+        return
+    yield TimelineSpan(
+        kind=SpanKind.AVAILABILITY,
+        what="until writes kept succeeding",
+        at_s=fault_began_at(history),
+        took_s=time_to_available(history, until=history.reverted),
+        budget_s=history.available_within_s,
+        asserted=True,
+    )
 
 
 def _recovery_spans(trial: Trial, record: records.Trial) -> Iterator[TimelineSpan]:

@@ -27,6 +27,7 @@ from straybit.journal.result import RunResult
 from straybit.outcome import DANGEROUS, Outcome
 from straybit.report.facts import OWN_DEFENCES, seconds
 from straybit.report.picture import REACTIONS, ends_of
+from straybit.report.suite.lanes import WriteCounts, join_lanes
 from straybit.report.suite.wording import (
     describe_budget,
     describe_defences,
@@ -216,6 +217,7 @@ class SuiteRow:
         self.defences = "" if test.defended == result.defended else describe_defences(test.defended)
         """Its defences, if other tests had different ones."""
         self.spans = [SpanView(span, self) for span in test.spans]
+        self.lanes = join_lanes(test.data)
         self.trials = [
             TrialView(result.trials[index], number, self)
             for number, index in enumerate(test.trials)
@@ -285,13 +287,21 @@ class SuiteRow:
         if self.recoveries:
             closest = max(self.recoveries, key=lambda view: view.share)
             parts.append(f"recovery {closest.took}, {closest.budget}")
+        if self.test.data:
+            parts.append(str(WriteCounts.of(self.test.data)))
         return " · ".join(parts)
 
     @cached_property
     def timeline_s(self) -> float:
         """The length of its timeline, which includes every budget."""
         ends = [span.at_s + max(span.took_s or 0, span.budget_s or 0) for span in self.test.spans]
+        ends += [run.at_s + run.took_s for lane in self.lanes for run in lane.runs]
         return max(ends, default=0.0) or 1.0
+
+    @cached_property
+    def lead_s(self) -> float:
+        """How long before the first fault its timeline begins, to show the first writes."""
+        return max([0.0, *(-run.at_s for lane in self.lanes for run in lane.runs)])
 
 
 @dataclass(frozen=True)
@@ -328,6 +338,12 @@ class SuiteView:
                 parts.append(describe_defences(result.defended))
             parts.append(f"backend {result.backend}")
         return ", ".join([*parts, f"seed {result.seed}"])
+
+    @property
+    def writes(self) -> WriteCounts | None:
+        """The writes of all tests, unless none of them says what it has checked."""
+        checks = [check for test in self.result.tests for check in test.data]
+        return WriteCounts.of(checks) if checks else None
 
     @property
     def statuses(self) -> Counter[str]:

@@ -95,6 +95,7 @@ class SuiteJournal:
             earlier_attempts=test.earlier_attempts,
             trials=tuple(range(first_trial, self._trial_count)),
             spans=test.spans,
+            data=test.data,
             log=test.log,
         )
         self._write(*_name_trials(test, status), *test.alarms, *test.recoveries, record)

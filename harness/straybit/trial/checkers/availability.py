@@ -51,6 +51,13 @@ def check_availability(history: TrialHistory, store: StoreHistory, *, until: flo
     return Availability(ends[0] - fault_at, ends[-1] - ends[0] >= steady_s, last_error)
 
 
+def time_to_available(history: TrialHistory, *, until: float) -> float | None:
+    """Return the seconds that the slowest store took, or None if any took no writes."""
+    stores = [store for store in history.data if spared_nodes(history, store)]
+    times = [check_availability(history, store, until=until).after_s for store in stores]
+    return None if None in times else max(filter(None, times), default=None)
+
+
 def _writes_by_node(
     store: StoreHistory, nodes: Collection[str], *, since: float, until: float
 ) -> dict[str, list[DataWrite]]:

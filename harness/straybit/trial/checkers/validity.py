@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 
 from straybit.backends.stalls import describe_stall
+from straybit.outcome import Outcome
 from straybit.target import Answer
 from straybit.trial.checkers.clients import describe_damage
 from straybit.trial.checkers.findings import TrialFindings
@@ -116,6 +117,15 @@ def blame_host(findings: TrialFindings) -> str:
     cause = findings.excuse_recovery(findings.recovery_limit_s)
     if cause and (is_broken or history.asserts_recovery):
         return f"{cause}, which may have delayed the recovery"
+    return ""
+
+
+def excuse_outcome(findings: TrialFindings, outcome: Outcome, expected: Collection[Outcome]) -> str:
+    """Return the load without which a harmless outcome could have been an expected one, or ""."""
+    if outcome is Outcome.DEGRADED and findings.clients.lost:
+        return findings.history.load.excuse
+    if Outcome.DEGRADED in {outcome, *expected}:
+        return findings.excuse_recovery(findings.recovery_limit_s)
     return ""
 
 

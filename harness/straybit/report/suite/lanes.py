@@ -1,0 +1,117 @@
+"""Reduce the workload's operations to a lane for each node. No I/O."""
+
+from __future__ import annotations
+
+from collections import Counter, defaultdict
+from collections.abc import Iterable, Sequence
+from dataclasses import dataclass
+
+from straybit.journal.data_checks import DataCheck, WriteFate, WriteLane, WriteRun
+from straybit.trial.checkers.ledger import check_ledger, describe_data
+from straybit.trial.history import TrialHistory
+
+MAX_SLOTS = 200
+"""The number of parts into which a long trial is divided."""
+MIN_SLOT_S = 0.25
+
+_RANKS = {fate: rank for rank, fate in enumerate(WriteFate)}
+
+
+def check_data(history: TrialHistory, *, zero: float) -> DataCheck:
+    """Return what the workload did, with times that count from `zero`."""
+    by_node: dict[str, list[tuple[float, WriteFate]]] = defaultdict(list)
+    intact = 0
+    for store in history.data:
+        ledger = check_ledger(store)
+        lost = {write.key for write in (*ledger.lost, *ledger.changed)}
+        if store.audit:
+            intact += ledger.acknowledged - len(lost) - len(ledger.unverified)
+        for write in store.writes:
+            fate = WriteFate.ACKNOWLEDGED if write.is_acknowledged else WriteFate.FAILED
+            if write.key in lost:
+                fate = WriteFate.LOST
+            by_node[write.node].append((write.began - zero, fate))
+    lanes = tuple(_make_lane(node, by_node[node]) for node in sorted(by_node))
+    return DataCheck(summary=describe_data(history), intact=intact, lanes=lanes)
+
+
+def _make_lane(node: str, writes: Sequence[tuple[float, WriteFate]]) -> WriteLane:
+    counts = Counter(fate for _, fate in writes)
+    return WriteLane(
+        node=node,
+        acknowledged=len(writes) - counts[WriteFate.FAILED],
+        failed=counts[WriteFate.FAILED],
+        lost=counts[WriteFate.LOST],
+        runs=_find_runs(writes),
+    )
+
+
+def _find_runs(writes: Sequence[tuple[float, WriteFate]]) -> tuple[WriteRun, ...]:
+    """Give each slot of time its worst fate, and join neighbours with the same one."""
+    times = [at_s for at_s, _ in writes]
+    slot_s = max(MIN_SLOT_S, (max(times) - min(times)) / MAX_SLOTS)
+    worst: dict[int, WriteFate] = {}
+    for at_s, fate in writes:
+        slot = int(at_s // slot_s)
+        if _RANKS[fate] >= _RANKS[worst.get(slot, fate)]:
+            worst[slot] = fate
+
+    runs = []
+    for first, fate in sorted(worst.items()):
+        if worst.get(first - 1) is fate:
+            continue
+        length = 1
+        while worst.get(first + length) is fate:
+            length += 1
+        at_s = round(first * slot_s, 3)
+        runs.append(WriteRun(fate=fate, at_s=at_s, took_s=round(length * slot_s, 3)))
+    return tuple(runs)
+
+
+def join_lanes(checks: Iterable[DataCheck]) -> list[WriteLane]:
+    """Return one lane for each node of several trials."""
+    by_node = defaultdict(list)
+    for check in checks:
+        for lane in check.lanes:
+            by_node[lane.node].append(lane)
+    return [
+        WriteLane(
+            node=node,
+            acknowledged=sum(lane.acknowledged for lane in lanes),
+            failed=sum(lane.failed for lane in lanes),
+            lost=sum(lane.lost for lane in lanes),
+            runs=tuple(run for lane in lanes for run in lane.runs),
+        )
+        for node, lanes in by_node.items()
+    ]
+
+
+@dataclass(frozen=True)
+class WriteCounts:
+    """The writes of several trials. `unchecked` is the number of trials that read nothing back."""
+
+    intact: int
+    lost: int
+    failed: int
+    unchecked: int
+
+    @classmethod
+    def of(cls, checks: Sequence[DataCheck]) -> WriteCounts:
+        """Add up these checks."""
+        lanes = [lane for check in checks for lane in check.lanes]
+        checked = [check for check in checks if check.was_read]
+        return cls(
+            intact=sum(check.intact for check in checks),
+            lost=sum(lane.lost for lane in lanes),
+            failed=sum(lane.failed for lane in lanes),
+            unchecked=len(checks) - len(checked),
+        )
+
+    def __str__(self) -> str:
+        if not self.intact and not self.lost:
+            return "no data was checked"
+        text = f"{self.intact:,} acknowledged writes intact, {self.lost:,} lost"
+        if self.unchecked:
+            faults = "1 fault" if self.unchecked == 1 else f"{self.unchecked} faults"
+            text += f"; no data was checked after {faults}"
+        return text
