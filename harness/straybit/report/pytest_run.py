@@ -52,6 +52,9 @@ def describe_test(test: ReportedTest, *, verbose: bool) -> Iterator[str]:
 
 def _describe_trial(trial: records.Trial) -> str:
     """Return a trial's outcome, the checks that detected the fault, and the time they took."""
+    if trial.outcome is Outcome.INVALID:
+        reason, _, _advice = trial.why.partition("\n")
+        return f"{trial.outcome.label}: {reason}"
     if trial.outcome is not Outcome.DETECTED or trial.phases.detected_s is None:
         return f"{trial.outcome.label}: {trial.why}"
     checks = ", ".join(sorted({detection.name for detection in trial.detections}))

@@ -13,15 +13,19 @@ MAX_LINES_SHOWN = 8
 MAX_LINE_LENGTH = 300
 
 _COLOUR = re.compile(r"\x1b\[[0-9;]*m")
-_PHRASE = re.compile(r"\b[A-Za-z][A-Za-z:_-]*(?: [A-Za-z][A-Za-z:_-]*)+\b(?!=)")
-"""Words without digits, which are the same in each run. They need no escapes in a pattern."""
+_WORD = r"[A-Za-z]+(?:[:_-]+[A-Za-z]+)*"
+_PHRASE = re.compile(rf"\b{_WORD}(?: {_WORD})+\b(?!=)")
+"""Words without digits, which are the same in each run. They need no escapes in a pattern.
+
+A colon ends a phrase, because the same error may be reported from several places.
+"""
 
 
 def describe_new_lines(check: str, node: str, before: Sequence[str], after: Sequence[str]) -> str:
     """Show what a node has logged after a flip and not `before`, and a pattern for it."""
     known = set(map(_phrases_in, before))
     new_lines = []
-    for line in after:
+    for line in filter(str.strip, after):
         if (phrases := _phrases_in(line)) not in known:
             known.add(phrases)
             new_lines.append(line)

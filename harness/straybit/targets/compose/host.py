@@ -31,6 +31,9 @@ from straybit_faults.receipt import Receipt
 from straybit_faults.traffic import TrafficEvent
 from straybit_faults.wire import Direction
 
+LISTEN_S = 3.0
+"""How long to record nodes that only talk by themselves. Most send a heartbeat every second."""
+
 
 class ComposeHost:
     """See `straybit.target.Backend`. A fault of a service affects all of its containers."""
@@ -72,6 +75,10 @@ class ComposeHost:
 
     def recognise(self) -> None:
         """Detect each link's protocol from its traffic or its port, then stop recording."""
+        hints = self.services.hints
+        if hints.describes_cluster and not (hints.traffic or hints.s3 or hints.write):
+            # The baseline runs took no time, so the nodes may not have sent anything yet.
+            LIVE.pause(max(0.0, self._attached_at + LISTEN_S - self.services.clock.unix_now()))
         messages = TrafficReader().read(self.new_events()).messages
         self.links.learn(messages)
         calls = [link_ends(link) for link in self.used_links()]

@@ -4,6 +4,10 @@ import pytest
 
 from straybit import BitFlip, Toxic
 from straybit.capture.messages import TrafficReader
+from straybit.journal.records import Trial
+from straybit.outcome import Outcome
+from straybit.report.pytest_run import describe_test
+from straybit.report.suite.story import ReportedTest
 from straybit.targets.compose.check_advice import describe_new_lines
 from straybit.targets.compose.files import default_override
 from straybit.targets.compose.node_names import NodeNames
@@ -77,9 +81,14 @@ def test_a_pasted_line_makes_the_same_flip(flip):
 
 def test_the_pattern_comes_from_a_new_line_and_has_no_numbers():
     """Routine lines are left out, and a failed checksum comes first."""
-    after = ["7 sent a ping", "8 closing the link", "9 \x1b[31mWARN\x1b[0m bad checksum: 0x1f"]
+    after = [
+        "7 sent a ping",
+        "",
+        "8 closing the link",
+        "9 \x1b[31mWARN\x1b[0m server: bad checksum: 0x1f",
+    ]
     assert describe_new_lines("crc", "a", ["1 sent a ping"], after).splitlines()[1:] == [
-        "  9 WARN bad checksum: 0x1f",
+        "  9 WARN server: bad checksum: 0x1f",
         "  8 closing the link",
         "If the first line is the rejection, put this under `checks` in x-straybit:",
         '  crc: "bad checksum"',
@@ -93,3 +102,10 @@ def test_only_a_default_file_has_an_override(tmp_path):
     override.touch()
     assert default_override(tmp_path / "compose.yaml") == override
     assert default_override(tmp_path / "test.yaml") is None
+
+
+def test_the_summary_leaves_the_advice_to_the_error():
+    """A trial has one line there."""
+    trial = Trial(id="t1", outcome=Outcome.INVALID, why="no message matched\nTry this flip:")
+    _, line = describe_test(ReportedTest(test="test_a", trials=(trial,)), verbose=True)
+    assert line == "  INVALID: no message matched"
