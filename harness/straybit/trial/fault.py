@@ -9,6 +9,7 @@ from contextlib import AbstractContextManager, contextmanager, nullcontext
 
 from straybit.target import Time
 from straybit.trial.history import FaultPeriod
+from straybit.workload.runner import Workload
 from straybit_faults.receipt import Receipt
 
 MAX_PERIODS = 1_000
@@ -51,6 +52,10 @@ class Fault(ABC):
     @abstractmethod
     def revert(self) -> None:
         """End the fault, without waiting for the system to recover."""
+
+    def provoke(self, workload: Workload | None) -> bool:
+        """Send the traffic that the fault waits for. Return False to leave that to the trial."""
+        return False
 
     def explain_miss(self) -> str:
         """Return why there is no receipt."""

@@ -9,6 +9,7 @@ from typing import Any, Protocol, runtime_checkable
 import msgspec
 
 from straybit.target import Links
+from straybit.workload.values import MARKER
 from straybit_faults.aim import check_aim
 from straybit_faults.attach.link_set import LinkSet
 from straybit_faults.client import STREAMS, ProxyServer, Stream
@@ -31,6 +32,8 @@ from straybit_faults.wires import find_wire
 
 MAX_LINKS_LISTED = 12
 """Maximum number of known links to list in an error message."""
+AT_WRITE = ToxicAim("bitflip", (("write", "true"),))
+"""The aim of `BitFlip(link, write=True)`."""
 
 
 @runtime_checkable
@@ -80,6 +83,7 @@ def BitFlip(  # noqa: N802 - a fault reads as a noun
     direction: str = "up",
     repair: bool = False,
     control: bool = False,
+    write: bool = False,
 ) -> Flip:
     """Flip one bit, or up to eight, in a field of one message on `link`, such as `lb-1:storage-2`.
 
@@ -91,12 +95,18 @@ def BitFlip(  # noqa: N802 - a fault reads as a noun
     `ordinal` then counts the occurrences of the text, and `bit` is counted from its start.
     The default bit leaves a plausible value. Without `bit`, equal values in other encodings count,
     too, such as a binary NUMERIC or a member of compressed JSON.
+    `write=True` needs no other aim: it changes one of the workload's own writes as it passes.
+    If that cannot be seen, as in encrypted traffic, it changes a byte that is sent meanwhile.
     `direction` is `up` for requests and `down` for replies.
     `repair` corrects the message's checksum after the flip.
     `control` does everything except change the bit.
     Raises FlipIdError for an impossible flip.
     The trial checks whether the link, message and field exist.
     """
+    if write:
+        if message or field or value or identity or ordinal or repair or bit is not None:
+            raise FlipIdError("write=True finds its own place; it takes only direction and control")
+        return _make_flip(link, direction, AT_WRITE, control=control)
     if value is not None:
         is_text = isinstance(value, str) and value != ""
         if not is_text:
@@ -308,6 +318,8 @@ def _typed_attributes(flip: Flip, aim: ToxicAim, wire: str) -> dict[str, Any]:
 
     Raises FlipIdError for a toxic that could never act.
     """
+    if aim == AT_WRITE:
+        aim = _aim_at_value(MARKER, None, 0)
     toxic = TOXICS.get(aim.toxic)
     if toxic is None:
         raise FlipIdError(

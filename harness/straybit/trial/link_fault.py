@@ -2,14 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping
 from contextlib import suppress
 
 import msgspec
 
 from straybit.target import System
 from straybit.trial.fault import Fault
-from straybit.trial.flips import AttachedLinks, check_flip, require_flips, toxic_of
+from straybit.trial.flips import AttachedLinks, toxic_of
 from straybit.trial.slow_motion import slow_down_toxic
 from straybit_faults.client import ProxyError
 from straybit_faults.flip import Flip, ToxicAim
@@ -17,23 +17,6 @@ from straybit_faults.receipt import Receipt
 from straybit_faults.toxics import TOXICS
 from straybit_faults.toxics.content import Content
 from straybit_faults.wire import Direction
-
-
-def link_faults(system: System, flips: Sequence[Flip]) -> list[Fault]:
-    """Return a fault for each flip.
-
-    Raises FlipIdError for an impossible flip, and ValueError if two are the same.
-    """
-    require_flips(flips)
-    for flip in flips:
-        check_flip(flip, system.backend.links)
-    if len(set(map(str, flips))) < len(flips):
-        raise ValueError(
-            "two flips of a trial are the same, and the second would undo the first; "
-            "remove one of them"
-        )
-    serial = next(system.backend.serials)
-    return [LinkFault(system, flip, f"t{serial:05}-{index}") for index, flip in enumerate(flips)]
 
 
 def selects_messages(kind: str, attributes: Mapping[str, object]) -> bool:

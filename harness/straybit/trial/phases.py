@@ -16,6 +16,7 @@ from straybit.trial.checkers.findings import TrialFindings
 from straybit.trial.checkers.recovery import check_recovery, unnoticed_outages
 from straybit.trial.errors import InvalidTrial
 from straybit.trial.fault import Fault, FaultLog
+from straybit.trial.flip_faults import link_faults
 from straybit.trial.history import (
     Damage,
     Doubt,
@@ -24,7 +25,6 @@ from straybit.trial.history import (
     TrialHistory,
     TrialStage,
 )
-from straybit.trial.link_fault import link_faults
 from straybit.trial.observer import Checkpoint, Observer
 from straybit.trial.prober import Prober
 from straybit.trial.record import judge_history, make_record
@@ -261,7 +261,9 @@ class Phases:
     def _drive(self, link: str) -> None:
         """Send traffic, but first look for any damage that it could overwrite."""
         self._look_if_due(after_each_receipt=True)
-        self._observer.drive(link)
+        workload = self._observer.workload  # a system that was not steady has none
+        if self.history.unsteady or not any(fault.provoke(workload) for fault in self._faults):
+            self._observer.drive(link)
 
     def _look_if_due(self, *, after_each_receipt: bool = False) -> None:
         history = self.history

@@ -11,7 +11,7 @@ from straybit.target import System
 from straybit.trial.budgets import replay_options
 from straybit.trial.errors import TrialFailed
 from straybit.trial.fault import Fault, FaultLog
-from straybit.trial.flips import require_flips
+from straybit.trial.flips import AT_WRITE, require_flips
 from straybit.trial.history import TrialHistory
 from straybit.trial.repair import Repair
 from straybit.trial.trial import Trial
@@ -107,6 +107,8 @@ def replay_command(
     system: System, flips: Sequence[Flip], budgets: Mapping[str, float], *, aftershock: bool = False
 ) -> str:
     """Return the command that replays these flips, or an empty string if there is none."""
+    if any(flip.aim == AT_WRITE for flip in flips):
+        return ""  # only a test has a workload
     if system.found_as:
         seed = getattr(system.backend, "seed", 0)
         return target_command(system.found_as, flips, seed, budgets, aftershock=aftershock)

@@ -11,6 +11,7 @@ from straybit.workload.load import Signal, WorkerPool
 from straybit.workload.operations import StoreHistory
 from straybit.workload.session import StoreSession, WorkloadClock
 from straybit.workload.stores import DataStore
+from straybit.workload.values import prefix_of, searchable_run
 
 WRITE_INTERVAL_S = 0.2
 WRITES_PER_READ = 3
@@ -73,6 +74,13 @@ class Workload:
     def seed(self, timeout_s: float) -> tuple[str, ...]:
         """Store some data before the fault, and return what is wrong."""
         return tuple(filter(None, (session.seed(timeout_s) for session in self.sessions)))
+
+    def mark_new_writes(self) -> str:
+        """Return a text with which every value begins from now on, and no earlier one."""
+        run = searchable_run(self.sessions[0].store.new_run())
+        for session in self.sessions:
+            session.run = run
+        return prefix_of(run)
 
     def write_everywhere(self) -> None:
         """Write once through each node, and wait for the results."""

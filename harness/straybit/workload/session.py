@@ -51,7 +51,7 @@ class StoreSession:
         self.store = store
         self.history = StoreHistory(name=store.name, writers=store.writers)
         self._clock = clock
-        self._run = store.new_run()
+        self.run = store.new_run()
         self._numbers = itertools.count()
         self._acknowledged: list[str] = []
         self._readers = store.readers
@@ -60,7 +60,7 @@ class StoreSession:
 
     def write(self, node: str) -> None:
         """Write a new key through a node."""
-        key = make_key(self._run, next(self._numbers))
+        key = make_key(self.run, next(self._numbers))
         began = self._clock.now()
         result = WriteResult.ACKNOWLEDGED
         reason = ""

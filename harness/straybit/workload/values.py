@@ -18,6 +18,19 @@ def make_key(run: int, number: int) -> str:
     return f"{_KEY_MARKER}{run:08x}{number:06x}"
 
 
+def searchable_run(run: int) -> int:
+    """Derive a run that ends in a letter, since a flip skips digits inside a longer number.
+
+    It also begins with one, which sets it apart from runs that are counted from 0.
+    """
+    return 0xF000_000F | (run & 0xFF_FFFF) << 4
+
+
+def prefix_of(run: int) -> str:
+    """Return the beginning of every value of a run."""
+    return f"{MARKER}{run:08x}"
+
+
 def value_of(key: str) -> bytes:
     """Return the only value that is ever written to a key."""
     return (MARKER + key.removeprefix(_KEY_MARKER)).encode()

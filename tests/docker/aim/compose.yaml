@@ -16,3 +16,7 @@ x-straybit:
     unknown: PATTERN
   healthy:
     peers: test -e /tmp/data
+  write:
+    peers: echo $$ID >>/tmp/outbox
+  read:
+    peers: cat /tmp/data

@@ -18,15 +18,18 @@ OUTBOX = Path("/tmp/outbox")
 
 
 def scramble(data):
-    return bytes(byte ^ 0xA5 for byte in data) if Path("/tmp/secret").exists() else data
+    return bytes(byte ^ 0xA5 for byte in data)
 
 
 def seal(text):
-    return scramble(b"%08x%s" % (zlib.crc32(text), text))
+    data = b"%08x%s" % (zlib.crc32(text), text)
+    return scramble(data) if Path("/tmp/secret").exists() else data
 
 
 def unseal(data):
-    crc, text = scramble(data)[:8], scramble(data)[8:]
+    if not data.isascii():
+        data = scramble(data)
+    crc, text = data[:8], data[8:]
     if not data or crc == b"%08x" % zlib.crc32(text) or Path("/tmp/careless").exists():
         return text
     print(f"{time.time()} bad checksum from a peer, {len(data)} bytes", flush=True)
@@ -75,7 +78,10 @@ def main():
     while True:
         time.sleep(0.2)
         with suppress(OSError):
-            for line in OUTBOX.read_bytes().split(b"\n")[copied:-1]:
+            lines = OUTBOX.read_bytes().split(b"\n")[:-1]
+            for peer in peers() if copied else ():
+                send(peer, POLLED_PORTS[0], b"do you have " + lines[0])
+            for line in lines[copied:]:
                 copy(line)
                 copied += 1
             for peer in peers():

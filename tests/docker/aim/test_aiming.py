@@ -118,6 +118,24 @@ def test_an_unknown_rejection_is_shown_with_its_pattern(cluster):
         trial.expect_detected(by="unknown", within_s=0.2)
 
 
+def test_a_flip_follows_a_write(cluster):
+    """It spares the old value that the replicas keep comparing on another port."""
+    with switched_on(cluster, "careless"):
+        with cluster.trial(BitFlip("peers:peers", write=True)) as trial:
+            trial.expect_outcome("SILENT")
+    assert [port_of(cluster, receipt) for receipt in trial.record.receipts] == [7003]
+    assert not trial.record.replay  # `straybit replay` has no workload
+
+
+@pytest.mark.long
+def test_a_write_that_cannot_be_seen_is_found_by_its_size(cluster, caplog):
+    """The user is told that the flip is a guess."""
+    with switched_on(cluster, "secret"):
+        receipt = only_receipt(cluster, BitFlip("peers:peers", write=True))
+    assert port_of(cluster, receipt) == 7003
+    assert "No write can be seen on peers:peers" in caplog.text
+
+
 def test_a_client_still_reaches_a_replica_that_is_cut_off_within_its_group(cluster):
     """Only the packets between the replicas are dropped."""
     with cluster.partition("node#1", within="peers") as partition:

@@ -296,3 +296,10 @@ def test_the_error_for_an_unknown_caller_lists_the_links_if_they_are_few(count, 
     links = SimpleNamespace(wires=lambda caller=None: {} if caller else known)
     with pytest.raises(FlipIdError, match="there are web:db-0" if is_listed else "names them"):
         check_flip(Flip.parse("1/wbe:db-0/up/query/0/sql/1"), links)
+
+
+@pytest.mark.parametrize("aim", [{"value": "19.99"}, {"message": "request"}, {"bit": 0}])
+def test_a_flip_of_a_write_takes_no_other_aim(aim):
+    """The other aim would be ignored."""
+    with pytest.raises(FlipIdError, match="finds its own place"):
+        BitFlip("lb-1:storage-2", write=True, **aim)
