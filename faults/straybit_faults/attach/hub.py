@@ -282,7 +282,7 @@ class Hub:
         """Return a list of `SeenDatagrams`. It is a copy, because another thread sends it."""
         return msgspec.to_builtins(self._datagrams.seen())
 
-    def _do_recent_datagrams(self) -> list[tuple[str, bytes]]:
+    def _do_recent_datagrams(self) -> list[tuple[float, str, bytes]]:
         """See `DatagramSwitch.recent`."""
         return list(self._datagrams.recent)
 

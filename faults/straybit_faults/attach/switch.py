@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import time
 from collections import deque
 from collections.abc import Mapping
 from contextlib import suppress
@@ -33,8 +34,8 @@ class DatagramSwitch:
         """The service of each address."""
         self.others = ""
         """The name for all other senders."""
-        self.recent: deque[tuple[str, bytes]] = deque(maxlen=MAX_RECENT)
-        """The link and the content of the latest datagrams that were seen."""
+        self.recent: deque[tuple[float, str, bytes]] = deque(maxlen=MAX_RECENT)
+        """The time, the link and the content of the latest datagrams that were seen."""
         self._server = server
         self._taps: dict[str, DatagramTap] = {}
         self._seen: dict[tuple[str, str], SeenDatagrams] = {}
@@ -92,7 +93,8 @@ class DatagramSwitch:
         if treatment in (Treatment.MULTICAST, Treatment.UNUSUAL):
             seen.passed_by.add(treatment)
         else:
-            self.recent.append((f"{self._name_of(envelope.source)}:{receiver}", payload))
+            link = f"{self._name_of(envelope.source)}:{receiver}"
+            self.recent.append((time.monotonic(), link, payload))
             wire = recognise_datagram(payload)
             kinds = (message.kind for message in read_datagram(payload, wire))
             seen.kinds.setdefault(wire, set()).update(kinds)

@@ -44,9 +44,16 @@ def suggest_flip(missed: Flip, messages: Sequence[CapturedMessage], survey: Link
 
 
 def frequent_flips(
-    messages: Iterable[CapturedMessage], survey: LinkSurvey, field_class: FieldClass
+    messages: Iterable[CapturedMessage],
+    survey: LinkSurvey,
+    field_class: FieldClass,
+    *,
+    min_span_s: float = 0.0,
 ) -> Iterator[Flip]:
-    """Yield a flip in a field of this class for each sort of message, the most frequent first."""
+    """Yield a flip in a field of this class for each sort of message, the most frequent first.
+
+    A sort only counts if its first and its last message are `min_span_s` apart.
+    """
     sorts: dict[tuple[_Route, str, str | None], list[CapturedMessage]] = defaultdict(list)
     for message in messages:
         if not is_setup(message):
@@ -55,7 +62,8 @@ def frequent_flips(
         # A flip takes the first such message, so each of them must have the field.
         names = [_field_names(message, field_class) for message in alike]
         shared = [name for name in names[0] if all(name in others for others in names)]
-        if shared:
+        times = [message.at for message in alike]
+        if shared and max(times) - min(times) >= min_span_s:
             yield Flip(*route, FieldAim(kind, 0, shared[0], (0,), identity=identity))
 
 

@@ -48,7 +48,7 @@ class DatagramTaps:
     def recent_messages(self) -> list[CapturedMessage]:
         """Return the messages in the latest samples."""
         messages = []
-        for link, payload in self._hub.ask("", "recent_datagrams"):
+        for at, link, payload in self._hub.ask("", "recent_datagrams"):
             wire = recognise_datagram(payload)
             for message in read_datagram(payload, wire):
                 captured = CapturedMessage(
@@ -59,6 +59,7 @@ class DatagramTaps:
                     kind=message.kind,
                     identity=message.identity or message.kind,
                     data=payload,
+                    at=at,
                     fields=tuple(clip_fields(message.fields, len(payload))),
                 )
                 messages.append(captured)

@@ -3,14 +3,23 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 
+from straybit.capture.messages import CapturedMessage
 from straybit.targets.compose.hints import Hints
-from straybit.targets.compose.traffic import TEST, link_ends, link_name
+from straybit.targets.compose.node_names import NodeNames
+from straybit.targets.compose.seen_flips import as_source, frequent_flips
+from straybit.targets.compose.survey import LinkSurvey
+from straybit.targets.compose.traffic import TEST, link_ends, link_name, link_nodes
+from straybit_faults.flip import FieldAim, Flip, Link
+from straybit_faults.wire import Direction, FieldClass
 
-CHECK = "gossip-crc"
+CRC_CHECK = "gossip-crc"
+WRITE_CHECK = "checksum"
 GROUP = "peers"
+ROUTINE_S = 3.0
+"""Messages that were sent for a shorter time, such as those of a join, may never come again."""
 
 _MD5_TEST = """
 def test_md5_rejects_a_changed_upload(cluster):
@@ -21,44 +30,44 @@ def test_md5_rejects_a_changed_upload(cluster):
 """
 _CRC_TEST = """
 def test_the_crc_rejects_a_flipped_bit(cluster):
-    # {comment}
-    flip = BitFlip("{link}", {aim})
+    flip = {flip}
     with cluster.trial(flip) as trial:
         trial.expect_detected(by={check})
-    trial.expect_contained()
+"""
+_WRITE_TEST = """
+def test_a_replica_rejects_a_changed_write(cluster):
+    with cluster.trial(BitFlip("{group}:{group}", write=True)) as trial:
+        # If your nodes reject it without a log line, write `pass`. Wrong data still fails the test.
+        trial.expect_detected(by={check})
+"""
+_KILL_TEST = """
+def test_a_killed_node_comes_back(cluster):
+    node = {node}
+    with cluster.trial(Kill(node)) as trial:
+        trial.watch(2)
+    trial.expect_recovered()
 """
 _PARTITION_TEST = """
 def test_a_partition_heals(cluster):
-    with cluster.partition("{service}") as partition:
-        with cluster.expect_recovery():
-            partition.heal()
+    node = {node}
+    with cluster.trial(Isolate(node{within})) as trial:
+        trial.watch(15)  # seconds; longer than an election or a failover takes
+    trial.expect_recovered()
 """
-
-
-@dataclass(frozen=True, kw_only=True)
-class _Gossip:
-    """How to test the checksum of a protocol."""
-
-    aim: str
-    comment: str
-    pattern: str
-    traffic: str
-
-
-_UNKNOWN_GOSSIP = _Gossip(
-    aim='value="19.99"',
-    comment='Replace 19.99 by a value that this node sends. For a reply, add direction="down".',
-    pattern="PATTERN  # the line that a node logs when it rejects a message",
-    traffic="sends the flip's value; omit this if the nodes send it by themselves",
-)
-_KNOWN_GOSSIP = {
-    "memberlist": _Gossip(
-        aim='message="user", identity="crc *", field="crc", bit=0',
-        comment='memberlist sends some messages without a CRC; try the identity "no-crc *".',
-        pattern="invalid checksum for UDP packet  # Alertmanager logs it only at the level debug",
-        traffic="makes the node gossip, and leaves its `state` the same",
-    )
+_FAULTS = ("BitFlip", "FaultyBalancer", "Isolate", "Kill")
+_DATA_COMMANDS = {
+    "write": "stores the text $$ID, and fails unless that was acknowledged",
+    "read": "prints all these texts, from the node's own copy if it can",
+    "leader": "succeeds only in the leader; if there is none, name a node in the tests",
 }
+
+_UNKNOWN_PATTERN = "PATTERN  # logged for a rejected message; if unsure, leave it for one run"
+_MEMBERLIST = "memberlist"
+_MEMBERLIST_PATTERN = (
+    "invalid checksum for UDP packet  # Alertmanager logs it only at the level debug"
+)
+_MEMBERLIST_GOSSIP = FieldAim("user", 0, "crc", (0,), identity="crc *")
+"""Idle nodes may send nothing with a CRC. The user's `traffic` then provokes this message."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -74,10 +83,11 @@ class SeenApplication:
     links: Mapping[str, str]
     s3_ports: Mapping[str, int]
     hints: Hints
+    messages: Sequence[CapturedMessage] = ()
 
 
 class SuiteDraft:
-    """Those of the README's three tests that fit an application, and the hints that they need."""
+    """The tests that fit an application, and the hints that they need."""
 
     def __init__(self, seen: SeenApplication) -> None:
         self._seen = seen
@@ -87,11 +97,23 @@ class SuiteDraft:
         s3_services = list(seen.hints.s3 or seen.s3_ports)
         self._balancer = next(filter(self._forwards_http, s3_services), None)
         self._s3 = self._balancer or next(iter(s3_services), None)
-        self._peer_link = self._find_peer_link()
         self._peers = self._find_peers()
-        self._gossip = _KNOWN_GOSSIP.get(seen.links.get(self._peer_link, ""), _UNKNOWN_GOSSIP)
-        callees = [callee for _, callee in self._calls.values()]
-        self._isolated = (self._peers or callees or [""])[-1]
+        self._group = self._name_group()
+        nodes = sorted({node for link in self._calls for node in link_nodes(link)})
+        self._names = NodeNames(nodes, {self._group: self._peers})
+        callees = [link_nodes(link)[1] for link in self._calls]
+        self._victim = (self._names.members(self._group) or callees or [""])[-1]
+
+        self._messages = [message for message in seen.messages if self._joins_peers(message.link)]
+        wires = {wire for link, wire in seen.links.items() if self._joins_peers(link)}
+        self._wires = wires.union(message.wire for message in self._messages)
+        self._only_gossip = self._wires == {_MEMBERLIST}
+        """Whether the peers have no protocol that could replicate a write."""
+        self._changes_write = bool(self._peers) and not self._only_gossip
+        behind_s3 = {callee for caller, callee in self._calls.values() if caller == self._s3}
+        stores_objects = not {self._s3, *behind_s3}.isdisjoint(self._peers)
+        self._needs_commands = self._changes_write and not stores_objects
+        """Whether only `write` and `read` can reach the data of the peers."""
 
     def _forwards_http(self, service: str) -> bool:
         for link, (caller, callee) in self._calls.items():
@@ -109,22 +131,46 @@ class SuiteDraft:
         candidates = []
         for link, (caller, callee) in self._calls.items():
             is_mutual = (callee, caller) in self._calls.values()
-            if caller not in (self._balancer, callee) and (
-                is_mutual or images.get(caller) == images.get(callee)
-            ):
-                is_known = self._seen.links[link] in _KNOWN_GOSSIP
+            if caller != self._balancer and (is_mutual or images.get(caller) == images.get(callee)):
+                is_known = self._seen.links[link] == _MEMBERLIST
                 candidates.append((not is_known, not is_mutual, link))
         return min(candidates)[-1] if candidates else ""
 
     def _find_peers(self) -> list[str]:
-        """Return the ends of the peer link, and the services of their kind that they talk to."""
-        ends = set(self._calls.get(self._peer_link, ()))
-        images = {self._seen.images.get(end) for end in ends}
-        peers = set(ends)
-        for pair in self._calls.values():
-            if ends.intersection(pair):
-                peers.update(name for name in pair if self._seen.images.get(name) in images)
-        return sorted(peers - {self._balancer})
+        """Return the ends of a peer link, and all services of their kind that these can reach."""
+        peers = list(self._calls.get(self._find_peer_link(), ()))
+        images = {self._seen.images.get(peer) for peer in peers}
+        for peer in peers:
+            partners = {name for pair in self._calls.values() if peer in pair for name in pair}
+            new = partners.difference(peers, [self._balancer])
+            peers += [name for name in new if self._seen.images.get(name) in images]
+        return sorted(set(peers) - {self._balancer})
+
+    def _name_group(self) -> str:
+        """Return the group of the peers, or an unused name for it."""
+        groups = self._seen.hints.groups
+        for name, members in groups.items():
+            if sorted(members) == self._peers:
+                return name
+        name = GROUP
+        while name in groups or name in self._seen.images:
+            name = f"all-{name}"
+        return name
+
+    def _joins_peers(self, link: str) -> bool:
+        return set(link_ends(link)).issubset(self._peers)
+
+    def _seen_checksum(self) -> Flip | None:
+        """Return a flip in the checksum that the peers have sent most often."""
+        survey = LinkSurvey(ports={}, names=self._names)
+        flips = frequent_flips(self._messages, survey, FieldClass.CHECKSUM, min_span_s=ROUTINE_S)
+        return next(flips, None)
+
+    def _crc_flip(self) -> Flip | None:
+        flip = self._seen_checksum()
+        if flip is None and self._only_gossip:
+            return Flip(Link(self._group, self._group), Direction.UP, _MEMBERLIST_GOSSIP)
+        return flip
 
     # -- results -----------------------------------------------------------------------------------
 
@@ -133,8 +179,8 @@ class SuiteDraft:
         tests = "\n".join(self._tests())
         if not tests:
             return ""
-        head = '"""MD5, CRC and recovery on the services of the compose file in pytest.ini."""\n'
-        if names := [name for name in ("BitFlip", "FaultyBalancer") if f"{name}(" in tests]:
+        head = '"""Checksums and recovery of the services of the compose file in pytest.ini."""\n'
+        if names := [name for name in _FAULTS if f"{name}(" in tests]:
             head += f"\nfrom straybit import {', '.join(names)}\n"
         return f"{head}\n{tests}"
 
@@ -144,15 +190,23 @@ class SuiteDraft:
         elif self._s3:
             aim = 'message="request", identity="PUT /*/*", field="body", bit=0'
             yield _MD5_TEST.format(fault=f'BitFlip("{self._client_link()}", {aim})')
-        if self._peer_link:
-            yield _CRC_TEST.format(
-                comment=self._gossip.comment,
-                link=self._peer_link,
-                aim=self._gossip.aim,
-                check=json.dumps(next(iter(self._seen.hints.checks), CHECK)),
-            )
-        if self._isolated:
-            yield _PARTITION_TEST.format(service=self._isolated)
+        if flip := self._crc_flip():
+            yield _CRC_TEST.format(flip=as_source(flip), check=self._check(CRC_CHECK))
+        if self._victim:
+            node = f'"{self._victim}"'
+            if self._needs_commands or self._seen.hints.leader:
+                node = f"cluster.leader()  # or any node, such as {node}"
+            within = f', within="{self._group}"' if self._peers else ""
+            yield _KILL_TEST.format(node=node)
+            yield _PARTITION_TEST.format(node=node, within=within)
+        # This test comes last, because a cluster that fails it may stay damaged.
+        if self._changes_write:
+            yield _WRITE_TEST.format(group=self._group, check=self._check(WRITE_CHECK))
+
+    def _check(self, name: str) -> str:
+        """Return a check's name in quotes. If the file only has other checks, take the first."""
+        checks = self._seen.hints.checks
+        return json.dumps(name if name in checks else next(iter(checks), name))
 
     def _client_link(self) -> str:
         service = self._s3 or ""
@@ -163,10 +217,12 @@ class SuiteDraft:
         """Yield a sentence for each test that does not fit."""
         if not self._s3:
             yield "There is no test of MD5: no published port answered like an S3 server."
-        if not self._peer_link:
+        if not self._peers:
             yield "There is no test of a CRC: no two nodes of the same kind talked to each other."
-        if not self._isolated:
-            yield "There is no test of a partition: no service talked to another one."
+        elif self._crc_flip() is None:
+            yield "There is no test of a CRC: no routine message had one that straybit can locate."
+        if not self._victim:
+            yield "There is no test of a kill or a partition: no service talked to another one."
 
     def missing_hints(self) -> Iterator[str]:
         """Yield the lines that `x-straybit` lacks. The user replaces the words in capitals."""
@@ -177,28 +233,39 @@ class SuiteDraft:
             yield f"  {self._s3}: {{port: {port}, access_key: KEY, secret_key: SECRET}}"
         if self._peers:
             yield from self._missing_hints_for_peers()
-        elif self._isolated and not (self._balancer or hints.traffic or hints.healthy):
-            yield f"traffic: COMMAND  # uses the application, and fails without {self._isolated}"
+        elif self._victim and not (self._balancer or hints.traffic or hints.healthy):
+            yield f"traffic: COMMAND  # uses the application, and fails without {self._victim}"
 
     def _missing_hints_for_peers(self) -> Iterator[str]:
         hints = self._seen.hints
-        lacks_health = hints.healthy.keys().isdisjoint(self._peers)
-        lacks_state = hints.state.keys().isdisjoint(self._peers)
-        groups = [name for name, members in hints.groups.items() if sorted(members) == self._peers]
-        group = groups[0] if groups else GROUP
-        if not groups and (lacks_health or lacks_state):
+        group = self._group
+        if group not in hints.groups:
             yield "groups:"
             yield f"  {group}: [{', '.join(self._peers)}]"
         if not hints.checks:
-            yield "checks:"
-            yield f"  {CHECK}: {self._gossip.pattern}"
-        if lacks_health:
-            yield "healthy:"
-            yield f"  {group}: COMMAND  # succeeds only while the node sees all the others"
-        if lacks_state:
-            yield "state:"
-            yield f"  {group}: COMMAND  # prints what the node holds, without times and counters"
-        if not hints.traffic:
-            sender, _ = self._calls[self._peer_link]
-            yield "traffic:"
-            yield f"  {sender}: COMMAND  # {self._gossip.traffic}"
+            yield from self._checks()
+        yield from self._command("healthy", "succeeds only while the node sees all the others")
+        if self._only_gossip:
+            yield from self._command("state", "prints what the node holds, without times or counts")
+            if not hints.traffic and self._seen_checksum() is None:
+                yield "traffic:"
+                yield f"  {self._peers[0]}: COMMAND  # makes it gossip, and leaves `state` the same"
+
+        optional = "" if self._needs_commands else "# "
+        for key, purpose in _DATA_COMMANDS.items():
+            for line in self._command(key, purpose):
+                yield optional + line
+
+    def _checks(self) -> Iterator[str]:
+        yield "checks:"
+        if self._crc_flip():
+            pattern = _MEMBERLIST_PATTERN if _MEMBERLIST in self._wires else _UNKNOWN_PATTERN
+            yield f"  {CRC_CHECK}: {pattern}"
+        if self._changes_write:
+            yield f"  {WRITE_CHECK}: {_UNKNOWN_PATTERN}"
+
+    def _command(self, key: str, purpose: str) -> Iterator[str]:
+        """Yield the lines of a command for the peers, unless they have one."""
+        if getattr(self._seen.hints, key).keys().isdisjoint(self._peers):
+            yield f"{key}:"
+            yield f"  {self._group}: COMMAND  # {purpose}"

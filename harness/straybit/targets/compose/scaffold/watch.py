@@ -16,9 +16,11 @@ from straybit.targets.compose.links import published_ports
 from straybit.targets.compose.scaffold.draft import SeenApplication
 from straybit.targets.compose.services import ComposeServices
 from straybit.targets.compose.session import Say, behind_proxies, read_hints
+from straybit.targets.compose.traffic import TEST, link_ends
 
 WATCH_S = 5.0
-REQUEST_TIMEOUT_S = 2.0
+REQUEST_TIMEOUT_S = 10.0
+"""The first request through new proxies takes seconds on a busy machine."""
 MAX_REPLY_BYTES = 4_096
 _S3_DOCUMENT = re.compile(rb"<Error[ >].*<Code>|<ListAllMyBucketsResult", re.DOTALL)
 """The reply of S3 to `GET /` without keys: an error, or the list of buckets."""
@@ -29,19 +31,24 @@ def watch_application(application: Application, say: Say) -> SeenApplication:
     hints = read_hints(application, Hints(), say)
     # Attaching would run the `reset` commands, and looking must not change any data.
     harmless = Hints(may_restart=hints.may_restart, may_damage=hints.may_damage)
-    with behind_proxies(application, harmless, lambda _: "", say=say, show_progress=say) as session:
+    with behind_proxies(
+        application, harmless, lambda _: "", say=say, show_progress=say, names_replicas=True
+    ) as session:
         services = session.services
         host = ComposeHost(services, session.proxies.server, seed=0)
         say(f"Watching for {WATCH_S:g} s, then sending `GET /` to each published port.")
         LIVE.pause(WATCH_S)
+        services.forget_finished()
         names = list(dict.fromkeys(map(service_of, services.names)))
         s3_ports = {name: port for name in names if (port := _find_s3_port(services, name, say))}
         host.recognise()
+        used = host.used_links().items()
         return SeenApplication(
             images={name: services.inspect(name)["Image"] for name in names},
-            links=dict(host.used_links()),
+            links={link: wire for link, wire in used if {TEST, *names}.issuperset(link_ends(link))},
             s3_ports=s3_ports,
             hints=hints,
+            messages=host.links.seen_messages(),
         )
 
 
