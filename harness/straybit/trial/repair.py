@@ -101,6 +101,8 @@ class Repair:
         self.recovery = Recovery(
             test=self.history.title, problem=problem, took_s=bounds.at_most_s, budget_s=limit_s
         )
+        if findings.has_lost_writes and harm in overrun:
+            raise TrialFailed(harm)
         if failures := [line for line in (harm, overrun) if line]:
             raise TrialFailed(overrun if harm in overrun else "\n".join(failures))
 

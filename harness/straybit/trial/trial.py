@@ -342,6 +342,8 @@ class Trial(Phases):
     def _check_recovered(self, within_s: float) -> None:
         findings = self._findings()
         bounds = findings.recovery
+        if findings.has_lost_writes:
+            self._fail("\n".join(dict.fromkeys([findings.data_problems[0], bounds.problems[0]])))
         if bounds.at_most_s is None:
             result = "did not recover"
             if self._system.steady_s:

@@ -159,7 +159,7 @@ class TrialFindings:
         if unread:
             bounds = without_data(bounds, self.history)
         if problems:
-            return msgspec.structs.replace(bounds, at_most_s=None, problems=problems)
+            return msgspec.structs.replace(bounds, at_most_s=None, problems=problems, last_problem="")
         return bounds
 
     @property
