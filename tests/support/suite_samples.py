@@ -2,6 +2,7 @@
 
 from report_samples import july_trial, started
 
+from straybit.journal.data_checks import DataCheck, WriteFate, WriteLane, WriteRun
 from straybit.journal.records import PytestResult, ServiceLine, SourceExcerpt, TimelineSpan
 from straybit.report.suite.story import ReportedTest
 from straybit.report.suite.writer import SuiteJournal
@@ -27,9 +28,15 @@ def sample_test(name, status, *, text="too late", took_s=1.0, asserted=True, def
     return test, PytestResult(status=status, message=message, source=source)
 
 
+RUNS = tuple(WriteRun(fate=fate, at_s=at_s, took_s=1) for at_s, fate in enumerate(WriteFate, -1))
+LOSS = DataCheck(
+    summary="5 of 10 acknowledged writes are missing",
+    intact=5,
+    lanes=(WriteLane(node="n1", acknowledged=10, failed=4, lost=5, runs=RUNS),),
+)
 RED_SUITE = [
     sample_test("test_quick", "passed", pace=4, earlier_attempts=("the machine stalled",)),
-    sample_test("test_late", "failed", took_s=25, defended=False),
+    sample_test("test_late", "failed", took_s=25, defended=False, data=(LOSS,)),
     sample_test("test_unsure", "error"),
     sample_test("test_other", "skipped"),
 ]

@@ -83,6 +83,7 @@ class Trial(Phases):
     """The evidence of a test's trial that an exception ended, as an INVALID record."""
     _expected: frozenset[Outcome] = frozenset()
     _expects_fresh_reads = False
+    _was_available = False
 
     def __enter__(self) -> Self:
         self.begin()
@@ -279,6 +280,7 @@ class Trial(Phases):
                 self._require_valid()
             await_available(self._observer, within_s, meanwhile=self._observe_fault)
         check_available(self.history, within_s, until=self.history.reverted or self._clock.now())
+        self._was_available = True
 
     def expect_fresh_reads(self) -> None:
         """Check that no read missed a write that was acknowledged before the read began.
@@ -299,7 +301,7 @@ class Trial(Phases):
     def _check_workload(self) -> None:
         """Check what the block has expected of the whole time of the fault."""
         history = self.history
-        if history.available_within_s is not None and history.reverted is not None:
+        if self._was_available and history.available_within_s and history.reverted:
             check_available(history, history.available_within_s, until=history.reverted)
         if self._expects_fresh_reads:
             check_fresh_reads(history)

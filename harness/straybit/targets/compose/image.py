@@ -62,7 +62,7 @@ CMD ["--host", "0.0.0.0"]
 def proxy_image(engine: Engine, say: Callable[[str], None]) -> str:
     """Return the name of the proxy image. STRAYBIT_PROXY_IMAGE overrides the default.
 
-    The default image is built if it is missing. Raises EngineError and UnknownWireError.
+    The default image is built if it is missing. Raises EngineError.
     """
     if name := os.environ.get("STRAYBIT_PROXY_IMAGE"):
         return name

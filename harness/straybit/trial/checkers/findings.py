@@ -159,7 +159,9 @@ class TrialFindings:
         if unread:
             bounds = without_data(bounds, self.history)
         if problems:
-            return msgspec.structs.replace(bounds, at_most_s=None, problems=problems, last_problem="")
+            return msgspec.structs.replace(
+                bounds, at_most_s=None, problems=problems, last_problem=""
+            )
         return bounds
 
     @property

@@ -1,0 +1,70 @@
+"""Judge, store and draw long histories of the workload, and print the time and the memory."""
+
+from __future__ import annotations
+
+import argparse
+import resource
+import time
+from pathlib import Path
+
+from straybit.journal.head import describe_run
+from straybit.journal.records import PytestResult, SpanKind, TimelineSpan
+from straybit.report.suite.lanes import check_data
+from straybit.report.suite.story import ReportedTest
+from straybit.report.suite.writer import SuiteJournal
+from straybit.trial.checkers.availability import time_to_available
+from straybit.trial.history import FaultPeriod, TrialHistory
+from straybit.trial.record import judge_history
+from straybit.workload.operations import DataRead, DataWrite, StoreHistory, WriteResult
+from straybit.workload.values import make_key
+
+NODES = ("n1", "n2", "n3", "n4", "n5")
+INTERVAL_S = 0.04
+
+
+def make_history(count: int) -> TrialHistory:
+    """Return a trial in which every seventh write fails, and those through one node are lost."""
+    writes = []
+    for number in range(count):
+        result = WriteResult.ACKNOWLEDGED if number % 7 else WriteResult.FAILED
+        at = number * INTERVAL_S
+        writes.append(DataWrite(make_key(0, number), NODES[number % 5], at, at + 0.01, result))
+    end = count * INTERVAL_S
+    lost = tuple(write.key for write in writes if write.node == "n1" and write.is_acknowledged)
+    audit = {node: DataRead(node, end, end, missing=lost) for node in NODES}
+    store = StoreHistory(writers=NODES, readers=NODES, replicas=NODES, writes=writes, audit=audit)
+    fault = FaultPeriod(name="Isolate('n1')", began=0, ended=end, receipts=("dropped",))
+    return TrialHistory(budgets={"recovered": 5}, faults=[fault], data=[store], ended=end)
+
+
+def measure(count: int, folder: Path) -> None:
+    """Print one line."""
+    history = make_history(count)
+    began = time.process_time()
+    record = judge_history(history)
+    time_to_available(history, until=count * INTERVAL_S)
+    judged = time.process_time()
+
+    span = TimelineSpan(kind=SpanKind.FAULT, what="partition", at_s=0, took_s=history.ended)
+    data = (check_data(history, zero=0),)
+    test = ReportedTest(
+        test="long", trials=(record,), histories=(history,), spans=(span,), data=data
+    )
+    run = describe_run("pytest", command="pytest", id="ledger", backend="", seed=0)
+    journal = SuiteJournal(folder, run, [test.test])
+    journal.add_test(test, [PytestResult(status="failed", message=record.why)], took_s=0)
+    page = journal.finish()
+    peak_mb = resource.getrusage(resource.RUSAGE_SELF).ru_maxrss / 1024
+    print(
+        f"{count:,} writes: {record.outcome} after {judged - began:.2f} s, "
+        f"stored and drawn in {time.process_time() - judged:.2f} s; "
+        f"peak {peak_mb:.0f} MB, page {page.stat().st_size / 1000:.0f} kB"
+    )
+
+
+if __name__ == "__main__":
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--out", type=Path, default=Path("straybit-out/ledger"))
+    out = parser.parse_args().out
+    for size in (25_000, 50_000, 100_000):
+        measure(size, out)

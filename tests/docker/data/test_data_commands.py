@@ -1,0 +1,87 @@
+"""`write`, `read` and `leader` beside the other commands of x-straybit."""
+
+import json
+import os
+from contextlib import ExitStack
+
+import pytest
+
+from straybit import Compose, Kill, TrialFailed
+from straybit.chaos.cluster import with_workload
+from straybit.targets.cluster import Overrides
+from straybit.targets.compose.target import start_compose
+from straybit.targets.start import cluster_of
+from straybit.trial.errors import TargetError
+from straybit.trial.trials import Trials
+
+pytestmark = [pytest.mark.docker, pytest.mark.timeout(400)]
+
+COMMANDS = {
+    "write": "echo $$ID >>/tmp/ids",
+    "read": "cat /tmp/ids",
+    "healthy": "true",
+    "state": "echo price; cat /tmp/ids",
+}
+
+
+@pytest.fixture
+def start(docker_engine, tmp_path):
+    """Start two replicas that each keep their own ids in a file."""
+
+    def start(on_start="touch /tmp/ids", **commands):
+        node = {
+            "image": "python:3.12-slim",
+            "command": ["sh", "-c", f"{on_start}; exec sleep infinity"],
+            "init": True,
+            "scale": 2,
+        }
+        model = {
+            "name": f"straybit-data-{os.getpid()}",
+            "services": {"node": node},
+            "networks": {"default": {"internal": True}},
+            "x-straybit": {key: {"node": text} for key, text in (COMMANDS | commands).items()},
+        }
+        file = tmp_path / "compose.yaml"
+        file.write_text(json.dumps(model))
+        system = stack.enter_context(start_compose(Compose(file), 0))
+        system.trials = Trials(system)
+        cluster = cluster_of(system, Overrides())
+        stack.enter_context(with_workload(cluster))
+        return cluster
+
+    with ExitStack() as stack:
+        yield start
+
+
+def test_a_reset_neither_erases_nor_hides_writes(start):
+    """Ids are no change of state, a cold restart keeps them, and a lost shard is named."""
+    cluster = start(
+        on_start="touch /tmp/ids; [ ! -e /tmp/forget ] || : >/tmp/ids",
+        reset=": >/tmp/ids",
+        leader="test -e /tmp/forget",
+    )
+    with cluster.trial(Kill("node")) as trial:
+        pass
+    trial.expect_recovered(within_s=30)
+
+    cluster.backend.services.shell("node", "touch /tmp/forget")
+    with pytest.raises(TrialFailed, match="missing on every node: written through node#1,"):
+        cluster.trial(Kill(cluster.leader())).play()
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(
+    ("commands", "message"),
+    [
+        ({"read": "echo nothing"}, "without any fault, no read shows a write"),
+        ({"state": "wc -l /tmp/ids"}, "the workload changes what `state` prints"),
+        (
+            {"reset": "rm -rf /tmp/once; : >/tmp/ids", "traffic": "mkdir /tmp/once"},
+            "`reset` erases",
+        ),
+    ],
+)
+def test_commands_that_cannot_work_are_refused_at_the_start(start, commands, message):
+    """No test runs with them."""
+    with pytest.raises(TargetError, match=message):
+        start(**commands)

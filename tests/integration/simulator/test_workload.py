@@ -1,0 +1,226 @@
+"""The workload and its ledger, on a store in memory whose defects each test chooses."""
+
+from contextlib import ExitStack
+
+import pytest
+
+from straybit import BitFlip, InvalidTrial, Isolate, Kill, Pause, Toxic, TrialFailed
+from straybit.chaos.cluster import with_workload
+from straybit.trial.checkers.ledger import describe_data
+from straybit.trial.errors import TargetError, UnsupportedError
+from straybit.trial.history_file import append_histories, read_histories
+from straybit.trial.record import judge_history
+from straybit_nodes.defences import parse_defences
+from straybit_nodes.topology import Topology
+
+NODES = ("gossip-1", "gossip-2", "gossip-3")
+
+
+class Node:
+    def __init__(self, clock):
+        self.data = {}
+        self.peers = []
+        self.refuses_until = 0.0
+        self.is_readable = True
+        self.hides_until = 0.0
+        self._clock = clock
+
+    def write(self, key, value):
+        self._clock.pause(0.001)
+        if self._clock.now() < self.refuses_until:
+            raise OSError("no leader")
+        for node in (self, *self.peers):
+            node.data[key] = value
+
+    def read(self, keys):
+        self._clock.pause(0.001)
+        if not self.is_readable:
+            raise OSError("still loading")
+        return {} if self._clock.now() < self.hides_until else dict(self.data)
+
+
+@pytest.fixture
+def start(cluster):
+    def start(*, is_sharded=False):
+        running = cluster(Topology.gossip_only())
+        nodes = [Node(running.clock) for _ in NODES]
+        for node in () if is_sharded else nodes:
+            node.peers = nodes
+        stack.enter_context(with_workload(running, dict(zip(NODES, nodes, strict=True))))
+        return running, nodes
+
+    with ExitStack() as stack:
+        yield start
+
+
+def during(running, action, fault=None):
+    with running.trial(fault or Isolate("gossip-1")) as trial:
+        trial.watch(1)
+        action()
+    return trial
+
+
+@pytest.mark.parametrize("is_sharded", [False, True])
+@pytest.mark.parametrize("fault", [Isolate("gossip-1"), Kill("eu"), Pause("eu")], ids=repr)
+def test_a_correct_store_passes_and_says_what_was_read(start, is_sharded, fault):
+    """The count is that of the store itself, and there are writes from every phase."""
+    running, nodes = start(is_sharded=is_sharded)
+    earlier = {key for node in nodes for key in node.data}
+    trial = during(running, lambda: None, fault)
+    trial.expect_recovered()
+    count = len({key for node in nodes for key in node.data} - earlier)
+    history = trial.history
+    assert describe_data(history) == f"{count} acknowledged writes are intact, read through 3 nodes"
+    period = history.faults[0]
+    times = [write.began for write in history.data[0].writes]
+    assert {(at >= period.began) + (at >= period.ended) for at in times} == {0, 1, 2}
+
+
+@pytest.mark.parametrize(("is_sharded", "place"), [(False, "gossip-2"), (True, "every node")])
+def test_one_lost_write_fails_the_trial(start, is_sharded, place):
+    """One replica without it is enough."""
+    running, nodes = start(is_sharded=is_sharded)
+    with pytest.raises(TrialFailed, match=rf"1 of \d+ acknowledged writes is missing on {place}:"):
+        during(running, nodes[1].data.popitem)
+
+
+def test_a_changed_value_is_wrong_although_it_is_put_right(start):
+    """A client has read it."""
+    running, nodes = start()
+
+    def change_for_a_while():
+        key, value = nodes[1].data.popitem()
+        nodes[1].data[key] = b"other"
+        running.clock.pause(1)
+        nodes[1].data[key] = value
+
+    with pytest.raises(TrialFailed, match="is changed on gossip-2"):
+        during(running, change_for_a_while)
+
+
+def test_a_timed_recovery_checks_the_writes_from_before_its_fault(start):
+    """The loss happens before `expect_recovery` is called."""
+    running, nodes = start()
+    with running.partition("gossip-1") as partition:
+        nodes[0].data.clear()
+        with pytest.raises(TrialFailed, match=r"^\d+ of .* missing on gossip-1"):
+            with running.expect_recovery():
+                partition.heal()
+
+
+def test_a_named_loss_is_stored_and_does_not_fail_the_next_recovery(start, tmp_path):
+    """The history gives the same record again, even after the workload has gone on."""
+    running, nodes = start()
+    with running.trial(Isolate("gossip-1")) as trial:
+        nodes[1].data.clear()
+        trial.expect_outcome("SILENT")
+    with pytest.raises(TrialFailed, match="did not stay with its receiver"):
+        trial.expect_contained()
+    with running.partition("gossip-1") as partition, running.expect_recovery():
+        partition.heal()
+    append_histories(tmp_path / "stored", running.system.trials.histories)
+    first, second = read_histories(tmp_path / "stored")
+    assert judge_history(first).why == trial.record.why
+    assert "are intact" in describe_data(second)
+
+
+def test_catching_up_is_part_of_the_recovery(start):
+    """The node is healthy long before it shows its data."""
+    running, nodes = start()
+    with running.trial(Isolate("gossip-1")) as trial:
+        trial.watch(5)
+        nodes[0].hides_until = running.clock.now() + 4
+    trial.expect_recovered(within_s=5)
+    with pytest.raises(TrialFailed, match="gossip-1 had not caught up"):
+        trial.expect_recovered(within_s=3)
+
+
+def test_a_failed_read_is_named_and_is_no_loss(start):
+    """But if no node can be read, the cluster has not recovered."""
+    running, nodes = start()
+    trial = during(running, lambda: vars(nodes[2]).update(is_readable=False), Kill("gossip-1"))
+    assert describe_data(trial.history).endswith("2 nodes; gossip-3 was not read: still loading")
+    with pytest.raises(TrialFailed, match=r"did not recover: .* are unreadable \(still loading\)"):
+        during(running, lambda: [vars(node).update(is_readable=False) for node in nodes])
+
+
+def refuse(running, nodes, seconds):
+    for node in nodes:
+        node.refuses_until = running.clock.now() + seconds
+
+
+@pytest.mark.parametrize("election_s", [0, 2])
+def test_a_failover_in_time_is_available(start, election_s):
+    """Failed writes change no outcome."""
+    running, nodes = start()
+    with running.trial(Isolate("gossip-1")) as trial:
+        refuse(running, nodes, election_s)
+        trial.expect_available(within_s=3)
+    trial.expect_outcome("MASKED")
+
+
+def test_the_isolated_node_does_not_count_as_available(start):
+    """It goes on acknowledging writes while the others refuse them."""
+    running, nodes = start()
+    with running.trial(Isolate("gossip-1")) as trial:
+        refuse(running, nodes[1:], 4)
+        with pytest.raises(TrialFailed, match=r"(?s)gossip-2 or gossip-3 .* error: no leader"):
+            trial.expect_available(within_s=3)
+
+
+def test_writes_must_succeed_until_the_fault_ends(start):
+    """The block fails at its end."""
+    running, nodes = start()
+
+    def relapse():
+        with running.trial(Isolate("gossip-1")) as trial:
+            trial.expect_available(within_s=1)
+            refuse(running, nodes, 1)
+            trial.watch(5)
+
+    with pytest.raises(TrialFailed, match="kept succeeding only after"):
+        relapse()
+
+
+def test_fresh_reads(start):
+    """A stale read fails only if the test asks, and a fault without any write proves nothing."""
+    running, nodes = start()
+    during(running, lambda: None).expect_fresh_reads()
+    trial = during(running, lambda: vars(nodes[0]).update(hides_until=running.clock.now() + 1))
+    with pytest.raises(TrialFailed, match=r"reads missed a write .* through gossip-1,"):
+        trial.expect_fresh_reads()
+    with running.trial(Kill("gossip-1")) as trial:
+        refuse(running, nodes, 3)
+    with pytest.raises(InvalidTrial, match="no write was acknowledged and then read"):
+        trial.expect_fresh_reads()
+
+
+def test_clients_that_show_no_write_are_refused(cluster):
+    """That happens before any fault."""
+    running = cluster(Topology.gossip_only())
+    node = Node(running.clock)
+    node.hides_until = float("inf")
+    with pytest.raises(TargetError, match="no read shows a write"):
+        ExitStack().enter_context(with_workload(running, {"gossip-1": node}))
+
+
+def test_without_a_store_nothing_is_claimed(cluster):
+    """Expectations about data say what to add."""
+    trial = during(cluster(Topology.gossip_only()), lambda: None)
+    assert describe_data(trial.history) == "no data was checked: add `write` and `read`"
+    with pytest.raises(UnsupportedError, match="needs a workload; add `s3`"):
+        trial.expect_fresh_reads()
+
+
+def test_the_workload_takes_no_flip_from_the_test(cluster):
+    """It waits for the flip, however long the test takes. A slow link does not stop it."""
+    running = cluster(defences=parse_defences("all"))
+    s3 = running.s3("lb-1", checksum="md5")
+    assert s3.create_bucket("photos").ok
+    with with_workload(running):
+        with running.trial(BitFlip("client:lb-1", message="request", field="body", bit=3)) as trial:
+            running.clock.pause(1)
+            assert s3.put("photos", "cat", b"meow").code == "BadDigest"
+        assert describe_data(trial.history).endswith("intact, read through 2 nodes")
+        with running.trial(Toxic("latency", "client:lb-1", latency=50)) as trial:
+            trial.expect_available(within_s=1)
