@@ -44,7 +44,9 @@ def describe_test(test: ReportedTest, *, verbose: bool) -> Iterator[str]:
                 lines += _quote_detection(trial)
         lines += map(_describe_alarm, test.alarms)
     lines += map(facts.describe_recovery, test.recoveries)
-    lines += dict.fromkeys(check.summary for check in test.data)
+    for check in test.data:
+        if not any(f" {line}".endswith(f" {check.summary}") for line in lines):
+            lines.append(check.summary)
     if lines:
         yield gate.quote(test.test)
         yield from (f"  {gate.quote(line)}" for line in lines)

@@ -76,7 +76,7 @@ def _trial_case(run: RunResult, trial: Trial) -> RunCase:
     name = f"{trial.kind} {trial.id}"
     detectors = ", ".join(trial.detected_by) or "nobody"
     outcome = f"{facts.outcome_label(run, trial.outcome)}, detected by {detectors}"
-    lines = [*trial.flips, outcome, facts.replay_command(run, trial)]
+    lines = [outcome, *trial.flips, facts.replay_command(run, trial)]
     if trial.outcome in DANGEROUS:
         lines.append("dangerous")
     output = "\n".join(lines)

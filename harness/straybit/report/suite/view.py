@@ -254,6 +254,13 @@ class SuiteRow:
         return any(f"{clue} " in f"{line} " for clue in self._clues)
 
     @property
+    def data_summaries(self) -> list[str]:
+        """What the workload checked, unless the outcome of a trial says the same."""
+        reasons = {view.trial.why for view in self.trials}
+        summaries = dict.fromkeys(check.summary for check in self.test.data)
+        return [summary for summary in summaries if summary not in reasons]
+
+    @property
     def needs_attention(self) -> bool:
         """Whether the test failed, or has no verdict."""
         return self.tone in (Tone.BAD, Tone.DOUBT)

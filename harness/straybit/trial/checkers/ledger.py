@@ -140,7 +140,7 @@ def _describe_origin(writes: Iterable[DataWrite], fault_at: float) -> str:
     nodes = ", ".join(sorted({write.node for write in in_order}))
     first = _describe_moment(in_order[0].ended - fault_at)
     last = _describe_moment(in_order[-1].ended - fault_at)
-    when = first if first == last else f"from {first} to {last}"
+    when = first if first == last else f"from {first.removesuffix(' after')} to {last}"
     return f"written through {nodes}, {when} the fault began"
 
 

@@ -63,7 +63,7 @@ def _may_hide_damage(history: TrialHistory) -> bool:
 def _delivery_problems(findings: TrialFindings) -> Iterator[str]:
     delivery = findings.delivery
     for period in delivery.missed:
-        yield period.why_missed or f"{period.name} has no receipt"
+        yield period.why_missed or f"there is no receipt for {period.name}"
     if not delivery.is_complete:
         yield "a flip was sent, but its receiver never acknowledged it"
     if undone(delivery.receipts):
