@@ -11,7 +11,12 @@ from straybit.backends.containers import command_run, shell
 from straybit.backends.containers.containers import ONE_OFF, SERVICE, Containers
 from straybit.backends.containers.engine import EngineError
 from straybit.targets.compose.image import proxy_image
-from straybit.targets.compose.shells import MAX_OCCUPIED_SHELLS, ContainerShells, UserCommand
+from straybit.targets.compose.shells import (
+    MAX_CLOSING_SHELLS,
+    MAX_OCCUPIED_SHELLS,
+    ContainerShells,
+    UserCommand,
+)
 
 pytestmark = pytest.mark.docker
 
@@ -222,3 +227,15 @@ def test_a_plain_command_runs_without_sh(db):
         db.run("/bin/false now")
     with pytest.raises(EngineError, match="db has no `sh`, which the command needs"):
         db.run("/bin/echo a | /bin/false")
+
+
+def test_commands_that_time_out_do_not_pile_up(db, monkeypatch):
+    """No new shell starts while too many are still ending their commands."""
+    with monkeypatch.context() as patch:
+        patch.setattr(shell.ContainerShell, "has_exited", lambda _: False)
+        for _ in range(MAX_CLOSING_SHELLS):
+            with pytest.raises(EngineError, match="did not finish"):
+                db.run(HANG, timeout_s=0.2)
+        with pytest.raises(EngineError, match="did not finish"):
+            db.run("true", timeout_s=2)
+    assert db.run("echo again") == "again\n"

@@ -89,7 +89,11 @@ class Workloads:
 
     def _create(self, stores: Sequence[DataStore]) -> Workload:
         return Workload(
-            stores, self.clock, must_wait=self._must_wait, slow_motion=self._slow_motion
+            stores,
+            self.clock,
+            must_wait=self._must_wait,
+            has_fault=lambda: bool(self._log.active),
+            slow_motion=self._slow_motion,
         )
 
     def _start(self, workload: Workload) -> WorkloadStart:

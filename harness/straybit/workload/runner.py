@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import itertools
+import math
 from collections.abc import Callable, Sequence
 from contextlib import ExitStack, closing
 from functools import partial
@@ -16,7 +17,8 @@ from straybit.workload.values import prefix_of, searchable_run
 WRITE_INTERVAL_S = 0.2
 WRITES_PER_READ = 3
 SLOW_WRITE_S = 1.0
-"""After this time, another write begins beside a slow one, which could hide a failover."""
+SLOW_WRITE_FACTOR = 4
+"""A write hangs if it takes this long, and this many times as long as the quickest before it."""
 MAX_WRITES_IN_FLIGHT = 12
 """The limit for each node."""
 MAX_WRITES = 100_000
@@ -24,16 +26,21 @@ MAX_WRITES = 100_000
 
 
 class _Lane:
-    """Starts one kind of operation through one node, unless too many are in progress."""
+    """Starts one kind of operation through one node, usually one at a time.
 
-    def __init__(self, operate: Callable[[], None], limit: int) -> None:
+    A write that hangs because of a fault could hide a failover, so another one begins beside it.
+    At any other time, more work would only keep a slow node from recovering.
+    """
+
+    def __init__(self, operate: Callable[[], None], *, hangs_after_s: float = math.inf) -> None:
         self._operate = operate
-        self._limit = limit
+        self._hangs_after_s = hangs_after_s
         self._in_flight: list[float] = []
 
-    def start(self, workers: WorkerPool, now: float) -> None:
+    def start(self, workers: WorkerPool, now: float, *, last_fault_at: float) -> None:
         in_flight = tuple(self._in_flight)
-        if len(in_flight) < self._limit and all(now - at >= SLOW_WRITE_S for at in in_flight):
+        all_hang = all(at <= min(last_fault_at, now - self._hangs_after_s) for at in in_flight)
+        if all_hang and len(in_flight) < MAX_WRITES_IN_FLIGHT:
             self._in_flight.append(now)
             workers.submit(partial(self._run, now))
 
@@ -53,10 +60,12 @@ class Workload:
         clock: WorkloadClock,
         *,
         must_wait: Callable[[], bool] = lambda: False,
+        has_fault: Callable[[], bool] = lambda: False,
         slow_motion: int = 1,
     ) -> None:
         self.sessions = [StoreSession(store, clock) for store in stores]
         self.must_wait = must_wait
+        self._has_fault = has_fault
         self._clock = clock
         self._interval_s = WRITE_INTERVAL_S * slow_motion
         self._running: ExitStack | None = None
@@ -114,16 +123,21 @@ class Workload:
         return stack.enter_context(closing(self._clock.workers(size, "straybit-workload")))
 
     def _pace(self, session: StoreSession, workers: WorkerPool, stop: Signal) -> None:
-        store = session.store
+        history = session.history
+        quickest_s = min((write.ended - write.began for write in history.acknowledged), default=0)
+        slow_s = max(SLOW_WRITE_S, SLOW_WRITE_FACTOR * quickest_s)
         writers = [
-            _Lane(partial(session.write, node), MAX_WRITES_IN_FLIGHT)
-            for node in session.history.writers
+            _Lane(partial(session.write, node), hangs_after_s=slow_s) for node in history.writers
         ]
-        readers = [_Lane(partial(session.read_recent, node), 1) for node in store.readers]
+        readers = [_Lane(partial(session.read_recent, node)) for node in session.store.readers]
+        last_fault_at = -math.inf
         ticks = itertools.count()
-        while not stop.wait(self._interval_s) and len(session.history.writes) < MAX_WRITES:
+        while not stop.wait(self._interval_s) and len(history.writes) < MAX_WRITES:
             if self.must_wait():
                 continue
+            now = self._clock.now()
+            if self._has_fault():
+                last_fault_at = now
             lanes = writers if next(ticks) % WRITES_PER_READ else writers + readers
             for lane in lanes:
-                lane.start(workers, self._clock.now())
+                lane.start(workers, now, last_fault_at=last_fault_at)

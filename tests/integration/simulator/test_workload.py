@@ -20,13 +20,14 @@ class Node:
     def __init__(self, clock):
         self.data = {}
         self.peers = []
+        self.write_s = 0.001
         self.refuses_until = 0.0
         self.is_readable = True
         self.hides_until = 0.0
         self._clock = clock
 
     def write(self, key, value):
-        self._clock.pause(0.001)
+        self._clock.pause(self.write_s)
         if self._clock.now() < self.refuses_until:
             raise OSError("no leader")
         for node in (self, *self.peers):
@@ -180,6 +181,20 @@ def test_writes_must_succeed_until_the_fault_ends(start):
 
     with pytest.raises(TrialFailed, match="kept succeeding only after"):
         relapse()
+
+
+def test_writes_overlap_only_during_a_fault(start):
+    """One that hangs hides no failover, and a slow node is not buried in work afterwards."""
+    running, nodes = start()
+    with running.trial(Isolate("gossip-1")) as trial:
+        nodes[1].write_s = nodes[2].write_s = 9
+        running.clock.pause(2)
+        nodes[1].write_s = 0.001
+        trial.expect_available(within_s=3.5)
+    since = running.clock.now()
+    trial.watch(5)
+    later = [write.node for write in trial.history.data[0].writes if write.began > since]
+    assert 0 < later.count("gossip-3") < 5  # not one in each second
 
 
 def test_fresh_reads(start):

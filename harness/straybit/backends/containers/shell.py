@@ -162,3 +162,10 @@ class ContainerShell:
     def close(self) -> None:
         """Tell the shell to end its processes and exit. This does not wait."""
         self._stream.close()
+
+    def has_exited(self) -> bool:
+        """Return whether it has finished what `close` has told it to do."""
+        try:
+            return self._stream.exit_code() is not None
+        except EngineError:  # the engine has forgotten it
+            return True

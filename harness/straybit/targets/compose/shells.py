@@ -13,6 +13,7 @@ from contextlib import closing, suppress
 from dataclasses import dataclass, field
 
 from straybit.backends import clean_up_on_error
+from straybit.backends.clock import LIVE
 from straybit.backends.containers.command_run import COMMAND_TIMEOUT_S, CommandRun
 from straybit.backends.containers.containers import Containers
 from straybit.backends.containers.engine import Engine, EngineError
@@ -27,6 +28,12 @@ INSPECT_INTERVAL_S = 0.5
 """How often a slow command asks the engine whether another program has paused its container."""
 MAX_OCCUPIED_SHELLS = 8
 """How many shells of one key and container are kept for their background jobs."""
+MAX_CLOSING_SHELLS = 4
+"""How many shells of one key and container may be ending their commands when another starts.
+
+Without a limit, commands that time out in a starved container pile up faster than they end.
+"""
+CLOSING_POLL_S = 0.2
 MAX_MASKED_BYTES = 1 << 16
 MAX_QUOTED_WORDS = 30
 MAX_QUOTED_LENGTH = 1000
@@ -61,10 +68,11 @@ class _Pool:
 
     free: list[ContainerShell] = field(default_factory=list)
     occupied: list[ContainerShell] = field(default_factory=list)
+    closing: set[ContainerShell] = field(default_factory=set)
 
 
 class ContainerShells:
-    """Runs commands in long-lived shells. Thread-safe; no command waits for another."""
+    """Runs commands in long-lived shells. Thread-safe; no command waits for a running one."""
 
     def __init__(self, engine: Engine, containers: Containers) -> None:
         self._engine = engine
@@ -132,6 +140,7 @@ class ContainerShells:
             with suppress(NoShellError):  # the container has restarted
                 return self._run_in(shell, name, command, run)
         if self._has_shell.get(name, True):
+            self._await_closing_shells(self._pools[name, command.key], run)
             shell = ContainerShell(self._engine, self._containers.id_of(name))
             try:
                 return self._run_in(shell, name, command, run)
@@ -144,6 +153,14 @@ class ContainerShells:
             self._has_shell.setdefault(name, False)
         return exit_code
 
+    def _await_closing_shells(self, pool: _Pool, run: CommandRun) -> None:
+        while len(pool.closing) >= MAX_CLOSING_SHELLS:
+            run.check()
+            exited = [shell for shell in pool.closing.copy() if shell.has_exited()]
+            pool.closing.difference_update(exited)
+            if not exited:
+                LIVE.pause(CLOSING_POLL_S)
+
     def _take_free_shell(self, name: str, command: UserCommand) -> ContainerShell | None:
         with self._lock:
             free = self._pools[name, command.key].free
@@ -152,11 +169,16 @@ class ContainerShells:
     def _run_in(
         self, shell: ContainerShell, name: str, command: UserCommand, run: CommandRun
     ) -> int:
-        with clean_up_on_error(shell.close):
+        pool = self._pools[name, command.key]
+
+        def give_up() -> None:
+            shell.close()
+            pool.closing.add(shell)
+
+        with clean_up_on_error(give_up):
             exit_code = shell.run(command.words, run)
         self._has_shell[name] = True
         with self._lock:
-            pool = self._pools[name, command.key]
             if self._is_closed:
                 shell.close()
             elif shell.is_free:
