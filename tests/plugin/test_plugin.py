@@ -265,7 +265,7 @@ def test_a_failure_is_reported_in_a_few_lines(failures):
     text = failures.stdout.str()
     assert "pytest_plugin/__init__.py" not in text
     assert "trial.py:" not in text
-    told = re.split(r"\n_{5,} ", text.partition("= straybit =")[0])[1:]
+    told = re.split(r"\n_{5,} ", re.split("=+ straybit =", text)[0])[1:]
     parts = {part.split()[0]: part.splitlines()[1:] for part in told}
     assert max(map(len, parts.values())) <= 15
     assert (

@@ -21,6 +21,8 @@ PROBLEM_TIMEOUT_S = 10.0
 
 Gossip notices a silent peer only after several heartbeats.
 """
+OVERDUE_S = 0.001
+"""A probe that fails this soon after the end of a budget proves that it was missed."""
 OVERRUN_FACTOR = 2
 """How many budgets to wait, so that a failure can say how long the recovery really took."""
 
@@ -74,10 +76,10 @@ class Prober:
         budget_s = self._history.budgets[start.budget]
         if timeout_s is not None:
             budget_s = self._clock.now() - start.began + timeout_s
-        self._await_steady(timeout_s)
+        self._await_steady(timeout_s, due=start.began + budget_s)
         audit_data(self._observer, since=start.began, budget_s=budget_s)
 
-    def _await_steady(self, timeout_s: float | None) -> None:
+    def _await_steady(self, timeout_s: float | None, *, due: float) -> None:
         time_scale = self._subject.traits.time_scale
         if timeout_s is None:
             timeout_s = self._default_timeout_s() if time_scale else 0.0
@@ -89,6 +91,7 @@ class Prober:
                 probes=self._subject.steady_rounds,
                 every_s=self._every_s,
                 for_s=self._subject.system.steady_s * time_scale,
+                also_at=due + OVERDUE_S,
                 give_up=partial(self._should_give_up, self._clock.now(), timeout_s * time_scale),
             )
         if self._history.probes[-1].results[-1].name != self._state.name:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Callable, Iterable
 
 import msgspec
@@ -54,10 +55,11 @@ def await_steady(
     every_s: float = EVERY_S,
     for_s: float = 0.0,
     give_up: Callable[[], bool] = lambda: False,
+    also_at: float = math.inf,
 ) -> Steady:
     """Wait for a series of at least `probes` good probes that lasts at least `for_s` seconds.
 
-    The probes start `every_s` seconds apart.
+    The probes start `every_s` seconds apart, and after a failure also at the time `also_at`.
     Raises NotSteadyError if a probe reports a problem after `budget_s` seconds have passed,
     or earlier if `give_up` then returns true.
     A series of good probes that began in time is completed,
@@ -80,7 +82,10 @@ def await_steady(
             came_back = True
             if series.probes >= probes and now - series.since >= for_s:
                 return series
-        clock.pause(max(0.0, began + every_s - now))
+        next_at = began + every_s
+        if problems and began < also_at - 1e-6:  # a pause may end a little early
+            next_at = min(next_at, also_at)
+        clock.pause(max(0.0, next_at - now))
 
 
 def await_no_problems(

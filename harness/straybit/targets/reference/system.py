@@ -110,10 +110,9 @@ class ClusterSystem(OperatedSystem):
             return [HealthProbe(TESTS_OWN_PROBE, self.steady)]
         if not is_disrupted:
             return [HealthProbe("uploads and views", self.steady)]
-        # As a probe of their own, wrong views prove that the recovery outlasted the uploads.
         return [
-            HealthProbe("uploads", lambda: probe_uploads(cluster)),
             HealthProbe("views", lambda: (*cluster.disagreements(), *cluster.marks())),
+            HealthProbe("uploads", lambda: probe_uploads(cluster)),
         ]
 
     def apart(self) -> ClusterSystem:
