@@ -172,7 +172,9 @@ class S3Endpoints:
             return self._stores
         self._used.update(self.automatic)
         clients = {name: self._shared_client(name, "md5", is_aside=True) for name in self.automatic}
-        store = object_store(clients, self.bucket, server_count=self.server_count)
+        # Each other endpoint is read by itself, so no rotation has to meet it.
+        server_count = max(1, self.server_count - (len(clients) - 1))
+        store = object_store(clients, self.bucket, server_count=server_count)
         if len(clients) > 1:
             survey(store, clock)  # if it finds a problem, so will each trial
         self._stores.append(store)
