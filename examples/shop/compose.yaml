@@ -33,5 +33,3 @@ services:
     healthcheck: {test: [CMD, pg_isready, -h, 127.0.0.1, -U, postgres], interval: 1s, retries: 30}
 x-straybit:
   traffic: python3 order.py
-  reset: {db: psql -U postgres -qc 'delete from invoice'}
-  state: {db: psql -U postgres -Atc 'select * from invoice where price is not null'}

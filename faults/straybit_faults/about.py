@@ -156,6 +156,7 @@ class ProtocolInfo(msgspec.Struct, frozen=True, kw_only=True):
     Of a server's messages, it must know deliveries, and replies to a fetch that waits for its job.
     `query_words` returns the keywords and names in a request, without its data.
     They tell apart requests with one identity, such as two queries of the same table.
+    `query_text` returns the whole statement of a request for reports, with `?` for its data.
     `part` returns the place of a message in its call.
     `transaction` returns what a reply says about the transaction on its connection, if anything.
     `http_status` returns the HTTP status of a reply, or an empty string.
@@ -196,6 +197,7 @@ class ProtocolInfo(msgspec.Struct, frozen=True, kw_only=True):
     redelivery_s: Callable[[WholeMessage], float | None] = lambda _: None
     effects: Callable[[], EffectReader] | None = None
     advertised: Callable[[WholeMessage], Iterable[tuple[str, int]]] = lambda _: ()
+    query_text: Callable[[WholeMessage], str] = lambda _: ""
 
     def remedy_for(self, kind: str) -> str:
         """Return what would notice damage in a message of this kind."""

@@ -49,6 +49,8 @@ class Simulation:
         self.tables = defaultdict(dict)
         self.ids = itertools.count(1)
         self.runs = []
+        self.results = []
+        self.on_result = lambda _: None
         self._owners = TokenOwners()
         self._masker = RowMasker(clock=lambda: 1_700_000_000)
         self._scheduled = []
@@ -120,17 +122,24 @@ class Simulation:
 
     # -- the driver --------------------------------------------------------------------------------
 
-    def judge(self, faults=1):
+    def plan(self, faults, fault=CallFault.REPLY_LOST):
+        return [PlannedFault(CallKey("web:db", str(n)), fault) for n in range(faults)]
+
+    def judge(self, faults=1, fault=CallFault.REPLY_LOST):
         """Try that many faults, and return the ruling on the first."""
         _, *self.history.baseline = [self._run_test() for _ in range(4)]
         usual = UsualRun(self.history)
         judge = DisruptionJudge(
-            usual, settle_s=0.2, accumulates=self.accumulates, patience_s=PATIENCE_S
+            usual,
+            settle_s=0.2,
+            accumulates=self.accumulates,
+            patience_s=PATIENCE_S,
+            on_review=self.on_result,
         )
-        plan = [
-            PlannedFault(CallKey("web:db", str(n)), CallFault.REPLY_LOST) for n in range(faults)
-        ]
-        self.results = [settle(self, judge, Probe("", Turn(planned))) for planned in plan]
+        plan = self.plan(faults, fault)
+        for planned in plan:
+            self.results.append(settle(self, judge, Probe("", Turn(planned))))
+            self.on_result(self.results[-1])
         run_attempts(self, judge.await_suspects())
         return judge_history(self.history)[plan[0].id]
 

@@ -22,7 +22,7 @@ from straybit_faults.wire import FieldClass as C
 from straybit_faults.wires.framed import Expected, Framed, Frames, Kind, Kinds, Part, Repeat, number
 from straybit_faults.wires.mysql_session import LONGEST, MysqlSession
 from straybit_faults.wires.sql import data_in_sql
-from straybit_faults.wires.sql_operations import sql_operation, sql_words
+from straybit_faults.wires.sql_operations import sql_operation, sql_text, sql_words
 from straybit_faults.wires.tls import OPAQUE, RECORDS
 from straybit_faults.wires.tls import SETUP as TLS_SETUP
 
@@ -167,6 +167,7 @@ WIRE = Framed(
         role=ServerRole.STORE,
         operation=sql_operation,
         query_words=sql_words,
+        query_text=sql_text,
         part=lambda message: CallPart(is_optional=message.kind in _OPTIONAL),
         transaction=_transaction,
         has_tables=True,

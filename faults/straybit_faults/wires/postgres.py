@@ -40,7 +40,7 @@ from straybit_faults.wires.pg_values import (
     data_in_postgres,
     unread_in_postgres,
 )
-from straybit_faults.wires.sql_operations import sql_operation, sql_words
+from straybit_faults.wires.sql_operations import sql_operation, sql_text, sql_words
 from straybit_faults.wires.tls import OPAQUE, RECORDS
 from straybit_faults.wires.tls import SETUP as TLS_SETUP
 
@@ -298,6 +298,7 @@ WIRE = PostgresWire(
         role=ServerRole.STORE,
         operation=_operation,
         query_words=lambda message: sql_words(message, standard=True),
+        query_text=lambda message: sql_text(message, standard=True),
         part=_part,
         transaction=_transaction,
         has_tables=True,

@@ -98,6 +98,17 @@ def keywords_and_names(sql: bytes, *, standard: bool) -> frozenset[bytes]:
     return frozenset(token[0] for token in tokens if token.lastgroup in ("word", "quoted"))
 
 
+def without_literals(sql: bytes, *, standard: bool) -> bytes:
+    """Return a statement in one line, without comments, and with `?` for each literal."""
+
+    def general(token: re.Match[bytes]) -> bytes:
+        if token.lastgroup == "comment":
+            return b" "
+        return token[0] if token.lastgroup in ("word", "quoted", "sign", "parameter") else b"?"
+
+    return b" ".join(_TOKEN[standard].sub(general, sql).split())
+
+
 def name_literals(sql: bytes, start: int, stop: int, *, standard: bool) -> dict[int, str]:
     """Return the names that one statement gives its literals, by the offsets of their content."""
     names = {}

@@ -16,7 +16,7 @@ from straybit_faults.operation import OperationKind, WireOperation
 from straybit_faults.wire import Direction
 from straybit_faults.wires.sql import MAX_PREPARED
 from straybit_faults.wires.sql_functions import READING_FUNCTIONS, SYNTAX
-from straybit_faults.wires.sql_names import keywords_and_names, split_into_words
+from straybit_faults.wires.sql_names import keywords_and_names, split_into_words, without_literals
 
 _UNKNOWN = WireOperation()
 _WRITE = WireOperation(OperationKind.WRITE)
@@ -72,6 +72,12 @@ def sql_words(message: WholeMessage, *, standard: bool = False) -> frozenset[byt
     """Return the keywords and names in the statement of a request."""
     sql, _ = _statement_of(message)
     return keywords_and_names(sql[:MAX_PREPARED], standard=standard)
+
+
+def sql_text(message: WholeMessage, *, standard: bool = False) -> str:
+    """Return the statement of a request, without its data."""
+    sql, _ = _statement_of(message)
+    return without_literals(sql[:MAX_PREPARED], standard=standard).decode(errors="replace")
 
 
 @lru_cache(maxsize=256)

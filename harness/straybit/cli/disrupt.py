@@ -6,6 +6,7 @@ import os
 import re
 import sys
 from contextlib import ExitStack
+from functools import partial
 from pathlib import Path
 
 import click
@@ -79,7 +80,12 @@ def _parse_shard(text: str) -> Shard:
     metavar="WORDS",
     help="Try only the disruptions whose line has all these words; can be repeated.",
 )
-@click.option("--repeat", metavar="ID", help="Try only this one; reports show the whole command.")
+@click.option(
+    "--repeat",
+    multiple=True,
+    metavar="ID",
+    help="Try only this one; can be repeated. Reports show the whole command.",
+)
 @click.option(
     "--all",
     "tries_all",
@@ -110,7 +116,7 @@ def command(
     wait_s: float | None,
     baseline: Path | None,
     only: tuple[str, ...],
-    repeat: str | None,
+    repeat: tuple[str, ...],
     tries_all: bool,
     shard: Shard | None,
     no_resend: bool,
@@ -178,6 +184,7 @@ def _run(
     progress.show("Setting up the proxies, and recording the test")
     with Journal(folder / JOURNAL) as journal:
         recorder = DisruptRecorder(journal, options, baseline)
+        recorder.write_reports = partial(rewrite, folder)
         if is_same_file(folder / REPORT_FILE, baseline_file):
             record_result_is_baseline(journal, may_update=not options.control)
         try:

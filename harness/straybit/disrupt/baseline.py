@@ -10,6 +10,7 @@ from dataclasses import dataclass, replace
 from straybit.application.state import ApplicationState
 from straybit.capture.messages import CapturedMessage, is_setup
 from straybit.capture.unread import Unread
+from straybit.disrupt.claims import find_claims
 from straybit.disrupt.errors import DisruptError
 from straybit.disrupt.history import DisruptHistory, RunRecord
 from straybit.disrupt.model import Observation
@@ -18,6 +19,7 @@ from straybit.disrupt.rules.usual import UsualRun
 from straybit.disrupt.runs import ApplicationRuns
 from straybit.disrupt.sites import BackgroundTraffic, CallKey, CallSite, sites_in
 from straybit.disrupt.steps import StepLayout, find_layout, hold_aim, hold_aims, writing_reads_in
+from straybit.disrupt.table_queues import find_bookkeeping
 from straybit.disrupt.topology import (
     find_queues,
     has_workers,
@@ -120,6 +122,10 @@ class BaselineRuns:
         history.has_workers = has_workers(calls[-1], history.baseline[-1])
         history.unread = unread_services(calls[-1], state, history)
         history.unprinted = unprinted_tables(calls[-1], session.hints.state)
+        history.claimers = frozenset(claim.key.caller for claim in find_claims(calls[-1]))
+        for of_run, record in zip(calls, history.baseline, strict=True):
+            changes = (change for reading in record.readings for change in reading.changes)
+            history.bookkeeping |= find_bookkeeping(of_run, changes)
         usual = UsualRun(history)
         if not usual.quantities:
             raise _no_effect(usual, unread)

@@ -8,7 +8,7 @@ from __future__ import annotations
 import zlib
 from collections import Counter
 from collections.abc import Collection, Iterable, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 
 from straybit.disrupt.errors import DisruptError
 from straybit.disrupt.model import PlannedFault
@@ -52,9 +52,7 @@ def choose(
     """
     choice = Choice(list(plan))
     if options.repeat or options.only:
-        named = select(plan, options) or select(list(unplanned), options)
-        if not named:
-            raise _no_match(plan, options)
+        named = _find_named(plan, list(unplanned), options)
         choice.leave_out({planned: NOT_CHOSEN for planned in plan if planned not in named})
         choice.chosen = named
     else:
@@ -72,6 +70,20 @@ def choose(
     return choice
 
 
+def _find_named(
+    plan: Sequence[PlannedFault], unplanned: Sequence[PlannedFault], options: DisruptOptions
+) -> list[PlannedFault]:
+    """Return what the options name. Each `--repeat` must match, or a fix would go unchecked."""
+    selections = [replace(options, repeat=[id_]) for id_ in options.repeat] or [options]
+    named: set[PlannedFault] = set()
+    for selection in selections:
+        matching = select(plan, selection) or select(unplanned, selection)
+        if not matching:
+            raise _no_match(plan, selection)
+        named.update(matching)
+    return [planned for planned in (*plan, *unplanned) if planned in named]
+
+
 def _is_in(shard: Shard, planned: PlannedFault) -> bool:
     """Decide by the id alone, because the plans of two jobs may differ in a rare message."""
     return zlib.crc32(planned.id.encode()) % shard.total == shard.number - 1
@@ -79,16 +91,21 @@ def _is_in(shard: Shard, planned: PlannedFault) -> bool:
 
 def select(plan: Sequence[PlannedFault], options: DisruptOptions) -> list[PlannedFault]:
     """Return the faults that `--repeat` and `--only` name."""
-    chosen = [planned for planned in plan if options.repeat in (None, *planned.ids)]
+    chosen = list(plan)
+    if options.repeat:
+        chosen = [planned for planned in plan if not planned.ids.isdisjoint(options.repeat)]
     if not options.only:
         return chosen
-    named = {planned for text in options.only for planned in _named_by(text, chosen)}
+    named: set[PlannedFault] = set()
+    for text in options.only:
+        # Statements and places only count last, so that an existing selection does not grow.
+        named.update(_named_by(text, chosen) or (one for one in chosen if _line_has(one, text)))
     return [planned for planned in chosen if planned in named]
 
 
 def _no_match(plan: Sequence[PlannedFault], options: DisruptOptions) -> DisruptError:
     if not options.only:
-        return DisruptError(f"The test does not cause {options.repeat}. Run without --repeat.")
+        return DisruptError(f"The test does not cause {options.repeat[0]}. Run without --repeat.")
     example = describe_call(describe_plan(plan[0]))
     return DisruptError(f'No disruption matches --only. Use words of a line like "{example}".')
 
@@ -111,5 +128,9 @@ def _named_by(text: str, plan: Sequence[PlannedFault]) -> list[PlannedFault]:
 
 
 def _has_words(planned: PlannedFault, text: str) -> bool:
+    return _line_has(PlannedFault(planned.key, planned.fault, planned.is_last), text)
+
+
+def _line_has(planned: PlannedFault, text: str) -> bool:
     line = f"{describe_call(describe_plan(planned))} {planned.fault}".lower()
     return all(word in line for word in text.lower().split())

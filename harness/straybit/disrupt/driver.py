@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import time
 from collections.abc import Sequence
+from dataclasses import replace
 
 from straybit.capture.long_bodies import body_size
 from straybit.capture.messages import CapturedMessage
@@ -13,9 +15,12 @@ from straybit.disrupt.model import Move, MoveResult, Observation, PlannedFault, 
 from straybit.disrupt.network import ArmedFault
 from straybit.disrupt.observer import ObservedRun
 from straybit.disrupt.options import DisruptOptions
+from straybit.disrupt.places import CallPlace
+from straybit.disrupt.planner import site_at
 from straybit.disrupt.resend import can_resend
 from straybit.disrupt.runs import ApplicationRuns
 from straybit.disrupt.sites import CallSite, all_sites_in, sites_with
+from straybit.disrupt.starts import StartWatch
 from straybit.disrupt.steps import group_attempts
 from straybit.disrupt.timeline import calls_around
 from straybit.disrupt.topology import redelivery_times
@@ -43,6 +48,7 @@ class DisruptDriver:
         self._latest_until = 0.0
         self._disrupted: ObservedRun | None = None
         self._disrupted_id = ""
+        self._starts = StartWatch(baseline.messages[-1])
 
     def run(self, probe: Probe[Turn]) -> MoveResult:
         """Carry out one move."""
@@ -63,7 +69,9 @@ class DisruptDriver:
                 if (services := self._runs.session.services) is not None:
                     is_one = move is Move.RESTART_CALLER
                     names = [planned.key.caller] if is_one else services.proxies.callers()
-                    services.revive([name for name in names if name != TEST])
+                    names = [name for name in names if name != TEST]
+                    services.revive(names)
+                    self._starts.launch(filter(services.may_restart, names), time.monotonic())
         return MoveResult()
 
     def _look(self, *, pauses: bool) -> None:
@@ -80,6 +88,8 @@ class DisruptDriver:
     def _note(self, seen: Observation) -> None:
         """Keep the time. A consumer may only name its broker's timeout when it connects again."""
         self._history.until = seen.at
+        self._starts.add(seen.messages)
+        self._starts.launch(seen.exits, seen.at)
         self._redelivery_s |= redelivery_times(seen.messages)
         for trial in self._history.trials[-1:]:
             longer_s = max(0.0, self._redelivery_s.get(trial.caller, 0.0) - trial.redelivery_s)
@@ -89,6 +99,7 @@ class DisruptDriver:
     def _run_without_fault(self) -> MoveResult:
         run = self._runs.run()
         record = self._add(run).record
+        record.starting = [name for name in self._starts.starting if name not in run.exits]
         if not run.failure:
             self._latest = list(run.messages)
             self._latest_until = run.ended + self._baseline.late_s
@@ -97,14 +108,16 @@ class DisruptDriver:
     # -- faults ------------------------------------------------------------------------------------
 
     def _disrupt(self, planned: PlannedFault) -> MoveResult:
-        fault, targets = self._aim(planned)
+        fault, target, targets = self._aim(planned)
         self._look(pauses=False)
         run = self._runs.run(fault=fault)
+        if fault.victim and run.applied is not None:
+            self._starts.launch([fault.victim], run.applied.ended)
         observed = self._add(run)
         hit, applied = observed.hit, run.applied
         if applied is None:
             return MoveResult(miss=fault.miss or "the message did not come")
-        if hit is None or not hit.is_like(targets[0]) or self._observer.is_from_earlier_run(hit):
+        if hit is None or not hit.is_like(target) or self._observer.is_from_earlier_run(hit):
             return MoveResult(miss="the fault hit another message")
 
         self._disrupted, self._disrupted_id = observed, run.order_id
@@ -132,17 +145,21 @@ class DisruptDriver:
     def _patience_for(self, planned: PlannedFault) -> float:
         return max(self._options.patience_s, planned.fault.spec.wait_s)
 
-    def _aim(self, planned: PlannedFault) -> tuple[ArmedFault, Sequence[CallSite]]:
+    def _aim(self, planned: PlannedFault) -> tuple[ArmedFault, CallSite, Sequence[CallSite]]:
         """Aim by the latest run that had the call: a service may have prepared or cached since."""
+        place = CallPlace(planned.place, planned.is_last, planned.position)
         for run in (self._latest, *reversed(self._baseline.messages)):
             equal = sites_with(planned.key, all_sites_in(run, self._observer.background))
-            if calls := sites_open_to(planned.fault, equal):
+            call = site_at(place, planned.fault, equal)
+            if call is not None and _is_planned(call, planned):
                 break
-        call = calls[-1 if planned.is_last else 0]
+        assert call is not None  # the plan was made from one of these runs
+        call = replace(call, kills_caller=planned.kills_caller)
         links = [link for link in self._runs.network.links() if call.victim in link_ends(link)]
         toxic = toxic_for(planned.fault, call, run, links)
         victim = call.victim if planned.fault is CallFault.KILLED else ""
-        return ArmedFault(planned.key.link, planned.fault, toxic, victim), calls
+        armed = ArmedFault(planned.key.link, planned.fault, toxic, victim)
+        return armed, call, sites_open_to(planned.fault, equal)
 
     # -- the retry of a failed step ----------------------------------------------------------------
 
@@ -168,6 +185,11 @@ class DisruptDriver:
         if not record.steps:
             return MoveResult(miss="its service cannot be reached from this machine")
         return MoveResult(run=record)
+
+
+def _is_planned(call: CallSite, planned: PlannedFault) -> bool:
+    """Return False for a call of another function, which a timer has put in its place."""
+    return not call.operation.looks_like_read or call.statement == planned.statement
 
 
 def _has_short_retry(hit: CallSite, usual: Sequence[CallSite], sites: Sequence[CallSite]) -> bool:

@@ -7,6 +7,7 @@ import time
 from collections.abc import Iterator, Sequence
 from itertools import accumulate
 
+from straybit.disrupt.announcer import VerdictAnnouncer
 from straybit.disrupt.baseline import (
     HOLDS_BLOCK_STATE,
     DisruptBaseline,
@@ -23,13 +24,13 @@ from straybit.disrupt.model import PlannedFault, Turn
 from straybit.disrupt.options import DisruptOptions
 from straybit.disrupt.planner import describe_gaps, plan_faults
 from straybit.disrupt.recorder import DisruptRecorder
-from straybit.disrupt.results import OrderVerdict, describe_plan
+from straybit.disrupt.results import describe_plan
 from straybit.disrupt.runs import ApplicationRuns
 from straybit.disrupt.short_plan import find_stand_ins
 from straybit.disrupt.sites import all_sites_in
 from straybit.disrupt.text import describe_call
 from straybit.experiment.command import SLOWDOWN_FACTOR
-from straybit.experiment.loop import ExperimentLimits, run_attempts, run_experiment
+from straybit.experiment.loop import run_attempts, run_experiment
 from straybit.experiment.model import Probe
 from straybit.experiment.progress import RunProgress
 from straybit.targets.compose.traffic import TEST
@@ -48,25 +49,29 @@ def explore(
     *,
     time_s: float | None,
 ) -> None:
-    """Try the planned faults. None begins after `time_s`. Raises DisruptError."""
+    """Try the planned faults. Only the first may begin after `time_s`. Raises DisruptError."""
     history = baseline.usual.history
     chosen = _plan(runs, baseline, options, recorder)
     progress.say(announce_plan(chosen, baseline.max_took_s + baseline.settle_s, time_s))
     runs.network.late_s = baseline.late_s
     runs.runner.limit_s = SLOWDOWN_FACTOR * baseline.max_took_s + LATE_S + options.patience_s
 
-    def probes(_: Sequence[FaultResult]) -> Iterator[Probe[Turn]]:
+    announcer = VerdictAnnouncer(chosen, history, recorder, progress.say)
+
+    def probes(results: Sequence[FaultResult]) -> Iterator[Probe[Turn]]:
         began = time.monotonic()
         for done, planned in enumerate(chosen):
-            progress.show(describe_progress(done, len(chosen), time.monotonic() - began, time_s))
+            elapsed_s = time.monotonic() - began
+            is_over = time_s is not None and elapsed_s >= time_s
+            if is_over and any(result.ruling for result in results):
+                return
+            progress.show(describe_progress(done, len(chosen), elapsed_s, time_s))
             yield Probe(TEST, Turn(planned))
 
     def accept(result: FaultResult) -> None:
-        recorder.add(result, history)
-        line = describe_call(describe_plan(result.planned))
-        number = chosen.index(result.planned) + 1
-        progress.say(f"{number} of {len(chosen)}, {line}: {_verdict_so_far(result)}")
+        announcer.update(result)
         if result.breakdown:
+            line = describe_call(describe_plan(result.planned))
             raise DisruptError(
                 f"The application did not come back after {line}, even after restarts: "
                 f"{result.breakdown}. Add a `reset` that repairs it."
@@ -78,17 +83,17 @@ def explore(
         settle_s=baseline.settle_s,
         accumulates=baseline.accumulates,
         patience_s=options.patience_s,
+        on_review=announcer.update,
     )
     is_complete = False
     try:
-        limits = ExperimentLimits(time_s=time_s)
-        run_experiment(driver, probes, judge, limits=limits, on_result=accept)
+        run_experiment(driver, probes, judge, on_result=accept)
         progress.show("Waiting for late work")
         run_attempts(driver, judge.await_suspects())
         recorder.finish()
         is_complete = True
     finally:
-        recorder.conclude(history, is_complete=is_complete)
+        announcer.conclude(recorder.conclude(history, is_complete=is_complete))
     others = "" if runs.session.services is None else ", plus the runs for attaching and detaching"
     progress.say(f"The test ran {runs.count} times{others}.")
 
@@ -103,7 +108,13 @@ def _plan(
     services = runs.session.services
     history = baseline.usual.history
     background = baseline.observer.background
-    plan = plan_faults(baseline.calls, has_containers=services is not None, seed=options.seed)
+    writing_reads = baseline.observer.layout.writing_reads
+    plan = plan_faults(
+        baseline.calls,
+        has_containers=services is not None,
+        seed=options.seed,
+        writing_reads=writing_reads,
+    )
     if not plan:
         raise no_messages("No readable message is sent in every run.", baseline.unread)
     all_calls = [all_sites_in(messages, background) for messages in baseline.messages]
@@ -123,7 +134,7 @@ def _plan(
         baseline_ids={disruption.id for disruption in earlier},
     )
 
-    gaps = list(describe_gaps(baseline.calls, background))
+    gaps = list(describe_gaps(baseline.calls, background, writing_reads))
     if runs.holds_block_state:
         gaps.append(HOLDS_BLOCK_STATE)
     refused: dict[PlannedFault, str] = {}
@@ -140,15 +151,6 @@ def _plan(
     if refused and not choice.chosen and options.shard is None:
         raise DisruptError(f"Nothing was tried, because {next(iter(refused.values()))}.")
     return choice.chosen
-
-
-def _verdict_so_far(result: FaultResult) -> str:
-    if result.ruling is None:
-        return "not applied"
-    verdict = result.ruling.verdict
-    if result.is_pending and not verdict.is_finding:
-        return "watching for late work"
-    return f"{verdict} without harm" if verdict is OrderVerdict.FAILED else verdict
 
 
 def announce_plan(chosen: Sequence[PlannedFault], run_s: float, time_s: float | None) -> str:

@@ -63,6 +63,11 @@ class CallFault(StrEnum):
         return self in _FAULTS_OF_0_4
 
     @property
+    def is_quick(self) -> bool:
+        """Whether a trial needs to wait neither for the fault's end nor for a timeout."""
+        return not (self.spec.duration_s or self.spec.is_on_link)
+
+    @property
     def spec(self) -> FaultSpec:
         """Where and how the fault is applied."""
         return _SPECS[self]
@@ -133,6 +138,7 @@ def toxic_for(
     assert message is not None
     attributes = fault.spec.attributes(message) | _aim_at(message, run, call)
     if fault is CallFault.KILLED:
+        attributes["deliver"] = not call.kills_caller
         attributes["links"] = [link for link in victim_links if link != call.key.link]
     if fault is CallFault.REPLY_CUT and not message.is_complete and body_size(message):
         # `truncate` would have to hold back all of it.
@@ -154,6 +160,8 @@ def _long_reply(call: CallSite) -> CapturedMessage | None:
 
 
 def _end_of_work(call: CallSite) -> CapturedMessage | None:
+    if call.kills_caller:
+        return _request(call)
     return (call.requests or call.replies)[-1] if call.is_write else None
 
 
@@ -208,7 +216,7 @@ _SPECS = {
     CallFault.KILLED: FaultSpec(
         "outage",
         _end_of_work,
-        lambda _: {"duration": round(MAX_KILL_S * 1000), "deliver": True},
+        lambda _: {"duration": round(MAX_KILL_S * 1000)},
         is_executed=True,
     ),
     CallFault.DOWN: FaultSpec(

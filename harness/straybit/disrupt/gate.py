@@ -12,6 +12,7 @@ from straybit.disrupt.model import PlannedFault
 from straybit.disrupt.results import (
     NOT_CHOSEN,
     OTHER_SHARD,
+    PLAN_VERSION,
     Disruption,
     DisruptReport,
     OrderVerdict,
@@ -58,9 +59,13 @@ class DisruptGate:
         return now.retry.rank > max(outcome.rank for outcome in outcomes)
 
     def is_only_warning(self, planned: PlannedFault, now: Disruption) -> bool:
-        """Return whether the baseline is of version 0.4, which could not have made this finding."""
+        """Return whether the version that wrote the baseline could not have made this finding."""
         baseline = self._baseline
-        if baseline is None or not baseline.is_of_0_4 or not now.verdict.is_finding:
+        if baseline is None or not now.verdict.is_finding:
+            return False
+        if planned.is_at_new_place and baseline.plan_version < PLAN_VERSION:
+            return True
+        if not baseline.is_of_0_4:
             return False
         is_new_rule = any(rule.name == now.rule and not rule.is_in_0_4 for rule in RULES)
         if is_new_rule or not planned.fault.is_in_0_4:

@@ -12,6 +12,7 @@ import msgspec
 
 from straybit.disrupt.faults import CallFault
 from straybit.experiment.failure_kinds import FailureKind
+from straybit.state.effects import Column
 from straybit.state.rows import RowChange
 
 HISTORY_FILE = "history.json"
@@ -86,6 +87,7 @@ class RunRecord(msgspec.Struct, eq=False, kw_only=True, omit_defaults=True):
     `read_at` is when the stores were first read after its end.
     `failure` is empty if the test passed. `exits` names services that exited by themselves.
     `has_hung` means that the test reached its time limit.
+    `starting` names the services that had not finished starting by its end.
     `tokens` are the words that no earlier run has sent, and `sent` the numbers in its writes.
     """
 
@@ -105,6 +107,7 @@ class RunRecord(msgspec.Struct, eq=False, kw_only=True, omit_defaults=True):
     crashes: list[ServiceCrash] = []
     failure_kind: FailureKind | None = None
     has_hung: bool = False
+    starting: list[str] = []
 
 
 class TrialRecord(msgspec.Struct, kw_only=True, omit_defaults=True):
@@ -154,6 +157,7 @@ class DisruptHistory(msgspec.Struct, kw_only=True):
     `unread` has the advice for each service that keeps data, but is not read.
     `unprinted` lists the tables that are written, and that their `state` command does not name.
     `is_command_judged` means that the command is itself the client under test.
+    `bookkeeping` has the tables and columns of queues, and `claimers` the workers that poll.
     """
 
     schema: int = 1
@@ -163,6 +167,8 @@ class DisruptHistory(msgspec.Struct, kw_only=True):
     stores: frozenset[str] = frozenset()
     unread: dict[str, str] = {}
     unprinted: frozenset[tuple[str, str]] = frozenset()
+    bookkeeping: frozenset[Column] = frozenset()
+    claimers: frozenset[str] = frozenset()
     idle: list[RowChange] = []
     baseline: list[RunRecord] = []
     trials: list[TrialRecord] = []

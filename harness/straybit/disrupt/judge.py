@@ -7,14 +7,16 @@ If a step has failed and left work behind, straybit then sends that step again.
 Work that is missing may only be late. If its rows would show which run they belong to,
 the trial becomes a suspect, the next one begins, and all suspects share one wait.
 Otherwise the trial waits before anything else runs.
+A kill or a fault on a whole link could end a suspect's retries, so it waits for the suspects,
+except for those whose service has exited and is already known to lose such work.
 
 The judge runs nothing itself. Its generators yield turns, and are sent what the driver observed.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable
-from dataclasses import dataclass
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass, field
 from typing import TypeVar
 
 from straybit.disrupt.faults import CallFault
@@ -22,10 +24,12 @@ from straybit.disrupt.history import RunRecord, ServiceCrash, TrialRecord
 from straybit.disrupt.model import Move, MoveResult, PlannedFault, Turn
 from straybit.disrupt.results import OrderVerdict, RetryOutcome
 from straybit.disrupt.rules.evidence import StepEvidence, has_worked, outstanding
+from straybit.disrupt.rules.noise import LaterNoise
 from straybit.disrupt.rules.rulings import Ruling, combine, rule_on
 from straybit.disrupt.rules.usual import UsualRun
 from straybit.experiment.model import Attempts, Probe
 from straybit.state.effects import Column
+from straybit.targets.compose.group import READY_S
 from straybit.targets.compose.traffic import TEST
 from straybit_faults.receipt import Receipt
 
@@ -45,7 +49,7 @@ Turns = Attempts[Turn, MoveResult, T]
 
 @dataclass(kw_only=True)
 class FaultResult:
-    """What is known about a fault when the next one begins.
+    """What is known about a fault so far.
 
     Without a `ruling`, the fault was never applied, and `miss` says why.
     `breakdown` says why the run cannot go on, if it cannot.
@@ -57,40 +61,63 @@ class FaultResult:
     miss: str = ""
     receipts: tuple[Receipt, ...] = ()
     breakdown: str = ""
+    trials: list[TrialRecord] = field(default_factory=list)
 
 
 class DisruptionJudge:
     """Adds the trials of one fault after another to the history.
 
     For `settle_s` and `accumulates`, see `DisruptBaseline`. Recovery gets `patience_s`.
+    `on_review` gets each earlier result that has been judged again.
     """
 
     def __init__(
-        self, usual: UsualRun, *, settle_s: float, accumulates: bool, patience_s: float
+        self,
+        usual: UsualRun,
+        *,
+        settle_s: float,
+        accumulates: bool,
+        patience_s: float,
+        on_review: Callable[[FaultResult], None] = lambda _: None,
     ) -> None:
         self._usual = usual
         self._history = usual.history
         self._settle_s = settle_s
         self._accumulates = accumulates
         self._patience_s = patience_s
-        self._unsteady: set[Column] = set()
+        self._on_review = on_review
+        self._noise = LaterNoise(usual)
+        self._results: list[FaultResult] = []
+        self._known_losses: set[tuple[str, Column]] = set()
         self._suspects: list[TrialRecord] = []
         self._known_damage: set[frozenset[tuple[Column, bool]]] = set()
         self._known_crashes: set[ServiceCrash] = set()
         self._result: FaultResult
 
     def __call__(self, probe: Probe[Turn]) -> Turns[FaultResult]:
-        """Try a fault, and once more if it has done a new kind of damage."""
+        """Try a fault, and once more if its finding could be due to chance."""
         result = self._result = FaultResult(planned=probe.fault.planned)
         first = yield from self._trial()
         if first is None:
             return result
-        trials = [first]
+        result.trials.append(first)
         if not result.breakdown and self._needs_confirmation(self._facts(first)):
-            trials += filter(None, [(yield from self._trial())])
-        result.ruling = combine([rule_on(self._facts(trial)) for trial in trials])
-        result.is_pending = any(map(self._is_open, trials))
+            result.trials += filter(None, [(yield from self._trial())])
+        self._rule_on(result)
+        self._results.append(result)
         return result
+
+    def _rule_on(self, result: FaultResult) -> None:
+        result.ruling = combine([rule_on(self._facts(trial)) for trial in result.trials])
+        result.is_pending = any(map(self._is_open, result.trials))
+        if result.ruling.verdict is OrderVerdict.LOST:
+            caller = result.trials[0].caller
+            self._known_losses.update((caller, table) for table in result.ruling.tables)
+
+    def _review(self, results: Sequence[FaultResult]) -> None:
+        for result in results:
+            self._rule_on(result)
+            self._on_review(result)
 
     def await_suspects(self) -> Turns[None]:
         """Wait until all missing work has come, or has had its time."""
@@ -101,7 +128,7 @@ class DisruptionJudge:
         for _ in range(ATTEMPTS_PER_FAULT):
             fault = result.planned.fault
             if fault is CallFault.KILLED or fault.spec.is_on_link:  # these may end earlier retries
-                yield from self.await_suspects()
+                yield from self._look_while(self._may_end_a_retry)
             if not self._has_suspects():
                 yield from self._move(Move.RESET)
             disrupted = yield from self._move(Move.DISRUPT)
@@ -135,7 +162,9 @@ class DisruptionJudge:
             trial.needed_restart = True
             yield from self._restore()
             return
-        self._unsteady.update(one.column for one in self._facts(trial).unexplained_deviations())
+        if self._noise.learn([trial]):
+            self._usual = self._noise.usual
+            self._review(self._results)
         if self._accumulates and (yield from self._retry(trial)):
             yield from self._make_work()  # a retry is a fault of its own
 
@@ -162,7 +191,7 @@ class DisruptionJudge:
 
     def _has_had_its_chance(self, trial: TrialRecord) -> bool:
         """Return whether a service has had the time and the requests to replace its connections."""
-        waited_s = trial.follow_ups[-1].began - trial.ended
+        waited_s = trial.follow_ups[-1].began - _started_at(trial.follow_ups, trial.ended)
         if self._facts(trial).may_drain_pool:
             return trial.fault is CallFault.SILENT and waited_s > MAX_PATIENCES * trial.patience_s
         # With a fault that has its own wait, each run may hang for long.
@@ -172,6 +201,10 @@ class DisruptionJudge:
     def _needs_confirmation(self, facts: StepEvidence) -> bool:
         if facts.trial.mix_up:  # a busy machine cannot cause that
             return False
+        if any(map(facts.has_own_data, facts.prompt_deviations)):  # nor can it store these rows
+            return False
+        if facts.trial.fault.spec.is_on_link and facts.trial.needed_restart:
+            return False  # one run after another has failed, and a restart has ended that
         damage = frozenset((one.column.rows, one.is_excess) for one in facts.prompt_deviations)
         if not damage and rule_on(facts).verdict is OrderVerdict.CRASHED:
             is_new = not self._known_crashes.issuperset(facts.crashes)
@@ -201,6 +234,16 @@ class DisruptionJudge:
     def _has_suspects(self) -> bool:
         self._suspects = list(filter(self._is_open, self._suspects))
         return bool(self._suspects)
+
+    def _may_end_a_retry(self) -> bool:
+        return self._has_suspects() and not all(map(self._is_known_loss, self._suspects))
+
+    def _is_known_loss(self, trial: TrialRecord) -> bool:
+        facts = self._facts(trial)
+        exits = {crash.service for crash in facts.crashes}
+        has_exited = trial.fault is CallFault.KILLED or trial.caller in exits
+        losses = {(trial.caller, deviation.column.rows) for deviation in facts.missing}
+        return has_exited and bool(losses) and losses <= self._known_losses
 
     def _retry(self, trial: TrialRecord) -> Turns[bool]:
         """Send a step again that has failed and left work. Return whether that was done."""
@@ -236,7 +279,8 @@ class DisruptionJudge:
             worked = [has_worked(self._usual, run) for run in runs[-STEADY_RUNS:]]
             if all(worked):
                 return True
-            deadline = began + (self._patience_s if trial is None else trial.patience_s)
+            patience_s = self._patience_s if trial is None else trial.patience_s
+            deadline = _started_at(runs, began) + patience_s
             is_overdue = self._history.until > deadline and len(runs) >= MIN_RECOVERY_RUNS
             if is_overdue and not worked[-1]:
                 return False
@@ -268,13 +312,13 @@ class DisruptionJudge:
         for restart in (Move.RESTART_CALLER, Move.RESTART_ALL):
             yield from self._move(restart)
             yield from self._move(Move.LOOK)
-            # Without a health check, a service may still be starting.
-            deadline = self._history.until + self._patience_s
-            runs = 0
-            while runs < RUNS_AFTER_RESTART or self._history.until < deadline:
-                runs += 1
+            began = deadline = self._history.until
+            runs: list[RunRecord] = []
+            while len(runs) < RUNS_AFTER_RESTART or self._history.until < deadline:
                 yield from self._move(Move.RESET)
                 run = yield from self._run()
+                runs.append(run)
+                deadline = _started_at(runs, began) + self._patience_s
                 if has_worked(self._usual, run):
                     return
                 yield from self._move(Move.LOOK)
@@ -283,11 +327,20 @@ class DisruptionJudge:
     # -- moves -------------------------------------------------------------------------------------
 
     def _facts(self, trial: TrialRecord) -> StepEvidence:
-        return StepEvidence(self._usual, trial, self._unsteady)
+        return self._noise.evidence_for(trial)
 
     def _look_while(self, condition: Callable[[], bool]) -> Turns[None]:
         while condition():
             yield from self._move(Move.LOOK)
 
     def _move(self, move: Move) -> Turns[MoveResult]:
-        return (yield Probe(TEST, Turn(self._result.planned, move)))
+        observed = yield Probe(TEST, Turn(self._result.planned, move))
+        pending = (result for result in self._results if result.is_pending)
+        self._review([result for result in pending if not any(map(self._is_open, result.trials))])
+        return observed
+
+
+def _started_at(runs: Sequence[RunRecord], since: float) -> float:
+    """Return when patience begins. A service gets as long to start as a health check would."""
+    starting_at = max((run.ended for run in runs if run.starting), default=since)
+    return min(starting_at, since + READY_S)

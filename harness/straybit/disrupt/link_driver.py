@@ -108,10 +108,11 @@ class LinkDriver(DisruptDriver):
         run = self._runs.run()
         self._disrupted, self._disrupted_id = self._add(run), run.order_id
         record = self._disrupted.record
-        while self._history.until < record.ended + self._baseline.late_s:
+        while True:
+            receipts = [receipt for name in names for receipt in server.receipts(toxic=name)]
+            if receipts or self._history.until >= record.ended + self._baseline.late_s:
+                break
             self._look(pauses=True)
-
-        receipts = [receipt for name in names for receipt in server.receipts(toxic=name)]
         if not receipts:
             self._end_fault()
             return MoveResult(miss="no connection was kept open for it")

@@ -31,7 +31,8 @@ def plan_link_faults(runs: Runs, *, resends: bool) -> dict[PlannedFault, CallSit
         for fault in _faults_for(link, runs, resends=resends):
             possible = sites_open_to(fault, sorted(calls, key=lambda call: _rank(fault, call)))
             if possible:
-                plan[PlannedFault(possible[0].key, fault)] = possible[0]
+                site = possible[0]
+                plan[PlannedFault(site.key, fault, statement=site.statement)] = site
     return dict(sorted(plan.items(), key=lambda entry: [*CallFault].index(entry[0].fault)))
 
 

@@ -23,18 +23,27 @@ ID_VARIABLE = "STRAYBIT_ID"
 class PlannedFault:
     """One fault on the first call of a kind, or on the last of several.
 
-    For `aliases`, see `CallSite`.
+    For `place` and `position`, see `CallPlace`; for the other fields, see `CallSite`.
     """
 
     key: CallKey
     fault: CallFault
     is_last: bool = False
     aliases: frozenset[CallKey] = field(default=frozenset(), compare=False)
+    place: str = ""
+    position: int = field(default=0, compare=False)
+    kills_caller: bool = False
+    statement: str = field(default="", compare=False)
+
+    @property
+    def is_at_new_place(self) -> bool:
+        """Whether the plans of version 0.5 and earlier lacked this place."""
+        return bool(self.place) or self.kills_caller
 
     @property
     def spellings(self) -> list[PlannedFault]:
         """The fault under its own key, and under each alias."""
-        return [self, *(PlannedFault(key, self.fault, self.is_last) for key in self.aliases)]
+        return [self, *(replace(self, key=key, aliases=frozenset()) for key in self.aliases)]
 
     @property
     def ids(self) -> set[str]:
@@ -46,7 +55,11 @@ class PlannedFault:
         """A name that is the same in every run, also if ports change."""
         key = self.key
         digest = hashlib.sha256(repr(key[1:]).encode()).hexdigest()[:8]
-        which = ["last"] if self.is_last else []
+        which = self.place.replace(",", "").split()
+        if self.is_last:
+            which.append("last")
+        if self.kills_caller:
+            which.append("caller")
         return "-".join([key.caller, key.callee, digest, *which, *self.fault.split()])
 
 

@@ -23,7 +23,7 @@ class DisruptOptions(SubjectOptions):
     wait_s: float | None = None
     time_s: float | None = None
     only: Sequence[str] = ()
-    repeat: str | None = None
+    repeat: Sequence[str] = ()
     control: bool = False
     tries_all: bool = False
     resends: bool = True
@@ -43,12 +43,12 @@ class DisruptOptions(SubjectOptions):
     def command_for(self, disruption_id: str) -> str:
         """Return the command that repeats one disruption."""
         return replace(
-            self, repeat=disruption_id, only=(), tries_all=False, shard=None
+            self, repeat=[disruption_id], only=(), tries_all=False, shard=None
         ).command_line()
 
     def _words(self) -> Iterator[str]:
-        if self.repeat:
-            yield from ("--repeat", self.repeat)
+        for disruption_id in self.repeat:
+            yield from ("--repeat", disruption_id)
         if self.budget_s != BUDGET_S:
             yield from ("--budget", f"{self.budget_s:g}s")
         if self.wait_s is not None:

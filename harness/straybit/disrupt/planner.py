@@ -7,12 +7,15 @@ from __future__ import annotations
 
 import operator
 from collections import Counter
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
+from dataclasses import replace
 from functools import reduce
 from random import Random
 
+from straybit.disrupt.claims import find_claims, writes_after
 from straybit.disrupt.faults import CallFault, sites_open_to
 from straybit.disrupt.model import PlannedFault
+from straybit.disrupt.places import CallPlace, RunCauses, find_places
 from straybit.disrupt.sites import BackgroundTraffic, CallKey, CallSite, sites_with
 from straybit.targets.compose.traffic import TEST
 
@@ -22,35 +25,86 @@ Runs = Sequence[Sequence[CallSite]]
 """The calls of each baseline run."""
 
 
-def plan_faults(runs: Runs, *, has_containers: bool, seed: int = 0) -> dict[PlannedFault, CallSite]:
+def plan_faults(
+    runs: Runs, *, has_containers: bool, seed: int = 0, writing_reads: Collection[str] = ()
+) -> dict[PlannedFault, CallSite]:
     """Return the faults in the order in which they are tried, each with its call in the last run.
 
     A `seed` other than 0 shuffles the faults on writes, and those on reads.
+    For `writing_reads`, see `StepLayout`.
     """
-    repeated = _repeated_writes(runs)
     regular = _regular_calls(runs)
-    targets = [(key, False) for key in regular]
-    targets += [(key, True) for key in regular if key in repeated]
+    job_writes = _job_writes(runs[-1])
     random = Random(seed)
     ranks, sites = {}, {}
-    for key, is_last in targets:
+    for key, place in _places_in(runs, writing_reads):
         call = regular[key][0]
         # Few tests retry, so faults on their own requests find the least.
         group = (not call.is_write, not call.is_likely_write, key.caller == TEST)
-        aliases = call.aliases.difference(regular)
-        for index, fault in enumerate(CallFault):
-            if fault.spec.is_on_link:
+        for fault, site in _faults_at(place, regular[key], job_writes):
+            if fault is CallFault.KILLED and not (has_containers and site.victim):
                 continue
-            if fault is CallFault.KILLED and not (has_containers and call.victim):
-                continue
-            possible = sites_open_to(fault, regular[key])
-            if len(possible) < (2 if is_last else 1):
-                continue
-            priority = random.random() if seed else index
-            planned = PlannedFault(key, fault, is_last, aliases)
-            ranks[planned] = (not fault.is_in_0_4, group, priority, not _ends_work(call))
-            sites[planned] = possible[-1 if is_last else 0]
+            planned = PlannedFault(
+                key,
+                fault,
+                is_last=place.is_last,
+                aliases=call.aliases.difference(regular),
+                place=place.name,
+                position=place.position,
+                kills_caller=site.kills_caller,
+                statement=site.statement,
+            )
+            priority = random.random() if seed else [*CallFault].index(fault)
+            stage = (not fault.is_quick, not fault.is_in_0_4)
+            ranks[planned] = (stage, group, priority, not _ends_work(call))
+            sites[planned] = site
     return {planned: sites[planned] for planned in sorted(ranks, key=ranks.__getitem__)}
+
+
+def _places_in(runs: Runs, writing_reads: Collection[str]) -> Iterator[tuple[CallKey, CallPlace]]:
+    regular = _regular_calls(runs)
+    counts = _repeated_writes(runs)
+    repeated = [key for key in regular if key in counts]
+    yield from ((key, CallPlace("", is_last=False, position=0)) for key in regular)
+    yield from ((key, CallPlace("", is_last=True, position=-1)) for key in repeated)
+    with_causes = [(calls, RunCauses(calls, writing_reads)) for calls in runs]
+    for key in repeated:
+        groups = [causes.group(sites_with(key, calls)) for calls, causes in with_causes]
+        yield from ((key, place) for place in find_places(groups))
+
+
+def _faults_at(
+    place: CallPlace, equal: Sequence[CallSite], job_writes: Collection[int]
+) -> Iterator[tuple[CallFault, CallSite]]:
+    for fault in CallFault:
+        site = None if fault.spec.is_on_link else site_at(place, fault, equal)
+        if site is None:
+            continue
+        yield fault, site
+        if fault is CallFault.KILLED and id(site) in job_writes:
+            yield fault, replace(site, kills_caller=True)
+
+
+def site_at(place: CallPlace, fault: CallFault, equal: Sequence[CallSite]) -> CallSite | None:
+    """Return the one of a run's equal calls that is at a place, if the fault can happen to it."""
+    if place.name:
+        possible = sites_open_to(fault, equal[place.position : place.position + 1])
+    elif place.is_last:
+        possible = sites_open_to(fault, equal)[1:][-1:]
+    else:
+        possible = sites_open_to(fault, equal)
+    return next(iter(possible), None)
+
+
+def _job_writes(calls: Sequence[CallSite]) -> set[int]:
+    """Return the `id` of each write before which a worker is killed.
+
+    A kill at the delivery comes too early, because it rolls back a claim in a transaction.
+    """
+    writes = (write for claim in find_claims(calls) for write in writes_after(claim, calls))
+    # A commit stands for its transaction, unless it looks like that of a timer and is left out.
+    requests = {id(request) for call in calls for request in call.requests}
+    return {id(write) for write in writes if id(write.commit) not in requests}
 
 
 def _repeated_writes(runs: Runs) -> Counter[CallKey]:
@@ -74,13 +128,16 @@ def _regular_calls(runs: Runs) -> dict[CallKey, list[CallSite]]:
     return {key: sites_with(key, calls) for key, calls in by_key.items()}
 
 
-def describe_gaps(runs: Runs, background: BackgroundTraffic) -> Iterator[str]:
+def describe_gaps(
+    runs: Runs, background: BackgroundTraffic, writing_reads: Collection[str] = ()
+) -> Iterator[str]:
     """Yield a sentence for each sort of call that the plan leaves out."""
     regular = _regular_calls(runs)
     if irregular := [call.key for calls in runs for call in calls if call.key not in regular]:
         yield f"Not tried, because not every run sends them: {_list(irregular)}."
-    if repeated := [key for key, count in _repeated_writes(runs).items() if count > 2]:
-        yield f"Only the first and the last of several were tried: {_list(repeated)}."
+    places = Counter(key for key, _ in _places_in(runs, writing_reads))
+    if repeated := [key for key, count in _repeated_writes(runs).items() if count > places[key]]:
+        yield f"Only the first and the last of several in a step were tried: {_list(repeated)}."
     tried = {key._replace(is_delivery=False) for key in regular}
     if idle := sorted(background.keys - tried):
         yield f"Left out, because they are also sent while no test runs: {_list(idle)}."

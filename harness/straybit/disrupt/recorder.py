@@ -25,14 +25,14 @@ from straybit.disrupt.planner import join_names
 from straybit.disrupt.results import (
     ENDED_EARLY,
     OUT_OF_TIME,
+    PLAN_VERSION,
     DisruptedCall,
     Disruption,
     DisruptReport,
     OrderVerdict,
     describe_plan,
 )
-from straybit.disrupt.rules.rulings import Ruling, find_unsteady, judge_history
-from straybit.disrupt.rules.usual import UsualRun
+from straybit.disrupt.rules.rulings import Ruling, find_noise, judge_history
 from straybit.disrupt.text import describe_call
 from straybit.disrupt.timeline import timeline_of
 from straybit.journal.file import Journal
@@ -65,6 +65,8 @@ class DisruptRecorder:
         """Returns the option that leaves out a table."""
         self.printed_stores: set[str] = set()
         """The stores that have a `state` command."""
+        self.write_reports: Callable[[], object] = lambda: None
+        """Makes the run's files from the journal so far."""
         self._choice = Choice()
         self._untried: dict[PlannedFault, str] = {}
         self._receipts: dict[PlannedFault, tuple[Receipt, ...]] = {}
@@ -92,18 +94,21 @@ class DisruptRecorder:
             limits=self._limits,
             unread=list(unread),
             unread_stores=list(unread_stores),
+            plan_version=PLAN_VERSION,
             shard=self._options.shard,
         )
         self._write_untried(dict.fromkeys(choice.chosen, ENDED_EARLY) | choice.left_out)
 
-    def add(self, result: FaultResult, history: DisruptHistory) -> None:
-        """Record what is known about a fault so far."""
+    def add(self, result: FaultResult, history: DisruptHistory) -> Disruption | None:
+        """Record what is known about a fault so far, and return that if it was applied."""
         if result.ruling is None:
             self._write_untried({result.planned: result.miss})
-            return
-        del self._untried[result.planned]
+            return None
+        self._untried.pop(result.planned, None)
         self._receipts[result.planned] = result.receipts
-        self._write_detail(disruption=self._describe(result.planned, result.ruling, history))
+        disruption = self._describe(result.planned, result.ruling, history)
+        self._write_detail(disruption=disruption)
+        return disruption
 
     def finish(self) -> None:
         """Record that the run has reached its end, or its time limit."""
@@ -111,8 +116,10 @@ class DisruptRecorder:
         self._write_untried(dict.fromkeys(waiting, OUT_OF_TIME))
         self._write_detail(finished=not waiting)
 
-    def conclude(self, history: DisruptHistory, *, is_complete: bool) -> None:
-        """Record the final verdicts, and what decides the exit code."""
+    def conclude(
+        self, history: DisruptHistory, *, is_complete: bool
+    ) -> dict[PlannedFault, Disruption]:
+        """Record what decides the exit code, and return the final verdicts."""
         rulings = judge_history(history)
         gate = DisruptGate(self.baseline, self._choice)
         results = {one: self._describe(one, rulings[one.id], history) for one in self._receipts}
@@ -128,13 +135,20 @@ class DisruptRecorder:
         limits = [*self._limits, *_describe_uncompared(history)]
         if news := [now for one, now in results.items() if one in warnings]:
             names = join_names(list(map(describe_call, news)))
-            limits.append(f"Only a warning until you regenerate the baseline of 0.4: {names}.")
+            version = "0.4" if self.baseline and self.baseline.is_of_0_4 else "0.5"
+            advice = f"regenerate the baseline of {version}"
+            limits.append(f"Only a warning until you {advice}: {names}.")
         if gate.gone:
             gone = join_names(list(map(describe_call, gate.gone)))
             limits.append(f"In the baseline, but the test no longer causes them: {gone}.")
         self._write_detail(limits=limits)
-        if not is_complete:
-            return
+        if is_complete:
+            self._require_answers(gate, results)
+        return results
+
+    def _require_answers(
+        self, gate: DisruptGate, results: Mapping[PlannedFault, Disruption]
+    ) -> None:
         if unanswered := list(gate.unanswered(results, self._untried)):
             what = f"No answer for what did no harm in the baseline: {join_names(unanswered)}."
             self._journal.write(Error(what=what))
@@ -230,8 +244,13 @@ class DisruptRecorder:
 
 
 def _describe_uncompared(history: DisruptHistory) -> Iterator[str]:
-    usual = UsualRun(history)
-    if noise := sorted(map(str, usual.noise | find_unsteady(usual))):
+    later = find_noise(history)
+    shared = later.usual.idle.columns & later.usual.own_tables
+    if noise := sorted(map(str, (later.usual.noise - shared) | later.unsteady)):
         yield f"Not compared, because runs without a fault differ in them: {join_names(noise)}."
+    if tables := sorted(map(str, shared)):
+        yield f"Only the rows with the test's own data were compared in: {join_names(tables)}."
+    if queues := sorted(map(str, history.bookkeeping)):
+        yield f"Not compared, because they belong to a job queue: {join_names(queues)}."
     for advice in history.unread.values():
         yield f"Not compared: {advice}."

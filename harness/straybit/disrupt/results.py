@@ -14,6 +14,8 @@ from straybit.disrupt.faults import CallFault
 from straybit.disrupt.model import PlannedFault
 
 SCHEMA = 1
+PLAN_VERSION = 2
+"""Version 2 has added the equal writes of each step, and the kills during a job."""
 
 # Why a fault was not tried. These are stored in reports, and read again when shards are joined.
 ENDED_EARLY = "the run ended early"
@@ -91,6 +93,8 @@ class DisruptedCall(msgspec.Struct, frozen=True, kw_only=True):
     """One fault on one kind of message.
 
     `after` is the last write before a COMMIT. `stand_in` is the id of the fault tried instead.
+    `place` tells equal messages apart, and `statement` is the whole SQL without its data.
+    `kills_caller` means that a worker is killed just before it sends the message.
     """
 
     id: str
@@ -104,6 +108,9 @@ class DisruptedCall(msgspec.Struct, frozen=True, kw_only=True):
     reason: str = ""
     repeat: str = ""
     stand_in: str = ""
+    place: str = ""
+    statement: str = ""
+    kills_caller: bool = False
 
     @property
     def route(self) -> tuple[str, str]:
@@ -113,8 +120,16 @@ class DisruptedCall(msgspec.Struct, frozen=True, kw_only=True):
     @property
     def label(self) -> str:
         """The message as reports show it."""
-        label = f"{self.message} after {self.after}" if self.after else self.message
-        return f"last {label}" if self.is_last else label
+        label = self.after or self.message
+        if self.statement and label.endswith("..."):  # it names no table
+            label = self.statement
+        if self.after:
+            label = f"{self.message} after {label}"
+        if self.is_last:
+            label = f"last {label}"
+        if self.kills_caller:
+            label = f"before {label}"
+        return f"{label} ({self.place})" if self.place else label
 
 
 class Disruption(DisruptedCall, frozen=True, kw_only=True):
@@ -156,6 +171,7 @@ class DisruptReport(msgspec.Struct, frozen=True, kw_only=True):
     unread: tuple[Unread, ...] = ()
     unread_stores: tuple[str, ...] = ()
     shard: Shard | None = None
+    plan_version: int = 1
 
     @property
     def is_of_0_4(self) -> bool:
@@ -190,4 +206,7 @@ def describe_plan(planned: PlannedFault, reason: str = "") -> DisruptedCall:
         is_last=planned.is_last,
         fault=planned.fault,
         reason=reason,
+        place=planned.place,
+        statement=planned.statement,
+        kills_caller=planned.kills_caller,
     )

@@ -62,6 +62,7 @@ def _join(reports: Sequence[DisruptReport]) -> DisruptReport:
     has_gap = any(call.reason == OTHER_SHARD for call in untried.values())
     return DisruptReport(
         budget_s=reports[0].budget_s,
+        plan_version=min(report.plan_version for report in reports),
         finished=all(report.finished for report in reports) and not has_gap,
         disruptions=tuple(disruptions.values()),
         untried=tuple(untried.values()),

@@ -54,6 +54,7 @@ def find_stand_ins(
         planned.key.link: planned
         for planned, site in plan.items()
         if site.commit and site.is_write and planned.fault is CallFault.REQUEST_LOST
+        if not planned.is_at_new_place
     }
 
     first_of_class: dict[Hashable, PlannedFault] = {}
@@ -83,6 +84,7 @@ def _rank(planned: PlannedFault, site: CallSite, *, calls: Sequence[CallSite]) -
     # A client that retries only the statement after a deadlock loses the writes before it.
     at_stake = _count_earlier_writes(site, calls) if planned.fault is CallFault.DEADLOCK else 0
     return (
+        planned.is_at_new_place,
         -at_stake,
         not site.is_likely_write,
         site.commit is not None,
@@ -103,6 +105,8 @@ def _class_of(planned: PlannedFault, site: CallSite, position: int) -> FaultClas
     fault = planned.fault
     if fault in _LOSSES:
         return _class_of_loss(planned, site, position)
+    if planned.kills_caller:
+        return FaultClass(planned, "")
     if fault is CallFault.KILLED:
         return FaultClass((fault, site.victim, site.operation.kind), f"kills of {site.victim}")
     if fault is CallFault.ERROR_AFTER or (fault is CallFault.REPLY_CUT and _is_download(site)):
@@ -142,5 +146,7 @@ def _class_for_test(planned: PlannedFault, site: CallSite) -> FaultClass:
     if planned.fault.spec.toxic == "server_error":  # a store's client has its own code for each
         return FaultClass((planned.fault, planned.key.link), "of the same fault on its link")
     if site.is_write:
-        return FaultClass((planned.key, planned.is_last), "on the same request of the test")
+        return FaultClass(
+            (planned.key, planned.is_last, planned.place), "on the same request of the test"
+        )
     return FaultClass(planned.key.link, "on the test's reads")

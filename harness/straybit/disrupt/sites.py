@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
+from functools import cached_property
 from itertools import groupby, pairwise
 from typing import NamedTuple
 
@@ -14,6 +15,7 @@ from straybit.capture.calls import CapturedCall, CapturedTransaction, ReplyStatu
 from straybit.capture.message_names import former_name, general_name
 from straybit.capture.messages import CapturedMessage, is_setup
 from straybit.capture.run_index import ConnectionCalls, index_of
+from straybit.quoting import gate
 from straybit.targets.compose.traffic import TEST, link_ends
 from straybit_faults.operation import OperationKind, ServerRole, TransactionStatus, WireOperation
 from straybit_faults.receipt import Receipt
@@ -51,6 +53,9 @@ class CallSite:
     `aliases` are the keys that earlier versions may have given it.
     `commit` is the request that commits the call's transaction, if that comes later.
     `preparation` has the requests that prepared its statement in the round trip before it.
+    `subject` has the statement of a delivery or a commit: the poll, or the last write.
+    `claimed_at` is when the transaction of a poll ended.
+    With `kills_caller`, a kill hits the caller just before this call, rather than the callee.
     """
 
     key: CallKey
@@ -61,6 +66,21 @@ class CallSite:
     aliases: frozenset[CallKey] = frozenset()
     commit: CapturedMessage | None = None
     preparation: tuple[CapturedMessage, ...] = ()
+    subject: CapturedMessage | None = None
+    claimed_at: float = 0.0
+    kills_caller: bool = False
+
+    @cached_property
+    def words(self) -> frozenset[bytes]:
+        """The keywords and names in the call's statement, if its protocol has statements."""
+        head = self.subject or self.messages[0]
+        return head.protocol.query_words(head)
+
+    @cached_property
+    def statement(self) -> str:
+        """The whole statement, without data and secrets."""
+        head = self.subject or self.messages[0]
+        return gate.mask(head.protocol.query_text(head))
 
     @property
     def at(self) -> float:
@@ -73,6 +93,8 @@ class CallSite:
 
         It is never a database or a broker: whether these keep their data is another question.
         """
+        if self.kills_caller:
+            return self.key.caller
         if self.key.is_delivery or self.operation.kind is OperationKind.ACKNOWLEDGE:
             return "" if self.key.caller == TEST else self.key.caller
         is_service = self.requests[0].protocol.role is ServerRole.SERVICE
@@ -96,29 +118,32 @@ class CallSite:
 
     def is_like(self, other: CallSite) -> bool:
         """Return whether both have the same key, and both or neither may write."""
+        if other.operation.looks_like_read and self.words != other.words:
+            return False  # all calls of functions have the same key
         return (self.key, self.is_write) == (other.key, other.is_write)
 
 
-class _Query(NamedTuple):
+class RequestShape(NamedTuple):
     """What a request has in common with its repetitions."""
 
     key: CallKey
     words: frozenset[bytes]
 
 
-def _query_of(message: CapturedMessage) -> _Query:
-    return _Query(_key_of(message), message.protocol.query_words(message))
+def query_of(message: CapturedMessage) -> RequestShape:
+    """Return a request without its data."""
+    return RequestShape(_key_of(message), message.protocol.query_words(message))
 
 
 class BackgroundTraffic:
     """What services send while no test runs."""
 
     def __init__(self, idle: Sequence[CapturedMessage]) -> None:
-        self._requests: set[tuple[_Query, OperationKind]] = set()
-        self._empty_replies: dict[_Query, list[CapturedMessage]] = {}
+        self._requests: set[tuple[RequestShape, OperationKind]] = set()
+        self._empty_replies: dict[RequestShape, list[CapturedMessage]] = {}
         for call in (call for calls in index_of(idle).connections() for call in calls.calls):
-            self._requests.update((_query_of(one), one.operation.kind) for one in call.requests)
-            query = _query_of(call.head)
+            self._requests.update((query_of(one), one.operation.kind) for one in call.requests)
+            query = query_of(call.head)
             # A query that gets values without a test, such as the next id, asks for no job.
             if not (query.words and any(reply.leaves for reply in call.replies)):
                 self._empty_replies.setdefault(query, []).extend(call.replies)
@@ -131,13 +156,13 @@ class BackgroundTraffic:
         # An acknowledgement may come seconds after its job, and still belongs to it.
         if request.operation.kind is OperationKind.ACKNOWLEDGE:
             return False
-        return (_query_of(request), request.operation.kind) in self._requests
+        return (query_of(request), request.operation.kind) in self._requests
 
     def empty_replies_to(self, call: CapturedCall) -> Sequence[CapturedMessage] | None:
         """Return the replies that a poll gets if there is no job; None if the call is no poll."""
         if _key_of(call.head) not in self._polled:  # this saves reading each statement
             return None
-        return self._empty_replies.get(_query_of(call.head))
+        return self._empty_replies.get(query_of(call.head))
 
     def has(self, site: CallSite) -> bool:
         """Return whether a request is a poll, a heartbeat or a health check."""
@@ -152,7 +177,7 @@ def sites_in(run: Sequence[CapturedMessage], background: BackgroundTraffic) -> l
     for connection in index_of(run).connections():
         sites += (site for site in _requests_on(connection) if not background.has(site))
         calls = (call for call in connection.calls if _may_deliver(call, connection))
-        sites += filter(None, (_delivery_in(call, background) for call in calls))
+        sites += filter(None, (_delivery_in(call, connection, background) for call in calls))
     return sorted(sites, key=lambda site: site.messages[0].at)
 
 
@@ -312,6 +337,7 @@ def _name_commit(commit: CallSite, earlier: Sequence[CapturedCall]) -> CallSite 
     return replace(
         commit,
         key=key_after(last_write),
+        subject=last_write.head,
         operation=WireOperation(OperationKind.COMMIT, looks_like_read=not likely_writes),
         aliases=frozenset({commit.key, *map(key_after, earlier[earlier.index(last_write) :])}),
     )
@@ -328,7 +354,9 @@ def _may_deliver(call: CapturedCall, connection: ConnectionCalls) -> bool:
     return any(other.operation.kind is OperationKind.FETCH for other in earlier)
 
 
-def _delivery_in(call: CapturedCall, background: BackgroundTraffic) -> CallSite | None:
+def _delivery_in(
+    call: CapturedCall, connection: ConnectionCalls, background: BackgroundTraffic
+) -> CallSite | None:
     """Return the site for the job that a call brings to its caller, if it brings one."""
     kind = call.operation.kind
     if kind is OperationKind.DELIVER:
@@ -342,7 +370,9 @@ def _delivery_in(call: CapturedCall, background: BackgroundTraffic) -> CallSite 
     for reply in call.replies:
         idle_size = max((len(idle.data) for idle in empty if idle.kind == reply.kind), default=0)
         if len(reply.data) > idle_size and not is_setup(reply):
-            return _delivery(call, [reply], min_size=idle_size + 1)
+            delivery = _delivery(call, [reply], min_size=idle_size + 1)
+            last_call = connection.transactions[call].calls[-1] if call.requests else call
+            return replace(delivery, subject=call.head, claimed_at=last_call.head.at)
     return None
 
 

@@ -11,6 +11,8 @@ from typing import NamedTuple
 
 from straybit.disrupt.history import WHOLE_COMMAND
 from straybit.disrupt.results import (
+    ENDED_EARLY,
+    OUT_OF_TIME,
     DisruptedCall,
     Disruption,
     DisruptReport,
@@ -142,6 +144,10 @@ def describe_untried(report: DisruptReport) -> Iterator[str]:
     for reason, calls in by_reason.items():
         rest = f", and {len(calls) - 1} more" if len(calls) > 1 else ""
         yield f"Not tried, because {reason}: {describe_call(calls[0])}{rest}."
+        if rest and reason in (OUT_OF_TIME, ENDED_EARLY):
+            counts = Counter(call.fault for call in calls)
+            faults = ", ".join(f"{fault} ({count})" for fault, count in counts.items())
+            yield f"These faults remain: {faults}."
     if similar := len(report.untried) - len(report.skipped):
         yield f"The plan skips {similar} more that should end like these; --all tries them too."
     yield from describe_unread(report.unread)
@@ -151,17 +157,8 @@ def describe_untried(report: DisruptReport) -> Iterator[str]:
 def format_report(report: DisruptReport) -> Iterator[str]:
     """Yield the lines for a terminal."""
     yield headline(report)
-    for title, advice, findings in group_by_cause(report.findings):
-        first = findings[0]
-        first_line, *other_lines = _table(findings)
-        yield from ("", title, first_line)
-        yield from (f"      {line}" for line in first.evidence if line not in first.reason)
-        yield from other_lines
-        if advice:
-            yield f"  Cause: {advice}"
-        if first.exclude:
-            yield f"  If that data does not matter: {first.exclude}"
-        yield f"  Repeat: {first.repeat}"
+    for cause in group_by_cause(report.findings):
+        yield from ("", *format_cause(cause))
     if interruptions := list(describe_interruptions(report)):
         yield from ("", *interruptions)
     unclear = [one for one in report.disruptions if one.verdict is OrderVerdict.UNCLEAR]
@@ -173,6 +170,25 @@ def format_report(report: DisruptReport) -> Iterator[str]:
     if notes := list(filter(None, [describe_recovery(report), *describe_untried(report)])):
         yield ""
         yield from notes
+
+
+def format_cause(cause: Cause) -> Iterator[str]:
+    """Yield the lines about some findings, with the evidence for the first."""
+    first = cause.findings[0]
+    yield cause.title
+    statements = {""}
+    for finding, line in zip(cause.findings, _table(cause.findings), strict=True):
+        yield line
+        if finding.statement not in statements and finding.statement not in line:
+            statements.add(finding.statement)
+            yield f"      statement: {finding.statement}"
+        if finding is first:
+            yield from (f"      {fact}" for fact in first.evidence if fact not in first.reason)
+    if cause.advice:
+        yield f"  Cause: {cause.advice}"
+    if first.exclude:
+        yield f"  If that data does not matter: {first.exclude}"
+    yield f"  Repeat: {first.repeat}"
 
 
 def _table(disruptions: Sequence[Disruption]) -> Iterator[str]:

@@ -46,7 +46,8 @@ def timeline_of(trial: TrialRecord) -> tuple[TimelineEvent, ...]:
 def _describe(call: CallSite) -> str:
     sender, receiver = ends_of(call.messages[0])
     refusal = next(filter(None, map(refusal_in, call.replies)), "")
-    return f"{sender} -> {receiver}: {call.key.name}" + (f", {refusal}" if refusal else "")
+    name = call.statement if call.statement and not call.key.after else call.key.name
+    return f"{sender} -> {receiver}: {name}" + (f", {refusal}" if refusal else "")
 
 
 def _runs(all_runs: Sequence[RunRecord], start: float) -> Iterator[TimelineEvent]:

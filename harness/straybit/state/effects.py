@@ -104,7 +104,7 @@ class Effect:
         assigned: Collection[str] = (),
     ) -> None:
         self.sent = sent
-        self._tokens = tokens
+        self.tokens = tokens
         self._own_tokens = frozenset(tokens).difference(assigned)
         self._regular_rows = regular_rows
         self._numbers: dict[Quantity, Decimal] = defaultdict(Decimal)
@@ -129,7 +129,7 @@ class Effect:
 
     def is_traceable(self, quantity: Quantity) -> bool:
         """Return whether each row of a quantity shows which run it belongs to."""
-        return all(has_token(change, self._tokens) for change in self.rows.get(quantity, ()))
+        return all(has_token(change, self.tokens) for change in self.rows.get(quantity, ()))
 
     def _measure(self, change: RowChange) -> Iterator[tuple[Quantity, Decimal]]:
         table = Column(change.store, self._general(change.table))
@@ -167,7 +167,7 @@ class Effect:
                 yield Quantity(Measure.VALUE, column, value), _ONE
 
     def _general(self, text: str) -> str:
-        return without_tokens(text, self._tokens, SENT)
+        return without_tokens(text, self.tokens, SENT)
 
 
 def net_changes(changes: Iterable[RowChange]) -> list[RowChange]:

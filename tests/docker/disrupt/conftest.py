@@ -10,6 +10,9 @@ from pathlib import Path
 
 import pytest
 
+APP = Path(__file__).with_name("app")
+BUILD = Path(__file__).parents[2] / "applications" / "build"
+
 FINDINGS = {"duplicated", "lost", "partial", "wrong", "stuck", "crashed", "slow"}
 ORDER = [sys.executable, "order.py"]
 
@@ -96,3 +99,17 @@ def start_application(docker_engine, tmp_path, until):
     yield start
     for application in started:
         application.compose("down", "--volumes", "--rmi", "local", "--timeout", "1")
+
+
+@pytest.fixture(scope="module")
+def images(docker_engine):
+    subprocess.run([BUILD, "../docker/disrupt/app"], check=True)
+
+
+@pytest.fixture
+def start_case(images, start_application):
+    def start(case, *, fixed):
+        variables = {"CASE": case, "COMPOSE_PROFILES": case, "FIXED": "yes" if fixed else "no"}
+        return start_application(APP, **variables)
+
+    return start

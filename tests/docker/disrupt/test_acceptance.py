@@ -1,15 +1,10 @@
 """`straybit disrupt` on the applications in app/, whose defects are known by construction."""
 
-import subprocess
 from dataclasses import dataclass
-from pathlib import Path
 
 import pytest
 
 pytestmark = [pytest.mark.docker, pytest.mark.proof, pytest.mark.timeout(3600)]
-
-APP = Path(__file__).with_name("app")
-BUILD = Path(__file__).parents[2] / "applications" / "build"
 
 BANK = ("--state", "bank=cat /ledger")
 NO_INVOICES = ("--reset", "db=psql -U postgres -qc 'DELETE FROM invoice'")
@@ -56,20 +51,6 @@ DEFECTS = {
 # On a busy machine, a killed service can take longer than the default budget to start.
 TWIN_OPTIONS = ("--budget", "15s")
 MIN_CONTROL_RUNS = 100
-
-
-@pytest.fixture(scope="module")
-def images(docker_engine):
-    subprocess.run([BUILD, "../docker/disrupt/app"], check=True)
-
-
-@pytest.fixture
-def start_case(images, start_application):
-    def start(case, *, fixed):
-        variables = {"CASE": case, "COMPOSE_PROFILES": case, "FIXED": "yes" if fixed else "no"}
-        return start_application(APP, **variables)
-
-    return start
 
 
 @pytest.mark.parametrize("case", DEFECTS)

@@ -139,7 +139,7 @@ def test_a_retry_without_a_key_is_a_finding_with_all_its_files(disrupt, tmp_path
 
     out = tmp_path / "out"
     assert ET.parse(out / "junit.xml").find(".//failure") is not None
-    assert len(json.loads((out / "result.json").read_text())["trials"][0]["receipts"]) == 2
+    assert len(json.loads((out / "result.json").read_text())["trials"][0]["receipts"]) == 1
     files = {name: (out / name).read_bytes() for name in ALL_FILES}
     (out / "report.html").unlink()
     rewrite(out)
@@ -297,7 +297,7 @@ def test_the_gate_needs_an_answer_that_is_no_worse(disrupt, tmp_path, monkeypatc
     worse = disrupt(*options)
     unknown = disrupt(*options, "--no-resend")
     monkeypatch.setattr("straybit.experiment.allowance.TimeAllowance.left_s", lambda _: 0.0)
-    untried = disrupt(*options)
+    untried = disrupt(*options, "--only", "request lost", "--seed", "2")
 
     assert (worse.exit_code, unknown.exit_code, untried.exit_code) == (1, 2, 2)
     assert "no longer causes them: test -> bank POST /old" in worse.stdout
@@ -372,13 +372,39 @@ def test_a_control_finds_nothing_in_a_defective_client(disrupt):
 
 @pytest.mark.slow
 def test_the_time_limit_names_what_was_not_tried(disrupt, monkeypatch):
-    monkeypatch.setattr("straybit.experiment.allowance.TimeAllowance.left_s", lambda _: 0.2)
+    """One fault is tried although the set-up has used all the time."""
+    monkeypatch.setattr("straybit.experiment.allowance.TimeAllowance.left_s", lambda _: 0.0)
     done = disrupt("--time", "5m", PATHS="/once")
     shuffled = disrupt("--time", "5m", "--seed", "2", PATHS="/once")
 
     assert list(verdicts(done)) == ["reply lost"] != list(verdicts(shuffled))
     assert not done.report["finished"]
     assert "Not tried, because the time limit was reached" in done.stdout
+    assert "These faults remain: request lost (1), 503 after (1)," in done.stdout
+
+
+@pytest.mark.slow
+def test_each_repeat_is_tried_and_a_finding_is_written_at_once(disrupt, tmp_path):
+    """The `state` command sees the report while the second fault is tried."""
+    first = disrupt("--only", "lost", TRIES="2")
+    repeats = [f"--repeat={one['id']}" for one in first.report["disruptions"]]
+
+    again = disrupt(*repeats, state="cp out/summary.md early.md; cat ledger", TRIES="2")
+
+    assert verdicts(again) == {"reply lost": "duplicated", "request lost": "survived"}
+    assert again.stderr.index("can happen twice") < again.stderr.index("2 of 2, ")
+    assert "can happen twice" in (tmp_path / "early.md").read_text()
+
+
+@pytest.mark.slow
+def test_the_middle_one_of_three_equal_writes_is_hit(disrupt):
+    """Its id repeats it."""
+    environment = {"TRIES": "2", "PATHS": "/charges /charges /charges"}
+    (finding,) = disrupt("--only", "step 2 reply lost", **environment).report["disruptions"]
+    again = disrupt("--repeat", finding["id"], **environment)
+
+    assert finding["place"] == "step 2"
+    assert verdicts(again) == {"reply lost": "duplicated"}
 
 
 @pytest.mark.parametrize(

@@ -87,12 +87,12 @@ DEFECTS = {
 
 @pytest.mark.parametrize("scenario", DEFECTS)
 def test_a_defect_is_named_with_its_rows(scenario):
-    """The evidence says what differs, and the finding came twice."""
+    """The evidence says what differs, and only rows without the run's data get a second trial."""
     ruling = Simulation(scenario).judge()
     verdict, evidence = DEFECTS[scenario]
     assert ruling.verdict == verdict
     assert ruling.evidence[0].startswith(evidence)
-    assert ruling.is_reproduced
+    assert ruling.is_reproduced == (True if evidence.startswith("account") else None)
 
 
 NAMES = """
@@ -260,8 +260,11 @@ def test_work_is_not_lost_before_its_time_is_over():
 
 def test_damage_that_came_once_is_reported_and_marked():
     """It is in the database, whether or not a second trial repeats it."""
-    app = Simulation(lambda app: shop(app, billed_after=(0, 0) if app.faults == 1 else (0,)))
-    ruling = app.judge()
+
+    def scenario(app):
+        shop(app, billed_after=(0, 0) if app.faults == 1 else (0,), tag="the same")
+
+    ruling = Simulation(scenario).judge()
     assert (ruling.verdict, ruling.is_reproduced) == ("duplicated", False)
     assert "only once" in ruling.reason
 

@@ -232,7 +232,7 @@ def test_a_wire_that_says_nothing_has_writes_with_replies():
 def test_a_renamed_call_answers_to_its_former_name(run, former, present):
     """`--repeat`, `--only` and baselines from version 0.5 still find it."""
     former_id = PlannedFault(CallKey(LINK, former), CallFault.REPLY_LOST).id
-    options = DisruptOptions(test=["true"], repeat=former_id, only=[former])
+    options = DisruptOptions(test=["true"], repeat=[former_id], only=[former])
     (planned,) = select(plan_of(run), options)
     assert planned.key == CallKey(LINK, *present)
 
@@ -252,7 +252,7 @@ def test_a_request_without_data_can_still_be_repeated(run, name):
     """Version 0.4 took these for writes, and gave them ids."""
     former = PlannedFault(CallKey(LINK, name), CallFault.REQUEST_LOST)
     unplanned = plan_faults([all_sites_in(run, BackgroundTraffic(()))], has_containers=False)
-    options = DisruptOptions(test=["true"], repeat=former.id)
+    options = DisruptOptions(test=["true"], repeat=[former.id])
     assert choose(list(plan_of(run)), {}, options, unplanned=unplanned).chosen == [former]
 
 

@@ -9,6 +9,7 @@ from functools import lru_cache
 
 from straybit.disrupt.history import RunRecord
 from straybit.disrupt.rules.usual import UsualRun
+from straybit.state.derived import count_variants
 from straybit.state.effects import Column, Effect, Measure, Quantity
 from straybit.state.rows import RowChange
 from straybit.state.usual import Interval
@@ -81,6 +82,8 @@ def _compare(
         allowed = _allowed(usual, quantity, effect, done, tried)
         actual = effect[quantity]
         if allowed is None or allowed.holds(actual):
+            continue
+        if allowed.holds(actual + count_variants(quantity, effect)):
             continue
         if usual.stages[tried].is_cursor(quantity, effect):
             continue

@@ -15,7 +15,7 @@ from straybit.disrupt.rules.recovery import RecoveryBounds, measure_recovery
 from straybit.disrupt.rules.usual import UsualRun, count_writes, end_of_stage
 from straybit.disrupt.rules.writes import omitted_writes, repeated_writes, why_uncompared
 from straybit.experiment.failure_kinds import FailureKind
-from straybit.state.effects import Column, Effect, Measure, Quantity
+from straybit.state.effects import Column, Effect, Measure, Quantity, has_token
 from straybit.targets.compose.traffic import TEST
 
 
@@ -44,7 +44,7 @@ def outstanding(usual: UsualRun, run: RunRecord) -> list[Deviation]:
 
 
 class StepEvidence:
-    """The facts about a trial at one moment. The `unsteady` columns are not compared."""
+    """The facts about a trial at one moment. The `unsteady` columns are noise."""
 
     def __init__(
         self, usual: UsualRun, trial: TrialRecord, unsteady: Collection[Column] = ()
@@ -53,6 +53,8 @@ class StepEvidence:
         self.trial = trial
         self.run = trial.run
         self.unsteady = frozenset(unsteady)
+        self.ignored: frozenset[Column] = frozenset()
+        """The tables that are not compared, whatever they show."""
         self.first_seen: list[Deviation] = []
         """Unexplained deviations in tables that had none before. The fault may be their cause."""
         self.budget_s = usual.history.budget_s + trial.redelivery_s
@@ -60,7 +62,8 @@ class StepEvidence:
             self.budget_s = math.inf
         if trial.fault.spec.is_on_link:  # the work of several runs may overlap
             self.unsteady |= {quantity.column for quantity in usual.untraceable}
-        self.waited_s = usual.history.until - trial.ended
+        starts = (run.ended for run in trial.follow_ups if run.starting)
+        self.waited_s = usual.history.until - max(starts, default=trial.ended)
 
         self.done = self._count_successes()
         """How many steps in a row have reported success."""
@@ -169,7 +172,19 @@ class StepEvidence:
         return not surplus.keys().isdisjoint(count_writes(self.run, self.trial.ended))
 
     def _steady(self, deviations: Iterable[Deviation]) -> list[Deviation]:
-        return [one for one in deviations if self._is_steady(one.column)]
+        compared = (one for one in deviations if one.column.rows not in self.ignored)
+        return [one for one in compared if self._is_steady(one.column) or self.is_proven(one)]
+
+    def has_own_data(self, deviation: Deviation) -> bool:
+        """Return whether all rows of a deviation, also the missing ones, have the run's tokens."""
+        if deviation.quantity in self.usual.untraceable or deviation not in self.own_deviations:
+            return False
+        return all(has_token(row, self.run.tokens) for row in deviation.rows)
+
+    def is_proven(self, deviation: Deviation) -> bool:
+        """Return whether the run's own rows and its writes agree, so that noise is no excuse."""
+        writes = self.repeated if deviation.is_excess else self.omitted
+        return deviation.is_count and bool(writes) and self.has_own_data(deviation)
 
     def _is_steady(self, column: Column) -> bool:
         return self.unsteady.isdisjoint({column, column.rows})
@@ -227,6 +242,8 @@ class StepEvidence:
         """Whether a service may still repeat a write whose result it does not know."""
         if self.failed_step or self.repeated or self.trial.caller == TEST:
             return False
+        if self.trial.caller in self.usual.history.claimers and self.omitted:
+            return self.waited_s < self.trial.patience_s  # an unfinished job's lease may expire
         is_unsure = self.trial.is_in_doubt or self.trial.redelivery_s > 0
         return is_unsure and self.waited_s < min(self.budget_s, self.trial.patience_s)
 
@@ -241,6 +258,7 @@ class StepEvidence:
     def unchecked(self) -> str:
         """A repeated or omitted write whose result the rows may not show, with advice."""
         noise = self.usual.noise | self.usual.single_steps[self.hit].noise() | self.unsteady
+        noise |= self.ignored
         for writes, fate in ((self.repeated, "executed twice"), (self.omitted, "not executed")):
             for write in writes:
                 if why := why_uncompared(self.usual, write, noise):
@@ -394,7 +412,7 @@ class StepEvidence:
         """How long the application took to work again."""
         return measure_recovery(self.usual, self.trial, self.failed_follow_ups)
 
-    def unexplained_deviations(self) -> Iterator[Deviation]:
+    def unexplained_deviations(self) -> Iterator[tuple[RunRecord, Deviation]]:
         """Yield how follow-up runs differ in tables in which the disrupted run did not."""
         if self.failed_follow_ups or self.trial.fault.spec.is_on_link:
             return
@@ -402,4 +420,4 @@ class StepEvidence:
         for run, deviation in self.later_deviations:
             is_late = deviation.quantity in self.usual.deferred and not deviation.is_excess
             if deviation.column.rows not in damaged and not is_late and not run.exits:
-                yield deviation
+                yield run, deviation

@@ -10,6 +10,7 @@ from straybit.disrupt.faults import CallFault
 from straybit.disrupt.history import DisruptHistory
 from straybit.disrupt.results import OrderVerdict, RetryOutcome
 from straybit.disrupt.rules.evidence import StepEvidence
+from straybit.disrupt.rules.noise import LaterNoise
 from straybit.disrupt.rules.table import RULES, DisruptRule, Grounds
 from straybit.disrupt.rules.usual import UsualRun
 from straybit.disrupt.rules.wording import describe_deviation, describe_rows
@@ -32,28 +33,26 @@ class Ruling:
     retry: RetryOutcome | None
     recovered_s: float | None
     is_reproduced: bool | None = None
+    may_be_noise: bool = False
+    """Whether a later run without a fault could still show that the damage is none."""
 
 
 def judge_history(history: DisruptHistory, ignored: Collection[Column] = ()) -> dict[str, Ruling]:
     """Return the ruling on each fault, by its id. The `ignored` tables are not compared."""
-    usual = UsualRun(history)
-    unsteady = find_unsteady(usual).union(ignored)
+    noise = find_noise(history)
     rulings = defaultdict(list)
-    varying_tables = {column.rows for column in usual.noise}
     for trial in history.trials:
-        facts = StepEvidence(usual, trial, unsteady)
-        for deviation in StepEvidence(usual, trial).unexplained_deviations():
-            if deviation.column.rows not in varying_tables:
-                varying_tables.add(deviation.column.rows)
-                facts.first_seen.append(deviation)
+        facts = noise.evidence_for(trial)
+        facts.ignored = frozenset(ignored)
         rulings[trial.id].append(rule_on(facts))
     return {id_: combine(of_fault) for id_, of_fault in rulings.items()}
 
 
-def find_unsteady(usual: UsualRun) -> set[Column]:
-    """Return the columns that looked predictable, until a later run without a fault differed."""
-    trials = (StepEvidence(usual, trial) for trial in usual.history.trials)
-    return {one.column for facts in trials for one in facts.unexplained_deviations()}
+def find_noise(history: DisruptHistory) -> LaterNoise:
+    """Return what all runs without a fault show to be noise."""
+    noise = LaterNoise(UsualRun(history))
+    noise.learn(history.trials)
+    return noise
 
 
 def rule_on(facts: StepEvidence) -> Ruling:
@@ -73,6 +72,7 @@ def rule_on(facts: StepEvidence) -> Ruling:
         evidence=(*_first_lines(differences), *_context(facts, grounds)),
         tables=tuple(dict.fromkeys(deviation.column.rows for deviation in grounds.deviations)),
         retry=facts.retry,
+        may_be_noise=bool(grounds.deviations) and not any(map(facts.is_proven, grounds.deviations)),
         recovered_s=round(facts.recovery.at_most_s, 1) if has_recovered else None,
     )
 

@@ -185,7 +185,11 @@ def _slow(facts: StepEvidence) -> Grounds | None:
     if recovery.at_least_s <= facts.budget_s:
         return None
     summary = f"recovered after {recovery.at_most_s:.1f} s; the budget is {facts.budget_s:g} s"
-    return Grounds(summary, details=[recovery.sign])
+    starting = {service for run in facts.failed_follow_ups for service in run.starting}
+    starts = [f"{service} was still starting" for service in sorted(starting)]
+    if starts:
+        starts.append("with a health check, the start after a kill does not count")
+    return Grounds(summary, details=[recovery.sign, *starts])
 
 
 def _hung_client(facts: StepEvidence) -> Grounds | None:

@@ -14,8 +14,8 @@ from decimal import Decimal
 from functools import reduce
 
 from straybit.disrupt.history import DisruptHistory, RunRecord, StepRecord, WriteKind
-from straybit.state.effects import Effect, Quantity, RowId, net_changes, row_id
-from straybit.state.rows import RowChange
+from straybit.state.effects import Column, Effect, Quantity, RowId, has_token, net_changes, row_id
+from straybit.state.rows import Cells, RowChange
 from straybit.state.usual import IdleNoise, UsualEffect
 
 PROMPT_S = 0.5
@@ -33,13 +33,19 @@ def count_writes(run: RunRecord, until: float = math.inf) -> Counter[WriteKind]:
 
 
 class UsualRun:
-    """What the baseline runs of a history have in common."""
+    """What the baseline runs of a history have in common.
 
-    def __init__(self, history: DisruptHistory) -> None:
+    `strays` are changes that no run has made. Like those of the idle application, they are noise.
+    """
+
+    def __init__(self, history: DisruptHistory, strays: Sequence[RowChange] = ()) -> None:
         self.history = history
         self.runs = history.baseline
         self.steps = self.runs[-1].steps
         self.idle = IdleNoise(history.idle)
+        self.own_tables = set.intersection(*map(self._tables_with_tokens, self.runs))
+        """The tables to which each run adds rows with its own data."""
+        self.idle = IdleNoise([*history.idle, *strays, *self._baseline_strays()])
         self._regular_rows = set.intersection(*map(self._updated_rows, self.runs))
 
         numbers = range(len(self.steps) + 1)
@@ -69,10 +75,11 @@ class UsualRun:
     def changes(
         self, run: RunRecord, *, since: float = -math.inf, until: float = math.inf
     ) -> Iterator[RowChange]:
-        """Yield the changes that were seen between two times, without the idle noise."""
+        """Yield the changes that were seen between two times, without noise and queues."""
         for reading in run.readings:
             if since <= reading.at < until:
-                quiet = (self.idle.remove_from(change, run.tokens) for change in reading.changes)
+                results = filter(None, map(self._without_bookkeeping, reading.changes))
+                quiet = (self.idle.remove_from(change, run.tokens) for change in results)
                 yield from filter(None, quiet)
 
     def measure(self, run: RunRecord, changes: Iterable[RowChange]) -> Effect:
@@ -147,6 +154,28 @@ class UsualRun:
             return False
         return count_writes(run).keys() >= self.least_writes.keys()
 
+    def _without_bookkeeping(self, change: RowChange) -> RowChange | None:
+        table = Column(change.store, change.table)
+        names = {column.name for column in self.history.bookkeeping if column.rows == table}
+        if not names:
+            return change
+        if table in self.history.bookkeeping:
+            return None
+        before, after = _without(names, change.before), _without(names, change.after)
+        return RowChange(*row_id(change), before, after)
+
+    def _tables_with_tokens(self, run: RunRecord) -> set[Column]:
+        added = (change for change in self.changes(run) if change.before is None)
+        return {Column(row.store, row.table) for row in added if has_token(row, run.tokens)}
+
+    def _baseline_strays(self) -> Iterator[RowChange]:
+        """Yield the rows without a token in the `own_tables`, if their number varies."""
+        changes = [(run, net_changes(self.changes(run))) for run in self.runs]
+        for table in self.own_tables:
+            foreign = [list(_foreign_rows(table, run, of_run)) for run, of_run in changes]
+            if len(set(map(len, foreign))) > 1:
+                yield from max(foreign, key=len)
+
     def _undone_after(self, stage: int) -> Iterator[Quantity]:
         for quantity in filter(self.stages[stage].is_steady, self.quantities):
             turns = self.direction(quantity, stage) * self.direction(quantity, stage + 1) < 0
@@ -170,6 +199,19 @@ class UsualRun:
             for quantity in set(self.quantities) - self.untraceable:
                 if prompt[quantity] != final[quantity]:
                     yield quantity
+
+
+def _without(names: set[str], cells: Cells | None) -> Cells | None:
+    if cells is None:
+        return None
+    return {name: value for name, value in cells.items() if name not in names}
+
+
+def _foreign_rows(table: Column, run: RunRecord, rows: Iterable[RowChange]) -> Iterator[RowChange]:
+    for row in rows:
+        is_update = row.before is not None and row.after is not None
+        if Column(row.store, row.table) == table and not (is_update or has_token(row, run.tokens)):
+            yield row
 
 
 def _unusual_fields(step: StepRecord, replies: Sequence[dict[str, str]]) -> list[str]:

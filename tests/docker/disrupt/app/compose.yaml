@@ -18,7 +18,7 @@ services:
     healthcheck: *listening
   worker:
     <<: *python
-    profiles: [queue, queue-patient, rabbitmq]
+    profiles: [queue, queue-patient, rabbitmq, table, procrastinate]
     command: [python3, -m, cases, worker]
     depends_on: {web: {condition: service_healthy}}
   bank:
@@ -39,7 +39,7 @@ services:
     healthcheck: {test: [CMD, redis-cli, ping], interval: 3s, retries: 60}
   db:
     image: postgres:16-alpine
-    profiles: [commit, transfer, queue, queue-patient, rabbitmq]
+    profiles: [commit, transfer, queue, queue-patient, rabbitmq, table, procrastinate]
     environment: {POSTGRES_HOST_AUTH_METHOD: trust}
     healthcheck: {test: [CMD, pg_isready, -h, 127.0.0.1, -U, postgres], interval: 3s, retries: 60}
   broker:

@@ -1,2 +1,2 @@
-wheels redis 'psycopg[binary]' urllib3 pika grpcio grpcio-tools async-timeout
+wheels redis 'psycopg[binary]' urllib3 pika grpcio grpcio-tools async-timeout 'procrastinate>=3.10,<4'
 debs rabbitmq-server
