@@ -58,7 +58,7 @@ class TestOnOneApplication:
 
     @pytest.fixture
     def straybit_target(self, shop):
-        return shop / "compose.yaml"
+        return shop / "trials.yaml"
 
     def test_a_wrong_price_is_stored_and_its_place_is_named(self, cluster):
         """A flipped price on the unprotected link to the database is stored,
@@ -152,7 +152,7 @@ def test_a_function_can_send_the_traffic(shop, monkeypatch):
         price = order.billed(order.place())
         return [Answer(request="", wrong="" if price == 19.99 else f"billed {price}")]
 
-    with start_target(Compose(shop / "compose.yaml", traffic=buy)) as system:
+    with start_target(Compose(shop / "trials.yaml", traffic=buy)) as system:
         with system.trial(BitFlip("web:db", direction="down", value="19.99")) as trial:
             trial.expect_outcome("SILENT")
     assert trial.record.why == "billed 99.99"
@@ -161,7 +161,7 @@ def test_a_function_can_send_the_traffic(shop, monkeypatch):
 @pytest.mark.proof
 def test_commands_take_a_compose_file(shop, straybit, tmp_path):
     """`replay`, whose report names the message, and `campaign` accept a compose file."""
-    file = shop / "compose.yaml"
+    file = shop / "trials.yaml"
     done = straybit(
         "replay", BitFlip("web:queue", value="19.99"), "--target", file, "--out", tmp_path / "one"
     )

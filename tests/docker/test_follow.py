@@ -173,9 +173,8 @@ def test_what_is_encrypted_is_called_so(application, tmp_path):
 
 def test_the_example_has_the_answer_of_the_documentation(shop, tmp_path):
     """The command of the tutorial prints its text, and draws its picture."""
-    output, errors = follow(os.environ, "--out", str(tmp_path), folder=shop).communicate(
-        timeout=300
-    )
+    options = ["--file", "trials.yaml", "--out", str(tmp_path)]
+    output, errors = follow(os.environ, *options, folder=shop).communicate(timeout=300)
     docs = HERE.parents[1] / "docs"
     assert output.startswith(
         re.search("```text\n(.*?)```", (docs / "follow.md").read_text(), re.DOTALL)[1]

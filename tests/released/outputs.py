@@ -105,6 +105,10 @@ def disruption_facts() -> Iterator[str]:
         for entry in report["disruptions"] + report["untried"]:
             yield f"disrupt: {entry['id']} is {entry['message']}, {entry['fault']}"
 
+        # Only damage without the run's own data gets a second trial.
+        constant = (*DISRUPT, "--only=charges reply lost", "--json", "--", "env", "STRAYBIT_ID=7")
+        yield from _run("disrupt", *constant, *ORDER, out=out, LEDGER_URL=url)
+
         stateless = ("disrupt", "--through=LEDGER_URL", "--", *ORDER)
         yield from _run("disrupt without a state", *stateless, LEDGER_URL=url)
 
