@@ -1,0 +1,108 @@
+"""The program that works on volumes. It answers requests until its input ends.
+
+Its container has no network, and mounts nothing but the volumes and their snapshot.
+"""
+
+from __future__ import annotations
+
+import itertools
+import sys
+from pathlib import Path
+
+import msgspec
+
+from straybit_faults.disk import protocol
+from straybit_faults.disk.damage import choose_site, flip
+from straybit_faults.disk.files import NodeFile, refuse_links, regular_files
+from straybit_faults.disk.protocol import DiskError, DiskReply, DiskRequest, NodeMounts
+from straybit_faults.disk.rotten_file import RottenFile
+from straybit_faults.disk.snapshot import FolderSnapshot
+
+
+class DiskAgent:
+    """Works on each folder in `volumes`, and keeps their snapshot in `store`."""
+
+    def __init__(self, volumes: Path, store: Path) -> None:
+        self._volumes = volumes
+        self._snapshot = FolderSnapshot(volumes, store)
+        self._numbers = itertools.count()
+        self._watched: dict[int, RottenFile] = {}
+
+    def perform(self, request: DiskRequest) -> object:
+        """Return the result of a request. Raises DiskError and OSError."""
+        match request:
+            case protocol.CheckPath(mounts, pattern):
+                refuse_links(self._volumes, mounts, pattern)
+            case protocol.FindFiles(mounts, data):
+                files = [file for file in self._files(mounts) if file.search([data])]
+                return [protocol.StoredFile(file.path, file.status.st_size) for file in files]
+            case protocol.DamageFile():
+                return self._damage(request)
+            case protocol.InspectFile(number):
+                rotten = self._watched[number]
+                return rotten.inspect(self._files(rotten.mounts, including=rotten))
+            case protocol.StopWatching():
+                self._stop_watching()
+            case _:
+                self._work_on_snapshot(request)
+        return None
+
+    def _work_on_snapshot(self, request: DiskRequest) -> None:
+        match request:
+            case protocol.CheckSpace(max_bytes):
+                self._snapshot.check_space(max_bytes)
+            case protocol.CopyVolumes():
+                self._snapshot.copy()
+            case protocol.CommitSnapshot():
+                self._snapshot.commit()
+            case protocol.CheckSnapshot():
+                self._snapshot.check_complete()
+            case protocol.RestoreVolumes():
+                self._stop_watching()
+                self._snapshot.restore()
+
+    def _files(self, mounts: NodeMounts, including: RottenFile | None = None) -> list[NodeFile]:
+        """Return a node's files without the watched ones, where a search would count as a read."""
+        watched = {rotten.inode for rotten in self._watched.values() if rotten is not including}
+        return [file for file in regular_files(self._volumes, mounts) if file.inode not in watched]
+
+    def _damage(self, request: protocol.DamageFile) -> protocol.DamagedFile:
+        self._snapshot.check_complete()
+        files = self._files(request.mounts)
+        site = choose_site(files, request)
+        number = next(self._numbers)
+        file = self._watched[number] = RottenFile(site, request, files)
+        rotten = b""
+        if site.needle is not None and request.kind == "flip":
+            rotten = flip(site.needle.data, site.needle.index, request.bit)
+        return protocol.DamagedFile(
+            number=number,
+            path=site.file.path,
+            changes=file.changes,
+            needle=site.needle.data if site.needle else b"",
+            rotten=rotten,
+            other_paths=tuple(other.path for other in file.other_copies),
+        )
+
+    def _stop_watching(self) -> None:
+        while self._watched:
+            self._watched.popitem()[1].close()
+
+
+def main() -> None:
+    """Answer each request on standard input."""
+    agent = DiskAgent(Path(protocol.VOLUMES), Path(protocol.SNAPSHOT))
+    decoder: msgspec.json.Decoder[DiskRequest] = msgspec.json.Decoder(DiskRequest)
+    for line in sys.stdin.buffer:
+        try:
+            reply = DiskReply(agent.perform(decoder.decode(line)))
+        except DiskError as error:
+            reply = DiskReply(refusal=str(error))
+        except OSError as error:
+            reply = DiskReply(failure=str(error))
+        sys.stdout.buffer.write(msgspec.json.encode(reply) + b"\n")
+        sys.stdout.buffer.flush()
+
+
+if __name__ == "__main__":
+    main()

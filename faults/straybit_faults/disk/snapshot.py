@@ -1,0 +1,168 @@
+"""Copy a folder of volumes, and put it back: bytes, holes, owners, modes, times and links.
+
+A restore never changes the snapshot, so one that was interrupted can be repeated.
+"""
+
+from __future__ import annotations
+
+import ctypes
+import os
+import shutil
+import stat
+from pathlib import Path
+
+from straybit_faults.disk.files import read_chunks
+from straybit_faults.disk.protocol import DiskError
+
+SPARE_BYTES = 256 * 10**6
+"""The space that a snapshot must leave for the nodes."""
+_STAT_BLOCK_BYTES = 512
+
+
+class FolderSnapshot:
+    """The snapshot in `store` of each folder in `volumes`. Methods raise DiskError and OSError."""
+
+    def __init__(self, volumes: Path, store: Path) -> None:
+        self._volumes = volumes
+        self._store = store
+        self._partial = store / "partial"
+        self._complete = store / "complete"
+
+    def check_space(self, max_bytes: int) -> None:
+        """Refuse volumes that are too large. Holes do not count."""
+        used = _used_bytes(self._volumes)
+        free = shutil.disk_usage(self._store).free
+        holding = f"the volumes hold {_megabytes(used)}"
+        if used > max_bytes:
+            raise DiskError(
+                f"{holding}, and the limit of a snapshot is {_megabytes(max_bytes)}. Use less data"
+            )
+        if used + SPARE_BYTES > free:
+            raise DiskError(
+                f"{holding}, and the engine's disk has only {_megabytes(free)} free. "
+                f"Make room for a copy and {_megabytes(SPARE_BYTES)} more"
+            )
+
+    def copy(self) -> None:
+        """Copy the volumes. The copy is no snapshot before `commit`."""
+        self._partial.mkdir(mode=0o700)
+        for volume in self._volumes.iterdir():
+            _copy_missing(volume, self._partial / volume.name, {})
+
+    def commit(self) -> None:
+        """Make the copy durable, and mark it as complete."""
+        _flush(self._store)
+        self._partial.rename(self._complete)
+        _flush(self._store)
+
+    def check_complete(self) -> None:
+        """Refuse unless the snapshot has exactly these volumes."""
+        if not self._complete.is_dir():
+            raise DiskError("the snapshot was never completed, so nothing was damaged. Discard it")
+        if _names_in(self._complete) != _names_in(self._volumes):
+            raise DiskError("the snapshot is of other volumes")
+
+    def restore(self) -> None:
+        """Make the volumes equal to the snapshot. Files that are equal already are kept."""
+        self.check_complete()
+        volumes = list(self._volumes.iterdir())
+        for volume in volumes:  # first, to make room
+            _remove_different(volume, self._complete / volume.name)
+        for volume in volumes:
+            _copy_missing(self._complete / volume.name, volume, {})
+        for volume in volumes:
+            _flush(volume)
+
+
+def _names_in(folder: Path) -> set[str]:
+    return {child.name for child in folder.iterdir()}
+
+
+def _megabytes(size: int) -> str:
+    return f"{size / 10**6:,.0f} MB"
+
+
+def _used_bytes(path: Path) -> int:
+    try:
+        status = path.lstat()
+        size = status.st_blocks * _STAT_BLOCK_BYTES
+        if stat.S_ISDIR(status.st_mode):
+            return size + sum(map(_used_bytes, path.iterdir()))
+    except FileNotFoundError:  # the nodes are still running
+        return 0
+    return size // max(1, status.st_nlink)
+
+
+def _flush(folder: Path) -> None:
+    """Write a folder's file system to disk, which is quicker than an fsync of each file."""
+    fd = os.open(folder, os.O_RDONLY)
+    try:
+        if ctypes.CDLL(None, use_errno=True).syncfs(fd):
+            raise OSError(ctypes.get_errno(), "the files cannot be written to disk")
+    finally:
+        os.close(fd)
+
+
+def _copy_missing(source: Path, target: Path, hard_links: dict[int, Path]) -> None:
+    """Create what `target` lacks. `hard_links` has the first copy of each shared inode."""
+    status = source.lstat()
+    if stat.S_ISDIR(status.st_mode):
+        target.mkdir(exist_ok=True)
+        for child in source.iterdir():
+            _copy_missing(child, target / child.name, hard_links)
+    elif not os.path.lexists(target):
+        _create(source, target, hard_links)
+    os.chown(target, status.st_uid, status.st_gid, follow_symlinks=False)
+    for attribute in os.listxattr(target, follow_symlinks=False):
+        if attribute.startswith(("user.", "system.posix_acl")):  # the others belong to the host
+            os.removexattr(target, attribute, follow_symlinks=False)
+    shutil.copystat(source, target, follow_symlinks=False)
+
+
+def _create(source: Path, target: Path, hard_links: dict[int, Path]) -> None:
+    status = source.lstat()
+    if stat.S_ISLNK(status.st_mode):
+        os.symlink(os.readlink(source), target)  # noqa: PTH115, PTH211 - a Path would normalise it
+    elif not stat.S_ISREG(status.st_mode):
+        os.mknod(target, status.st_mode, status.st_rdev)
+    elif status.st_ino in hard_links:
+        target.hardlink_to(hard_links[status.st_ino])
+    else:
+        with source.open("rb") as original, target.open("xb") as copy:
+            for offset, data in read_chunks(original.fileno()):
+                copy.seek(offset)
+                copy.write(data)
+            copy.truncate(status.st_size)
+        if status.st_nlink > 1:
+            hard_links[status.st_ino] = target
+
+
+def _remove_different(folder: Path, saved_folder: Path) -> None:
+    for path in list(folder.iterdir()):
+        saved = saved_folder / path.name
+        if _is_folder(path) and _is_folder(saved):
+            _remove_different(path, saved)
+        elif _is_folder(path):
+            shutil.rmtree(path)
+        elif not _is_same_file(path, saved):
+            path.unlink()
+
+
+def _is_folder(path: Path) -> bool:
+    return not path.is_symlink() and path.is_dir()
+
+
+def _is_same_file(path: Path, saved: Path) -> bool:
+    """Compare two plain files by their bytes, since rot changes neither size nor time."""
+    for file in (path, saved):
+        if file.is_symlink() or not file.is_file() or file.stat().st_nlink > 1:
+            return False
+    if path.stat().st_size != saved.stat().st_size:
+        return False
+    with path.open("rb") as first, saved.open("rb") as second:
+        fds = first.fileno(), second.fileno()
+        return _has_data_of(*fds) and _has_data_of(*reversed(fds))  # their holes may differ
+
+
+def _has_data_of(fd: int, other_fd: int) -> bool:
+    return all(os.pread(fd, len(data), offset) == data for offset, data in read_chunks(other_fd))
