@@ -8,6 +8,7 @@ from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, ExitStack, contextmanager
 from functools import partial
 
+from straybit.chaos.bit_rot import BitRot, check_arguments
 from straybit.chaos.faulty_balancer import FaultyBalancer
 from straybit.chaos.host_faults import HostFault, HostReceipt, Kill, Pause
 from straybit.chaos.hosts import ClusterHosts, Machines
@@ -111,6 +112,9 @@ class Cluster(ABC):
         for fault in flips:
             if isinstance(fault, FaultyBalancer):
                 on_links += self._flips_of(fault)
+            elif isinstance(fault, BitRot):
+                check_arguments(fault)
+                others.append(self._bind_rot(fault))
             elif isinstance(fault, HostFault):
                 others += self._hosts.bind(fault)
             elif isinstance(fault, FaultDescription):
@@ -328,6 +332,13 @@ class Cluster(ABC):
     def _admit(self, store: DataStore) -> None:  # noqa: B027 - optional
         """Raise TargetError if the workload cannot use a store of the user's."""
 
+    def _bind_rot(self, rot: BitRot) -> Fault:
+        """Return the fault for a trial. Raises FlipIdError if the cluster cannot have it."""
+        return self._hosts.bind(rot)[0]
+
+    def _restore_volumes(self) -> None:  # noqa: B027 - optional
+        """Undo all bit rot in volumes."""
+
     def _own_requests(self) -> OwnRequests:
         """Return what the current test has sent with `s3`."""
         return self._trials.requests
@@ -353,6 +364,14 @@ def faults_of(cluster: Cluster) -> list[FaultPeriod]:
     This is not a method, because an attribute of a user's system would hide it.
     """
     return list(cluster._fault_log.periods)
+
+
+def restore_volumes(cluster: Cluster) -> None:
+    """Put back the volumes that trials have damaged, and wait for the nodes. Raises BackendError.
+
+    Whatever was written since the first of these trials began is gone, and no longer expected.
+    """
+    cluster._restore_volumes()
 
 
 @contextmanager

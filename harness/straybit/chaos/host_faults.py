@@ -14,6 +14,9 @@ from typing import Any, Protocol
 
 import msgspec
 
+from straybit.chaos.bit_rot import BitRot as BitRot  # noqa: PLC0414 - released in this module
+from straybit.trial.errors import UnsupportedError
+
 
 class StorageControl(Protocol):
     """The disk and the clock of a storage node. Each method returns `before` and `after`."""
@@ -45,16 +48,6 @@ class Hosts(Protocol):
 
     def restart(self, name: str) -> None:
         """Stop a service and start it again."""
-
-
-class BitRot(msgspec.Struct, frozen=True, tag=True):
-    """A flipped bit in an object stored on the node `host`: bit 0..7 of the byte at `offset`."""
-
-    host: str
-    bucket: str
-    key: str
-    offset: int
-    bit: int
 
 
 class SlowDisk(msgspec.Struct, frozen=True, tag=True):
@@ -116,8 +109,8 @@ class HostReceipt(msgspec.Struct, frozen=True):
 def apply_fault(hosts: Hosts, fault: HostFault) -> HostReceipt:
     """Apply a fault and return its receipt. Raises ControlError, ValueError, BackendError."""
     match fault:
-        case BitRot(host, bucket, key, offset, bit):
-            changed = hosts.control(host).rot(bucket, key, offset, bit)
+        case BitRot():
+            changed = _flip_stored_bit(hosts, fault)
         case SlowDisk(host, delay_ms):
             changed = hosts.control(host).disk(delay_ms=delay_ms)
         case FullDisk(host, free):
@@ -134,6 +127,16 @@ def apply_fault(hosts: Hosts, fault: HostFault) -> HostReceipt:
             hosts.restart(host)
             changed = {"before": "running", "after": "running"}
     return HostReceipt(fault, time.monotonic(), changed["before"], changed["after"])
+
+
+def _flip_stored_bit(hosts: Hosts, rot: BitRot) -> Mapping[str, Any]:
+    match rot:
+        case BitRot(host, str(bucket), str(key), int(offset), int(bit)):
+            if rot == BitRot(host, bucket, key, offset, bit):
+                return hosts.control(host).rot(bucket, key, offset, bit)
+    raise UnsupportedError(
+        f"pass {rot!r} to cluster.trial; elsewhere, BitRot takes a bucket, key, offset and bit"
+    )
 
 
 def heal(hosts: Hosts, fault: HostFault) -> None:

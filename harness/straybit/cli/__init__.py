@@ -38,6 +38,7 @@ COMMANDS = {
     "image": "build the image that the reference cluster needs in containers",
     "doctor": "check what this machine can run, and say what is missing",
     "sweep": "remove containers that a killed run left behind",
+    "snapshot": "restore or discard the snapshot of volumes that a killed run left behind",
     "report": "write the files of any run again, from its journal",
 }
 """Each command is in the module of the same name.

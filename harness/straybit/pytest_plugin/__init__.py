@@ -447,7 +447,11 @@ def cluster(
     trials = _begin_trials(test, system, request.node.nodeid, straybit_budgets)
     tries.trials = trials
     tries.watch = starting.watch_for_starvation(system, running)
-    with watch_test(test, running), starting.workload(running, straybit_clients):
+    with (
+        starting.restoring(running),
+        watch_test(test, running),
+        starting.workload(running, straybit_clients),
+    ):
         yield running
     request.node.user_properties += _junit_properties(trials)
 

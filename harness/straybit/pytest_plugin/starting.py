@@ -16,7 +16,7 @@ from pathlib import Path
 import pytest
 
 from straybit.backends import BackendError
-from straybit.chaos.cluster import Clients, Cluster, with_workload
+from straybit.chaos.cluster import Clients, Cluster, restore_volumes, with_workload
 from straybit.check.pytest.options import dest
 from straybit.inputs.advice import for_pytest
 from straybit.pytest_plugin.attempts import Attempts
@@ -135,3 +135,15 @@ def workload(cluster: Cluster, clients: Clients | None) -> Iterator[None]:
         except TargetError as error:
             raise pytest.fail.Exception(str(error), pytrace=False) from None
         yield
+
+
+@contextmanager
+def restoring(cluster: Cluster) -> Iterator[None]:
+    """Put back the volumes that a test has damaged. If that fails, run no further test on them."""
+    try:
+        yield
+    finally:
+        try:
+            restore_volumes(cluster)
+        except BackendError as error:
+            pytest.exit(f"straybit: {error}", returncode=pytest.ExitCode.INTERRUPTED)

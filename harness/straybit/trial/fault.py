@@ -33,6 +33,8 @@ class Fault(ABC):
     """Whether it takes `services` away. A recovery is only timed if a probe has noticed that."""
     only_delays = False
     """Whether the messages in its receipts are unchanged, so that nobody needs to read them."""
+    is_control = False
+    """Whether it goes through every step, but changes nothing."""
     comes_last = False
     """Whether a trial applies it at the end of its block, instead of at the beginning."""
     selects_messages = False

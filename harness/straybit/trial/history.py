@@ -12,6 +12,7 @@ from enum import StrEnum
 import msgspec
 
 from straybit.target import Answer, Exit, Notice, Step
+from straybit.trial.rot_history import RotHistory
 from straybit.workload.operations import StoreHistory
 from straybit_faults.receipt import Receipt
 
@@ -242,6 +243,7 @@ class TrialHistory(msgspec.Struct, kw_only=True):
     """The operations of the workload."""
     why_no_data: str = ""
     """Why there was no workload, although the system has a store."""
+    rot: list[RotHistory] = []
     probes: list[ProbeRound] = []
     states: list[StateReading] = []
     notices: list[Notice] = []

@@ -28,6 +28,8 @@ from straybit.trial.history import (
 from straybit.trial.observer import Checkpoint, Observer
 from straybit.trial.prober import Prober
 from straybit.trial.record import judge_history, make_record
+from straybit.trial.rot_fault import RotFault
+from straybit.trial.rot_watch import RotWatch
 from straybit.trial.states import silent_services
 from straybit.trial.steady import await_no_problems
 from straybit.trial.subject import LOOK_INTERVAL_S, Subject
@@ -81,6 +83,7 @@ class Phases:
             raise ValueError(
                 "a trial needs a flip, such as BitFlip('gossip-1:gossip-2', message='state', ...)"
             )
+        self._rots = [fault for fault in others if isinstance(fault, RotFault)]
         self._log = fault_log or FaultLog(self._clock)
         self._workloads = workloads
         self._options = _Options(drive=drive, aftershock=aftershock, start=start, raises=raises)
@@ -100,7 +103,8 @@ class Phases:
             budgets=self.budgets,
             flips=self.faults[: len(flips)],
             host_faults=self.faults[len(flips) :],
-            is_control=all(flip.control for flip in flips) and not others,
+            is_control=all(flip.control for flip in flips)
+            and all(fault.is_control for fault in others),
             asserts_recovery=asserts_recovery,
         )
         """Everything that the trial has done and seen."""
@@ -119,6 +123,10 @@ class Phases:
         if self._started_observer is None:
             raise InvalidTrial("INVALID: this trial has not begun; use it in a `with` statement")
         return self._started_observer
+
+    @property
+    def _rot_watch(self) -> RotWatch:
+        return RotWatch(self._observer, self._rots)
 
     @property
     def started_at(self) -> float:
@@ -167,14 +175,22 @@ class Phases:
         self.begun = True
         try:
             self._reserve()
+            for rot in self._rots:
+                rot.prepare()
             self._start_observing()
+            self._begin_rot()
             for fault in self._faults:
-                if not fault.comes_last:
+                if not fault.comes_last and fault not in self._rots:
                     self._observer.apply(fault)
         except BaseException:
             with self._cleanup, suppress(ProxyError):
                 self.revert()
             raise
+
+    def _begin_rot(self) -> None:
+        if self._rots and (problems := self.history.unsteady):
+            raise InvalidTrial(f"INVALID: the system was not steady before the rot: {problems[0]}")
+        self._rot_watch.begin()
 
     def _reserve(self) -> None:
         def release() -> None:
@@ -216,6 +232,7 @@ class Phases:
     def settle(self) -> None:
         """Wait until every flip was delivered and read, then give the damage time to spread."""
         history = self.history
+        self._rot_watch.settle()
         history.delivery_timed_out = not self.wait_delivered(self._system.sent_within_s)
         if history.delivery_timed_out or not history.receipts:
             return
@@ -387,6 +404,7 @@ class Phases:
         if self.history.away and self.history.last_state(TrialStage.RECOVERY).silent:
             self.look()  # a silent service may have been stopped during the last comparison
         observer.reread()
+        self._rot_watch.conclude()
 
     def _is_undisturbed(self) -> bool:
         """Return whether the test has applied no fault and timed no repair since the end."""

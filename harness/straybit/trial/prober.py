@@ -137,6 +137,8 @@ class Prober:
     def _should_give_up(self, began: float, timeout_s: float) -> bool:
         """Return whether the round that has just failed is the last one."""
         history = self._history
+        if any(rot.rounds[-1].is_down for rot in history.rot):
+            return True
         wrong = history.last_state(TrialStage.RECOVERY).wrong
         is_everywhere = wrong and {damage.service for damage in wrong} == set(history.compared)
         if is_everywhere and self._subject.system.is_beyond_recovery():

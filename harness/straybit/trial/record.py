@@ -36,7 +36,7 @@ def make_record(findings: TrialFindings) -> records.Trial:
     clients = findings.clients
     doubt = why_invalid(findings)
     evidence = _evidence(findings, is_valid=not doubt)
-    reached = (*spread.reached, *_links_with_wrong_answers(findings))
+    reached = (*findings.reached, *_links_with_wrong_answers(findings))
     inherited = dict.fromkeys(map(describe_inherited, clients.inherited))
     believed_s = {
         server: round(at - history.start, 6) for server, at in spread.first_wrong_at.items()
@@ -45,7 +45,7 @@ def make_record(findings: TrialFindings) -> records.Trial:
     return trial_record(
         evidence,
         findings.delivery.receipts,
-        detections=findings.detection.detections,
+        detections=findings.detections,
         start=history.start,
         reverted=history.reverted,
         recovered_s=findings.recovery.at_most_s if is_timed else None,
@@ -55,7 +55,7 @@ def make_record(findings: TrialFindings) -> records.Trial:
         budgets=dict(history.budgets),
         host=bool(doubt) and _is_host_to_blame(findings),
         kind=TrialKind.CONTROL if history.is_control else TrialKind.FAULT,
-        why=doubt or next(_reasons(findings, evidence)),
+        why=doubt or _explain(findings, evidence),
         flips=history.flips,
         host_faults=history.host_faults,
         unread=findings.delivery.unconfirmed,
@@ -111,7 +111,7 @@ def trial_record(
 def _evidence(findings: TrialFindings, *, is_valid: bool) -> Evidence:
     clients = findings.clients
     limit_s = findings.recovery_limit_s
-    detected_by = sorted({detection.by for detection in findings.detection.detections})
+    detected_by = sorted({detection.by for detection in findings.detections})
     exceeded_budgets = []
     # A detection stands if only the machine may have made the recovery late.
     is_excused = detected_by and findings.excuse_recovery(limit_s)
@@ -122,10 +122,10 @@ def _evidence(findings: TrialFindings, *, is_valid: bool) -> Evidence:
     return Evidence(
         delivered=findings.delivery.is_complete,
         golden_ok=is_valid,
-        spread=0 if findings.is_latent else len(findings.spread.reached),
+        spread=0 if findings.is_latent else len(findings.reached),
         latent=findings.is_latent,
         adopted=findings.spread.adopted or bool(clients.stored) or findings.has_lost_writes,
-        served=bool(clients.misled),
+        served=bool(clients.misled or findings.rot_harm),
         detected_by=tuple(detected_by),
         crashed=findings.crashed,
         hung=bool(findings.hung or clients.hung),
@@ -154,6 +154,7 @@ def describe_harm(findings: TrialFindings) -> Iterator[str]:
     clients = findings.clients
     if findings.spread.all_damage:
         yield findings.spread.example()
+    yield from findings.rot_harm
     for answer in clients.misled:
         yield f"{answer.request} {answer.wrong}".strip()
     for stored in (*clients.stored, *clients.after_aftershock):
@@ -164,6 +165,11 @@ def describe_harm(findings: TrialFindings) -> Iterator[str]:
         yield _describe_failed_services(findings)
     for answer in clients.hung:
         yield f"{answer.request or 'a client'} waited for an answer until it was killed"
+
+
+def _explain(findings: TrialFindings, evidence: Evidence) -> str:
+    files = [rot.describe() for rot in findings.rots]
+    return "; ".join([next(_reasons(findings, evidence)), *files])
 
 
 def _reasons(findings: TrialFindings, evidence: Evidence) -> Iterator[str]:
@@ -179,6 +185,8 @@ def _reasons(findings: TrialFindings, evidence: Evidence) -> Iterator[str]:
         yield "; ".join((reason, *findings.history.left_out))
     for answer in findings.clients.lost:
         yield _describe_unanswered(answer, findings.history)
+    if findings.rots:
+        yield "no check reported damage, and every read was right"
     if not findings.delivery.receipts:
         yield _describe_recovery(findings)
     yield _describe_no_effect(findings)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import sys
+from collections.abc import Callable
 from contextlib import suppress
 from types import TracebackType
 from typing import NoReturn, Self
@@ -16,6 +17,7 @@ from straybit.trial.checkers.clients import first_sent_at
 from straybit.trial.checkers.containment import can_see_spread, describe_escapes, describe_unchecked
 from straybit.trial.checkers.findings import TrialFindings
 from straybit.trial.checkers.load import excuse_absence, excuse_delay, patience_s
+from straybit.trial.checkers.rot import REPAIR, RotFindings
 from straybit.trial.checkers.validity import (
     choose_retry,
     excuse_outcome,
@@ -38,6 +40,8 @@ from straybit.trial.errors import (
 )
 from straybit.trial.phases import POLL_INTERVAL_S, Phases
 from straybit.trial.record import NO_STATE, describe_harm, why_untimed
+from straybit.trial.rot_expectations import check_repaired, check_rot_detected
+from straybit.trial.rot_history import RotReceipt
 from straybit.trial.wording import describe_undetected, describe_unexpected, find_check
 from straybit_faults.names import suggest_alternatives
 
@@ -169,7 +173,7 @@ class Trial(Phases):
     def expect_detected(
         self, *, by: str | None = None, within_s: float | str | None = None
     ) -> None:
-        """Check that every flipped message was detected within `within_s` seconds.
+        """Check that every flipped message or damaged file was detected within `within_s` seconds.
 
         The time can also be text, such as `"10ms"`. The default is the budget `detected`.
         `by` names a defence, such as `gossip-crc`, or an algorithm, such as `md5`.
@@ -177,8 +181,9 @@ class Trial(Phases):
         Raises TrialFailed if a message was missed, and InvalidTrial if a flip was not delivered.
         Raises UnknownCheckError if the system has no check of that name.
         """
-        self._require_messages("expect_detected")
-        if by is not None:
+        if not self._rots:
+            self._require_messages("expect_detected")
+        if by is not None and not (self._rots and by == REPAIR):
             by = find_check(by, self._system.checks)
         if within_s is None:
             within_s = self.budgets["detected"]
@@ -186,6 +191,10 @@ class Trial(Phases):
         else:
             within_s = self._stretched(within_s)
             timeout_s = within_s
+        if self._rots:
+            self._expect_rot_detected(by, within_s)
+            if not self.history.links:
+                return
         if self.record is None and self.wait_delivered(self._system.sent_within_s):
             self._await_detection(timeout_s, by)
         self._require_valid()
@@ -228,6 +237,44 @@ class Trial(Phases):
             self._fail(f"{message}\n{next(describe_harm(findings))}")
         waited_s = (history.ended or self._clock.now()) - first_sent_at(history)
         self._fail(message, unless=excuse_absence(history, waited_s, limit_s=within_s))
+
+    def _expect_rot_detected(self, by: str | None, within_s: float) -> None:
+        self._watch_rot(lambda rot: rot.detected_after_s(by) is not None, within_s)
+        findings = self._findings()
+        delays = [rot.detected_after_s(by) for rot in findings.rots]
+        slowest_s = None if None in delays else max(delay or 0.0 for delay in delays)
+        self.detection_limits += ((by, AssertedLimit(within_s, slowest_s)),)
+        check_rot_detected(findings, by, within_s, advice=self._system.check_advice)
+
+    def expect_repaired(self, *, within_s: float | str | None = None) -> None:
+        """Check that a node with `BitRot` has the right data on its disk again, and serves it.
+
+        `within_s` counts from the damage. The default is the budget `recovered`.
+        Raises TrialFailed, or InvalidTrial if nothing shows that the node has read the damage.
+        """
+        if not self._rots:
+            raise UnsupportedError("expect_repaired is about BitRot; use expect_recovered")
+        within_s = self.budgets["recovered"] if within_s is None else self._stretched(within_s)
+        self._watch_rot(lambda rot: rot.repaired_at is not None, within_s)
+        check_repaired(self._findings(), within_s)
+
+    def _watch_rot(self, is_done: Callable[[RotFindings], bool], timeout_s: float) -> None:
+        """Wait for something that a test expects. A finished trial is then judged again."""
+        if self.record is None:
+            self._rot_watch.wait_until(is_done, timeout_s)
+            self.wait_delivered(self._system.sent_within_s)
+        elif not all(map(is_done, self._findings().rots)) and self._is_undisturbed():
+            self._rot_watch.wait_until(is_done, timeout_s)
+            self._check_or_defer(self._resume())
+        self._require_valid()
+
+    @property
+    def rot_receipts(self) -> list[RotReceipt]:
+        """The `node`, `path` and `changes` of each `BitRot`.
+
+        A change has an `offset`, and the bytes `before` and `after` in hexadecimal.
+        """
+        return [rot.receipt for rot in self.history.rot]
 
     def expect_alarm(self, *, within_s: float | str = ALARM_TIMEOUT_S) -> records.Alarm:
         """Send traffic until the system raises an alarm, and return it.
@@ -273,6 +320,10 @@ class Trial(Phases):
         Raises TrialFailed, here or at the end of the block.
         """
         self._require_workload("expect_available")
+        if self._rots:
+            raise UnsupportedError(
+                "the workload pauses for BitRot, so expect_available cannot tell; use Kill"
+            )
         within_s = self._stretched(within_s)
         self.history.available_within_s = within_s
         if self.record is None:

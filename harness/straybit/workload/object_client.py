@@ -28,7 +28,7 @@ class ObjectClient:
         if reply.code == "NoSuchBucket":
             self._s3.create_bucket(self._bucket)
             reply = self._s3.put(self._bucket, key, body)
-        _require_success(reply)
+        require_success(reply)
 
     def read(self, keys: Collection[str]) -> dict[str, bytes]:
         """See Client."""
@@ -41,7 +41,7 @@ class ObjectClient:
             reply = self._s3.get(self._bucket, key)
             if reply.status == 404:
                 return None
-            _require_success(reply)
+            require_success(reply)
             if reply.body != value + _padding(key):
                 return b""
         return value
@@ -55,12 +55,18 @@ def object_store(clients: Mapping[str, S3], bucket: str, *, server_count: int = 
     return DataStore("S3", by_node, reads_singly=True, has_own_probe=True)
 
 
+def body_of(key: str) -> bytes:
+    """Return the whole object that the workload stores under a key."""
+    return value_of(key) + _padding(key)
+
+
 def _padding(key: str) -> bytes:
     size = PADDING_BYTES[int(key[-4:], 16) % len(PADDING_BYTES)]
     return payload(0, key, size)
 
 
-def _require_success(reply: Reply) -> None:
+def require_success(reply: Reply) -> None:
+    """Raise TimeoutError if there was no reply, and OSError if it was an error."""
     if reply.is_lost:
         raise TimeoutError(f"no reply ({reply.code})")
     if not reply.ok:

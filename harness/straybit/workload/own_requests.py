@@ -96,6 +96,10 @@ class OwnRequests:
             with closing(route.connect()) as s3:
                 yield from self._reread_through(route, s3, written)
 
+    def objects(self) -> list[tuple[str, str]]:
+        """Return the bucket and the key of each object that the test has used."""
+        return [(stored.bucket, stored.key) for stored in tuple(self._objects.values())]
+
     def forget(self, paths: Iterable[str]) -> None:
         """Stop judging these objects until they are written again."""
         for path in paths:

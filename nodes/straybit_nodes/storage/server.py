@@ -18,6 +18,7 @@ from straybit_nodes.edges import Edges
 from straybit_nodes.gossip.sibling import Sibling
 from straybit_nodes.storage.answers import S3Reply
 from straybit_nodes.storage.coordinator import Coordinator
+from straybit_nodes.storage.copies import copy_routes
 from straybit_nodes.storage.errors import Refused, S3Error
 from straybit_nodes.storage.front import Front
 from straybit_nodes.storage.listener import Limits, S3Listener, own_headers
@@ -100,6 +101,7 @@ class StorageNode:
         """Return the control port's routes."""
         return {
             **_host_routes(self._store, self._scrubber, self._mender),
+            **copy_routes(self._store, self._coordinator),
             ("GET", "/frames"): lambda ask: self._sibling.frames.since(ask.get("since", int, 0)),
         }
 
@@ -220,10 +222,10 @@ def _host_routes(store: ObjectStore, scrubber: Scrubber, mender: Mender) -> Rout
             ask.get("bucket", str),
             ask.get("key", str),
             ask.get("offset", int),
-            ask.get("bit", int),
+            None if ask.get("any_bit", bool, False) else ask.get("bit", int),
         )
         try:
-            before, after = store.rot(*where)
+            before, after = store.rot(*where, control=ask.get("control", bool, False))
         except LookupError as error:
             raise BadCommandError(404, str(error)) from None
         return {"before": before, "after": after}

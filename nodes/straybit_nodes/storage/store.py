@@ -239,9 +239,12 @@ class ObjectStore:
             raise Damaged("the data does not have its checksum")
         return record, data[first - begin : end - begin]
 
-    def rot(self, bucket: str, key: str, offset: int, bit: int) -> tuple[int, int]:
+    def rot(
+        self, bucket: str, key: str, offset: int, bit: int | None, *, control: bool = False
+    ) -> tuple[int, int]:
         """Flip one bit of a stored object, for experiments; return the byte before and after.
 
+        Without a `bit`, this flips the lowest one that is 0. With `control`, it flips none.
         Raises LookupError if the object or byte does not exist.
         """
         record = self.find(bucket, key)
@@ -250,12 +253,14 @@ class ObjectStore:
             if record is not None and not record.deleted and self.is_sound(bucket, key)
             else 0
         )
-        if not (0 <= offset < size and 0 <= bit < 8):
+        if not (0 <= offset < size and 0 <= (bit or 0) < 8):
             raise LookupError(f"there is no bit {bit} of byte {offset} of {bucket}/{key} here")
         with self._path(bucket, key).open("r+b") as file:
             file.seek(offset)
             before = file.read(1)[0]
-            after = before ^ (1 << bit)
+            if bit is None:
+                bit = next((bit for bit in range(8) if not before >> bit & 1), 0)
+            after = before if control else before ^ (1 << bit)
             file.seek(offset)
             file.write(bytes([after]))
         return before, after

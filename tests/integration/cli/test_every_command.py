@@ -15,6 +15,7 @@ from straybit.cli._pytest import run_pytest
 
 FLIP_NO_BITS = {
     *("init", "list", "links", "diff", "compose", "image", "doctor", "sweep", "report"),
+    "snapshot",
     *("cluster", "restore", "proxy"),  # these leave it to the user to add flips
 }
 FLIP_BITS = sorted(COMMANDS.keys() - FLIP_NO_BITS)

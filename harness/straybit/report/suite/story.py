@@ -16,6 +16,7 @@ from straybit.outcome import Outcome
 from straybit.report.picture import ends_of
 from straybit.report.suite.wording import describe_faults, name_checks, name_services
 from straybit.trial.checkers.availability import time_to_available
+from straybit.trial.checkers.findings import TrialFindings
 from straybit.trial.checkers.ledger import fault_began_at
 from straybit.trial.history import FaultPeriod, TrialHistory
 from straybit.trial.repair import Repair
@@ -70,7 +71,11 @@ def list_spans(trials: Trials, periods: Sequence[FaultPeriod]) -> list[TimelineS
         what = period.description.removeprefix("the ")
         spans.append(TimelineSpan(kind=SpanKind.FAULT, what=what, at_s=period.began, took_s=took_s))
     for number, (trial, record) in enumerate(records_of(trials.made).items()):
-        during = (*_flip_spans(trial, record), *_availability_spans(trial.history))
+        during = (
+            *_flip_spans(trial, record),
+            *_rot_spans(trial, record),
+            *_availability_spans(trial.history),
+        )
         for span in (*during, *_recovery_spans(trial, record)):
             spans.append(msgspec.structs.replace(span, trial=number))
     faults = [span for span in spans if span.kind is SpanKind.FAULT]
@@ -112,6 +117,22 @@ def _flip_spans(trial: Trial, record: records.Trial) -> Iterator[TimelineSpan]:
         what = f"found in {name_services(record.believed_s)}"
         took_s = max(record.believed_s.values()) - record.at_s
         yield span(kind=SpanKind.DAMAGE, what=what, took_s=took_s)
+
+
+def _rot_spans(trial: Trial, record: records.Trial) -> Iterator[TimelineSpan]:
+    """Yield how soon damaged files were detected, if the test has asked."""
+    rots = TrialFindings(trial.history).rots
+    if not rots or record.at_s is not None:  # `_flip_spans` shows the limits
+        return
+    for by, limit in trial.detection_limits:
+        yield TimelineSpan(
+            kind=SpanKind.DETECTION,
+            what=by or name_checks(record) or "any check",
+            at_s=rots[0].readable_since,
+            took_s=limit.took_s,
+            budget_s=limit.within_s,
+            asserted=True,
+        )
 
 
 def _availability_spans(history: TrialHistory) -> Iterator[TimelineSpan]:

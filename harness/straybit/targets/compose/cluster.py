@@ -8,18 +8,22 @@ from contextlib import contextmanager
 from dataclasses import dataclass
 from typing import Any, NoReturn
 
+from straybit.chaos.bit_rot import BitRot
 from straybit.chaos.host_faults import StorageFault
 from straybit.chaos.network import DropCounter
 from straybit.chaos.network_toxics import ListedToxic, network_toxic
 from straybit.targets.announce import announce
 from straybit.targets.cluster import Overrides, TargetCluster, refuse_storage_fault
 from straybit.targets.compose.data_commands import find_leader
+from straybit.targets.compose.disks.volume_rot import VolumeRot
 from straybit.targets.compose.errors import LeakyCutError
 from straybit.targets.compose.host import ComposeHost
 from straybit.targets.compose.system import ComposeSystem
 from straybit.targets.compose.traffic import TEST, link_name, link_nodes
-from straybit.trial.errors import InvalidTrial
+from straybit.trial.errors import InvalidTrial, UnsupportedError
 from straybit.trial.flips import toxic_of
+from straybit.workload.own_requests import OwnRequests
+from straybit.workload.s3_clients import CHECKSUMS
 from straybit.workload.stores import DataStore
 from straybit_faults.client import Stream
 from straybit_faults.flip import Flip
@@ -53,6 +57,23 @@ class ComposeCluster(TargetCluster):
 
     def _admit(self, store: DataStore) -> None:
         self._target_system.data.admit(store)
+
+    def _bind_rot(self, rot: BitRot) -> VolumeRot:
+        system = self._target_system
+        return VolumeRot(
+            rot,
+            system.backend,
+            disks=system.disks,
+            routes=self._s3_routes(CHECKSUMS["none"]),
+            requests=self._own_requests(),
+        )
+
+    def _restore_volumes(self) -> None:
+        system = self._target_system
+        if system.disks.is_damaged:
+            self._workloads.end()
+            self._trials.requests = OwnRequests()
+        system.restore_volumes()
 
     def _upload_links(self) -> Iterable[str]:
         return self._target_system.backend.upload_links
@@ -119,6 +140,8 @@ class _ContainerMachines:
         return list(dict.fromkeys([*containers, *map(self.host.node_of, containers)]))
 
     def storage_control(self, fault: StorageFault) -> NoReturn:
+        if isinstance(fault, BitRot):
+            raise UnsupportedError("pass BitRot to cluster.trial, which checks that it is read")
         refuse_storage_fault(fault)
 
     def kill(self, name: str) -> None:

@@ -61,6 +61,7 @@ class Hints(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     `write` has commands that store the id `$ID`, and succeed if that was acknowledged.
     `read` has commands that print every stored id.
     `leader` has commands that succeed only in the leader.
+    `may_restore` names services whose volumes may be damaged, and rolled back afterwards.
     """
 
     reset: dict[str, str] = {}
@@ -79,6 +80,7 @@ class Hints(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     write: dict[str, str] = {}
     read: dict[str, str] = {}
     leader: dict[str, str] = {}
+    may_restore: tuple[str, ...] = ()
 
     @property
     def describes_cluster(self) -> bool:
@@ -103,6 +105,7 @@ _EXAMPLES = {
     "write": "{nodes: COMMAND $$ID}",
     "read": "{nodes: COMMAND}",
     "leader": "{nodes: COMMAND}",
+    "may_restore": "[db]",
 }
 """The form of each key's value, for error messages."""
 
@@ -134,6 +137,7 @@ def hints_in(model: Model, overrides: Hints) -> Hints:
         write=_by_service(in_file.write, groups),
         read=_by_service(in_file.read, groups),
         leader=_by_service(in_file.leader, groups),
+        may_restore=tuple(_by_service(dict.fromkeys(in_file.may_restore), groups)),
     )
     _validate(hints, model)
     return hints
@@ -221,7 +225,7 @@ def _validate(hints: Hints, model: Model) -> None:
 
     names = [*hints.reset, *hints.state, *hints.notices, *hints.may_restart]
     names += [*hints.s3, *hints.healthy, *hints.tls, *hints.sqlite, *hints.exclude]
-    names += [*hints.write, *hints.read, *hints.leader]
+    names += [*hints.write, *hints.read, *hints.leader, *hints.may_restore]
     if not isinstance(hints.traffic, str):
         names += hints.traffic
     _require_known(names, [*model["services"], *hints.groups])

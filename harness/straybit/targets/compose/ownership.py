@@ -5,6 +5,7 @@ from __future__ import annotations
 import fcntl
 import os
 from collections.abc import Callable
+from dataclasses import dataclass
 from pathlib import Path
 from tempfile import gettempdir
 from typing import IO
@@ -15,6 +16,7 @@ from straybit.backends.containers.engine import EngineError
 from straybit.backends.containers.guardian import Guardian
 from straybit.backends.containers.owner import RUN
 from straybit.targets.compose.application import Application
+from straybit.targets.compose.disks.volumes import list_volumes
 from straybit.targets.compose.group import ContainerGroup
 
 STOP_TIMEOUT = ("--timeout", "3")
@@ -22,6 +24,14 @@ STOP_TIMEOUT = ("--timeout", "3")
 
 LOCK_TIMEOUT_S = 15.0
 """How long to wait for another run, which may be cleaning up after it was killed."""
+
+
+@dataclass(frozen=True)
+class CreatedVolumes:
+    """The volumes that straybit has created, and whether it removes all volumes at the end."""
+
+    names: frozenset[str] = frozenset()
+    are_temporary: bool = False
 
 
 def lock(application: ContainerGroup, say: Callable[[str], None]) -> Guardian:
@@ -52,11 +62,13 @@ def _try_lock(file: IO[str]) -> bool:
     return True
 
 
-def start(application: Application, guardian: Guardian) -> None:
+def start(application: Application, guardian: Guardian) -> CreatedVolumes:
     """Start the application. Cleanup will keep any containers and volumes that already existed."""
+    existing = list_volumes(application.engine).keys()
+    named = {volume.get("name") for volume in application.model.get("volumes", {}).values()}
     if application.summaries():
         undo = ["stop"]
-    elif _has_volumes(application):
+    elif existing & named:
         undo = ["down"]
     else:
         undo = ["down", "--volumes"]
@@ -64,11 +76,5 @@ def start(application: Application, guardian: Guardian) -> None:
         application.compose("up", "--detach"), undo=[application.compose(*undo, *STOP_TIMEOUT)]
     )
     application.adopt_running_files()
-
-
-def _has_volumes(application: Application) -> bool:
-    """Return whether one of the application's named volumes already exists."""
-    listing = application.engine.ask(lambda api: api.volumes(), "volumes cannot be listed")
-    existing = {volume["Name"] for volume in listing["Volumes"] or ()}
-    named = {volume.get("name") for volume in application.model.get("volumes", {}).values()}
-    return bool(existing & named)
+    created = frozenset(list_volumes(application.engine).keys() - existing)
+    return CreatedVolumes(created, are_temporary="--volumes" in undo)

@@ -20,6 +20,8 @@ from straybit.targets.compose.application import Application
 from straybit.targets.compose.attach.attachment import Attachment
 from straybit.targets.compose.attach.reconnection import SERVICES_UNDO, Reconnection, RunTest
 from straybit.targets.compose.attach.tls import TlsEnding, TlsMode
+from straybit.targets.compose.disks.cluster_disks import ClusterDisks
+from straybit.targets.compose.disks.snapshot import refuse_left_snapshot
 from straybit.targets.compose.errors import CannotAttachError, FailingTestError
 from straybit.targets.compose.fallback.proxying import recreate_behind_proxies
 from straybit.targets.compose.group import STARTED, ContainerGroup
@@ -44,6 +46,7 @@ class ProxiedApplication:
 
     services: ComposeServices
     proxies: ApplicationProxies
+    disks: ClusterDisks
     excuses_failure: Callable[[], bool] = lambda: False
     tls: TlsEnding | None = None
     await_stranded_jobs: Callable[[], None] = lambda: None
@@ -118,18 +121,29 @@ def behind_proxies(
     image = proxy_image(application.engine, show_progress)
     guardian = ownership.lock(application, show_progress)
     with clean_up_on_error(guardian.close):
+        refuse_left_snapshot(application.engine, application.project)
+        created = ownership.CreatedVolumes()
         was_running = bool(application.summaries(*STARTED))
         with _blaming_mounts(application, image):
             if not was_running and isinstance(application, Application):
                 show_progress(f"Starting {application.project}.")
-                ownership.start(application, guardian)
+                created = ownership.start(application, guardian)
             application.await_health()
         _check_namespaces(application, say)
 
         show_progress("Attaching proxies to the running containers.")
         with _route_to(application, image, say) as route:
             setup = _Setup(
-                application, hints, image, guardian, route, was_running, say, tls, names_replicas
+                application,
+                hints,
+                image,
+                guardian,
+                route,
+                was_running,
+                say,
+                tls,
+                names_replicas,
+                created,
             )
             with setup.attach_or_fall_back(run_test) as session:
                 yield session
@@ -182,6 +196,10 @@ class _Setup:
     say: Say
     tls: TlsMode
     names_replicas: bool
+    created: ownership.CreatedVolumes
+
+    def _disks_of(self, services: ComposeServices) -> ClusterDisks:
+        return ClusterDisks(services, self.image, guardian=self.guardian, created=self.created)
 
     def attach_or_fall_back(self, run_test: RunTest) -> AbstractContextManager[ProxiedApplication]:
         # Undone from last to first. A proxy that was being created may appear after a removal.
@@ -224,6 +242,7 @@ class _Setup:
             yield ProxiedApplication(
                 services,
                 attachment,
+                self._disks_of(services),
                 reconnection.excuses_failure,
                 tls,
                 await_stranded_jobs=lambda: reconnection.await_stranded_jobs(self.say),
@@ -255,7 +274,7 @@ class _Setup:
         with closing(
             ComposeServices(application, self.hints, proxies, self.say, self.route)
         ) as services:
-            yield ProxiedApplication(services, proxies)
+            yield ProxiedApplication(services, proxies, self._disks_of(services))
 
 
 def _refuse_host_network(application: ContainerGroup) -> None:

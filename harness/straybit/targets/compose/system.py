@@ -24,11 +24,13 @@ from dataclasses import dataclass, field
 
 from straybit.backends import BackendError
 from straybit.backends.clock import LIVE
+from straybit.backends.signals import is_stopping
 from straybit.experiment.runner import BASELINE_RUNS
 from straybit.target import QUIET_S, Answer, Notice, State, Step
 from straybit.targets.announce import announce
 from straybit.targets.compose.damage_memory import find_earlier_damage, remember_damage
 from straybit.targets.compose.data import ComposeData
+from straybit.targets.compose.disks.cluster_disks import ClusterDisks
 from straybit.targets.compose.errors import FailingTestError
 from straybit.targets.compose.health import ContainerHealth
 from straybit.targets.compose.host import ComposeHost
@@ -38,6 +40,7 @@ from straybit.trial.errors import TargetError
 from straybit.trial.instruments import HealthProbe, InstrumentedSystem
 from straybit.trial.states import Lacking, compare_states
 from straybit.trial.steady import await_no_problems
+from straybit.trial.subject import forget_earlier_trials
 from straybit_faults.client import STREAMS, ProxyError
 from straybit_faults.flip import Flip
 from straybit_faults.receipt import Receipt
@@ -76,6 +79,7 @@ class ComposeSystem(InstrumentedSystem):
     """The system of a compose file. `send` runs its traffic once; None if it has none."""
 
     backend: ComposeHost
+    disks: ClusterDisks
     steady_s = 0.0
     call_within_s = CALL_TIMEOUT_S
     probe_advice = "A `healthy` command in x-straybit, or the traffic, must notice the fault."
@@ -164,6 +168,30 @@ class ComposeSystem(InstrumentedSystem):
     def remember_damage(self) -> None:
         """See InstrumentedSystem."""
         remember_damage(self._services)
+
+    def restore_volumes(self) -> None:
+        """Undo all bit rot, and wait until the nodes work again. Raises BackendError."""
+        if not self.disks.restore():
+            return
+        self.note_disturbance()
+        self.backend.s3_endpoints.forget_bucket()
+        forget_earlier_trials(self.backend)
+
+        def start_and_probe() -> Sequence[str]:
+            if absent := self.health.absent():  # a service may exit while its peers are down
+                self._services.revive()
+            return absent or self.health.failures() or self.try_uploads() or self._try_reads()
+
+        timeout_s = SILENT_WAIT_S if is_stopping() else START_TIMEOUT_S
+        if problems := await_no_problems(start_and_probe, LIVE, timeout_s, every_s=START_POLL_S):
+            announce(f"The volumes are restored, but the nodes do not work yet: {problems[0]}")
+
+    def _try_reads(self) -> list[str]:
+        try:
+            self._services.print_state()
+        except BackendError as error:
+            return [str(error)]
+        return []
 
     def renew(self) -> bool:
         """Start the services that have exited, reset the data, and return whether that worked.

@@ -89,7 +89,11 @@ def start_compose(target: Compose, seed: int) -> Iterator[System]:
                 else:
                     system.checks = ()  # the function can report any name
                 session.proxies.check_outside()
-                yield system
+                system.disks = session.disks
+                try:
+                    yield system
+                finally:
+                    system.restore_volumes()
 
 
 @contextmanager

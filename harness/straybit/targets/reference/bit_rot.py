@@ -19,6 +19,8 @@ def read_rotten_objects(cluster: ReferenceCluster, *, since: int) -> Iterator[An
     An answer is wrong if it contains the corrupted byte.
     """
     for rot, corrupted_byte in _find_rot(cluster.struck, since):
+        assert rot.bucket is not None
+        assert rot.key is not None
         for balancer in cluster.endpoints():
             client = cluster.keep(f"rot:{balancer}", partial(cluster.harness_client, balancer))
             reply = client.get(rot.bucket, rot.key)

@@ -18,6 +18,7 @@ from straybit.backends.observers import Follower, Observers
 from straybit.backends.services import PROXY, Services
 from straybit.backends.stalls import MAX_STALL_FRACTION, HostWatch
 from straybit.backends.threads import DeferredSignals
+from straybit.chaos.bit_rot import BitRot
 from straybit.chaos.cluster import Cluster
 from straybit.chaos.faulty_balancer import FaultyBalancer
 from straybit.chaos.network import ProxyPerLink, ResettingNetwork
@@ -35,6 +36,7 @@ from straybit.targets.reference.inspector import (
     without_errors,
 )
 from straybit.targets.reference.machines import ReferenceMachines
+from straybit.targets.reference.object_rot import ObjectRot
 from straybit.targets.reference.service_names import names_of_kind, service_names
 from straybit.trial.instruments import InstrumentedSystem
 from straybit.trial.trials import Trials
@@ -231,6 +233,12 @@ class ReferenceCluster(Cluster, ClusterMethods):
         for store in stores:  # keys decide where objects go, and a run must be repeatable
             store.new_run = partial(next, self._workload_runs)
         return stores
+
+    def _bind_rot(self, rot: BitRot) -> ObjectRot:
+        self._machines.storage_control(rot)  # raises an error for any other kind of node
+        nodes = names_of_kind(self.topology, ServiceKind.STORAGE)
+        controls = {name: self.control(name) for name in nodes}
+        return ObjectRot(rot, controls, clock=self.clock, keep=self.struck.append)
 
     def _own_requests(self) -> OwnRequests:
         return super()._own_requests() if hasattr(self, "system") else OwnRequests()

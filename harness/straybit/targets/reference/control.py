@@ -118,6 +118,14 @@ class StoredObject(msgspec.Struct, frozen=True):
     crc: int
 
 
+class ObjectCopy(msgspec.Struct, frozen=True):
+    """The version and the SHA-256 of an object, and whether it matches its stored checksums."""
+
+    stamp: str = ""
+    digest: str = ""
+    is_sound: bool = False
+
+
 class Scrubbed(msgspec.Struct, frozen=True):
     """The result of one scrubber pass: the numbers of files checked and found damaged."""
 
@@ -155,6 +163,7 @@ _HEALTH = msgspec.json.Decoder(Health)
 _VIEW = msgspec.json.Decoder(View)
 _FRAMES = msgspec.json.Decoder(ReceivedFrames)
 _EXCHANGE = msgspec.json.Decoder(ExchangeResult)
+_OBJECT_COPY = msgspec.json.Decoder(ObjectCopy)
 _OBJECTS = msgspec.json.Decoder(list[StoredObject])
 _DICT = msgspec.json.Decoder(dict[str, Any])
 _SCRUBBED = msgspec.json.Decoder(Scrubbed)
@@ -280,10 +289,22 @@ class Control:
         """Return the buckets and objects on a storage node's own disk."""
         return self._call("GET", "/objects", _OBJECTS)
 
-    def rot(self, bucket: str, key: str, offset: int, bit: int) -> dict[str, Any]:
+    def rot(
+        self, bucket: str, key: str, offset: int, bit: int | None, *, control: bool = False
+    ) -> dict[str, Any]:
         """Flip one bit in a file on a storage node's disk, and return the byte before and after."""
         body = {"bucket": bucket, "key": key, "offset": offset, "bit": bit}
+        body |= {"any_bit": bit is None, "control": control}
         return self._call("POST", "/rot", _DICT, body)
+
+    def stored_copy(self, bucket: str, key: str) -> ObjectCopy:
+        """Describe an object as it is on a storage node's disk."""
+        return self._call("POST", "/stored", _OBJECT_COPY, {"bucket": bucket, "key": key})
+
+    def served_copy(self, bucket: str, key: str) -> ObjectCopy:
+        """Make a storage node read an object as it does for a GET, with all its defences."""
+        body = {"bucket": bucket, "key": key}
+        return self._call("POST", "/served", _OBJECT_COPY, body, wait_s=SLOW_CALL_TIMEOUT_S)
 
     def disk(self, *, delay_ms: int = 0, free: int = -1) -> dict[str, Any]:
         """Slow down a storage node's disk, or leave only `free` bytes (-1: no limit).

@@ -15,6 +15,8 @@ def describe_escapes(record: records.Trial, findings: TrialFindings) -> Iterator
         yield f"the damage spread to {', '.join(record.reached)}: {record.why}"
     for damage in damage_handed_on(findings.history, findings.spread):
         yield f"the damage did not stay with its receiver: {damage}"
+    for harm in findings.rot_harm:
+        yield f"the damage reached a client: {harm}"
     for ledger in findings.ledgers:
         is_local = ledger.wrong_nodes and all(map(findings.spread.is_receiver, ledger.wrong_nodes))
         if ledger.has_wrong_data and not is_local:
@@ -22,9 +24,10 @@ def describe_escapes(record: records.Trial, findings: TrialFindings) -> Iterator
 
 
 def can_see_spread(findings: TrialFindings) -> bool:
-    """Return whether nodes were compared: by their state, or by the workload's data."""
+    """Return whether nodes were compared: by their state, the workload's data, or their disks."""
     has_read_nodes = any(len(ledger.read_through) > 1 for ledger in findings.ledgers)
-    return bool(findings.history.compared) or has_read_nodes
+    has_only_rot = 0 < len(findings.rots) == len(findings.history.faults)
+    return bool(findings.history.compared) or has_read_nodes or has_only_rot
 
 
 def describe_unchecked(record: records.Trial, findings: TrialFindings) -> Iterator[str]:

@@ -57,6 +57,8 @@ def check_detection(history: TrialHistory, answers: Iterable[Answer]) -> Detecti
     in_order = sorted(attributed, key=lambda notice: (notice.at, notice.service, notice.by))
     others = [notice for notice in notices if notice not in attributed]
     unexplained = [notice for notice in others if notice.about not in history.other_messages]
+    of_files = {check for rot in history.rot for check in rot.checks}
+    unexplained = [notice for notice in unexplained if notice.by not in of_files]
     return DetectionFindings(
         receipts=receipts,
         by_receipt=by_receipt,

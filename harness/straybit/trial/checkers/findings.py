@@ -6,6 +6,7 @@ from functools import cached_property
 
 import msgspec
 
+from straybit.journal.records import Detection
 from straybit.trial.checkers.clients import ClientFindings, check_clients
 from straybit.trial.checkers.damage import check_damage, receivers_of
 from straybit.trial.checkers.delivery import Delivery, check_delivery
@@ -23,6 +24,7 @@ from straybit.trial.checkers.recovery import (
     unseen_returns,
     without_data,
 )
+from straybit.trial.checkers.rot import RotFindings, with_restarts
 from straybit.trial.checkers.spread import Spread
 from straybit.trial.history import TESTS_OWN_PROBE, TrialHistory, TrialStage
 from straybit.trial.steady import MAX_PROBLEMS_SHOWN
@@ -59,6 +61,17 @@ class TrialFindings:
         """What became of the workload's writes to each store."""
         return list(map(check_ledger, self.history.data))
 
+    @cached_property
+    def rots(self) -> list[RotFindings]:
+        """What became of each damaged file."""
+        return [RotFindings(rot, self.history) for rot in self.history.rot]
+
+    @property
+    def detections(self) -> list[Detection]:
+        """Who noticed a changed message or a damaged file."""
+        of_files = [detection for rot in self.rots for detection in rot.detections]
+        return list(dict.fromkeys([*self.detection.detections, *of_files]))
+
     # -- wrong data --------------------------------------------------------------------------------
 
     @property
@@ -74,9 +87,21 @@ class TrialFindings:
         return tuple(line for ledger in ledgers for line in describe_problems(ledger, fault_at))
 
     @property
+    def rot_harm(self) -> list[str]:
+        """Lines about the wrong data that came from damaged files."""
+        return [line for rot in self.rots for line in rot.harm]
+
+    @property
+    def reached(self) -> list[str]:
+        """The servers that held a wrong value, although no fault hit them."""
+        return sorted(set(self.spread.reached).union(*(rot.reached for rot in self.rots)))
+
+    @property
     def has_damage(self) -> bool:
         """Whether a service held a wrong value or lost one, or clients read one back."""
-        return bool(self.spread.all_damage or self.clients.stored or self.has_lost_writes)
+        return bool(
+            self.spread.all_damage or self.clients.stored or self.has_lost_writes or self.rot_harm
+        )
 
     @property
     def has_wrong_data(self) -> bool:
@@ -93,7 +118,7 @@ class TrialFindings:
     @property
     def is_latent(self) -> bool:
         """Whether the damage appeared only with the aftershock."""
-        if not self.history.had_aftershock or self.is_sticky:
+        if not self.history.had_aftershock or self.is_sticky or self.rot_harm:
             return False
         return bool(self.spread.all_damage or self.clients.after_aftershock or self.has_lost_writes)
 
@@ -109,15 +134,22 @@ class TrialFindings:
 
     @property
     def crashed(self) -> tuple[str, ...]:
-        """The services whose process exited by itself."""
-        return tuple(exit.service for exit in self.history.exits if not exit.host)
+        """The services whose process exited by itself, unless it had named a damaged file."""
+        refusing = {rot.node for rot in self.rots if rot.has_named_damage}
+        exited = dict.fromkeys(exit.service for exit in self.history.exits if not exit.host)
+        return tuple(service for service in exited if service not in refusing)
 
     @cached_property
     def unresponsive(self) -> tuple[str, ...]:
         """The services that never told their state again."""
         after_recovery = self.history.last_state(TrialStage.RECOVERY)
         after_aftershock = self.history.last_state(TrialStage.AFTERSHOCK)
-        return after_recovery.unresponsive or after_aftershock.unresponsive
+        silent = after_recovery.unresponsive or after_aftershock.unresponsive
+        refusals = [rot for rot in self.rots if rot.refusal]
+        if any(rot.latest.is_down for rot in refusals):  # the others may need that node
+            return ()
+        refusing = {rot.node for rot in refusals}
+        return tuple(service for service in silent if service not in refusing)
 
     @cached_property
     def hung(self) -> tuple[str, ...]:
@@ -153,7 +185,7 @@ class TrialFindings:
     @cached_property
     def recovery(self) -> RecoveryBounds:
         """How long the system took to work again, with all its services and the right data."""
-        bounds = check_recovery(self.history)
+        bounds = with_restarts(check_recovery(self.history), self.rots, self.history)
         unread = (*self.data_problems, *unseen_returns(self.history))
         problems = (*self.lasting_problems, *bounds.problems, *unread)
         if unread:
@@ -172,7 +204,12 @@ class TrialFindings:
 
     @property
     def stays_broken(self) -> bool:
-        """Whether the system did not recover, although the test left no service down."""
+        """Whether the system did not recover, although the test left no service down.
+
+        A node may refuse to use a damaged file.
+        """
+        if any(rot.refusal for rot in self.rots):
+            return False
         return self.recovery.at_most_s is None and not self.history.away
 
     def describe_problems(self) -> str:

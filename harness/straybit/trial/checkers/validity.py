@@ -32,9 +32,19 @@ def _reasons(findings: TrialFindings) -> Iterator[str]:
     if _may_hide_damage(history) and not findings.is_harm_proven:
         yield f"cannot tell whether there is damage: {'; '.join(history.away)}"
     yield from _delivery_problems(findings)
+    if history.ended is not None:
+        yield doubt_about_rot(findings)
     yield from _earlier_damage(findings)
     yield blame_host(findings)
     yield describe_unjudged(findings)
+
+
+def doubt_about_rot(findings: TrialFindings) -> str:
+    """Return why a damaged file that did no harm proves nothing, or an empty string."""
+    has_ended = findings.history.ended is not None
+    if findings.is_harm_proven or (has_ended and findings.stays_broken):
+        return ""
+    return next(filter(None, (rot.doubt for rot in findings.rots)), "")
 
 
 def host_problems(history: TrialHistory) -> list[str]:

@@ -1,0 +1,135 @@
+"""The container in which `straybit_faults.disk.agent` runs."""
+
+from __future__ import annotations
+
+import secrets
+import select
+import subprocess
+from collections.abc import Iterable, Mapping
+from contextlib import suppress
+from tempfile import TemporaryFile
+from typing import TypeVar
+
+import msgspec
+
+from straybit.backends.containers.engine import (
+    EngineError,
+    ask_docker,
+    client_environment,
+    last_error_line,
+)
+from straybit.backends.threads import DeferredSignals
+from straybit.trial.errors import UnsupportedError
+from straybit_faults.disk.protocol import SNAPSHOT, VOLUMES, DiskReply, DiskRequest
+
+T = TypeVar("T")
+
+AGENT = "straybit.disk-agent"
+"""The label of the agent's container."""
+REQUEST_TIMEOUT_S = 600.0
+EXIT_TIMEOUT_S = 30.0
+
+_REPLY = msgspec.json.Decoder(DiskReply)
+_CONFINEMENT = (
+    "--network=none",
+    "--read-only",
+    "--log-driver=none",
+    "--security-opt=no-new-privileges",
+    "--user=0:0",
+    "--cap-drop=ALL",
+    # These four of Docker's defaults let it copy other users' files with their owners and modes.
+    "--cap-add=DAC_OVERRIDE",
+    "--cap-add=FOWNER",
+    "--cap-add=CHOWN",
+    "--cap-add=FSETID",
+)
+
+
+class VolumeRefusedError(UnsupportedError):
+    """straybit will not, or cannot, change these files. It has changed none."""
+
+
+class AgentContainer:
+    """Starts the agent on these volumes. Without a `snapshot` volume, it can only read them."""
+
+    def __init__(
+        self,
+        image: str,
+        volumes: Iterable[str],
+        *,
+        snapshot: str = "",
+        labels: Mapping[str, str] = {},
+    ) -> None:
+        self.name = f"straybit-disks-{secrets.token_hex(4)}"
+        words = ["docker", "run", "--interactive", "--rm", f"--name={self.name}", *_CONFINEMENT]
+        words += [f"--label={key}={value}" for key, value in {AGENT: "", **labels}.items()]
+        options = "volume-nocopy" if snapshot else "volume-nocopy,readonly"
+        words += [f"--mount=src={name},dst={VOLUMES}/{name},{options}" for name in volumes]
+        if snapshot:
+            words.append(f"--mount=src={snapshot},dst={SNAPSHOT}")
+        words += ["--entrypoint=python3", image, "-P", "-m", "straybit_faults.disk.agent"]
+        self._errors = TemporaryFile()  # noqa: SIM115 - `close` closes it
+        self._client = subprocess.Popen(
+            words,
+            env=client_environment(),
+            stdin=subprocess.PIPE,
+            stdout=subprocess.PIPE,
+            stderr=self._errors,
+            start_new_session=True,  # so that Ctrl-C does not reach it
+        )
+
+    @property
+    def is_running(self) -> bool:
+        """Whether it can take requests."""
+        return self._client.poll() is None
+
+    def do(self, request: DiskRequest) -> object:
+        """Perform a request; Ctrl-C waits for it. Raises VolumeRefusedError and EngineError."""
+        with DeferredSignals():
+            line = self._exchange(msgspec.json.encode(request) + b"\n")
+        reply = _REPLY.decode(line)
+        if reply.refusal:
+            raise VolumeRefusedError(reply.refusal)
+        if reply.failure:
+            raise EngineError(f"the disk agent failed: {reply.failure}")
+        return reply.result
+
+    def ask(self, request: DiskRequest, result_type: type[T]) -> T:
+        """Like `do`, for a request that has a result."""
+        return msgspec.convert(self.do(request), result_type)
+
+    def _exchange(self, line: bytes) -> bytes:
+        requests, replies = self._client.stdin, self._client.stdout
+        assert requests is not None
+        assert replies is not None
+        with suppress(BrokenPipeError):  # the read finds out why
+            requests.write(line)
+            requests.flush()
+        poller = select.poll()
+        poller.register(replies, select.POLLIN)
+        if not poller.poll(REQUEST_TIMEOUT_S * 1000):
+            self._kill()
+            raise EngineError(f"the disk agent did not answer within {REQUEST_TIMEOUT_S:g} s")
+        reply: bytes = replies.readline()
+        if not reply.endswith(b"\n"):
+            self._kill()
+            self._errors.seek(0)
+            reason = last_error_line(self._errors.read().decode(errors="replace"))
+            raise EngineError(f"the disk agent has exited: {reason or 'no reason given'}")
+        return reply
+
+    def close(self) -> None:
+        """End the agent, and wait until its container is gone; safe to call twice."""
+        if self._errors.closed:
+            return
+        with self._errors:
+            try:
+                self._client.communicate(timeout=EXIT_TIMEOUT_S)
+            except subprocess.TimeoutExpired:
+                self._kill()
+
+    def _kill(self) -> None:
+        with suppress(EngineError):  # it may be gone
+            ask_docker(["rm", "--force", self.name])
+        self._client.kill()
+        self._client.wait()

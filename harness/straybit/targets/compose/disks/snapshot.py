@@ -1,0 +1,131 @@
+"""The volume that holds a project's snapshot.
+
+It lacks the label of a run, so neither the guardian nor `straybit sweep` removes it.
+Functions raise EngineError and VolumeRefusedError.
+"""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Collection
+from contextlib import closing
+from dataclasses import dataclass
+
+from straybit.backends.containers.engine import Engine, EngineError, ask_docker
+from straybit.backends.containers.owner import OWNER, is_alive, this_owner
+from straybit.backends.containers.revival import Revival, revive
+from straybit.backends.threads import DeferredSignals
+from straybit.targets.compose.disks.agent import AgentContainer, VolumeRefusedError
+from straybit.targets.compose.disks.volumes import list_volumes, refuse_other_users, users_of
+from straybit.targets.compose.group import STARTED, container_name
+from straybit_faults.disk.protocol import CheckSnapshot, RestoreVolumes
+
+CONTENTS = "straybit.snapshot"
+"""The label with `VolumeSnapshot.contents`, as JSON."""
+
+
+@dataclass(frozen=True)
+class VolumeSnapshot:
+    """A project's snapshot. `contents` has the time of creation of each volume in it."""
+
+    engine: Engine
+    project: str
+    contents: dict[str, str]
+    owner: str
+
+    @classmethod
+    def create(cls, engine: Engine, project: str, volumes: Collection[str]) -> VolumeSnapshot:
+        """Create the empty volume for a snapshot of these volumes."""
+        refuse_left_snapshot(engine, project)
+        existing = list_volumes(engine)
+        name = _volume_name(project)
+        if name in existing:
+            raise VolumeRefusedError(f"straybit needs the name of the volume {name}. Rename it")
+        contents = {volume: existing[volume]["CreatedAt"] for volume in sorted(volumes)}
+        labels = {CONTENTS: json.dumps(contents), OWNER: this_owner()}
+        engine.ask(lambda api: api.create_volume(name, labels=labels), f"{name} cannot be created")
+        return cls(engine, project, contents, labels[OWNER])
+
+    @classmethod
+    def find(cls, engine: Engine, project: str) -> VolumeSnapshot | None:
+        """Return the project's snapshot, if it has one."""
+        labels = list_volumes(engine).get(_volume_name(project), {}).get("Labels") or {}
+        if CONTENTS not in labels:
+            return None
+        return cls(engine, project, json.loads(labels[CONTENTS]), labels[OWNER])
+
+    @property
+    def name(self) -> str:
+        """The name of its volume."""
+        return _volume_name(self.project)
+
+    @property
+    def advice(self) -> str:
+        """The commands that deal with it after its run."""
+        return (
+            f"To put the volumes back, and lose what was written since, run "
+            f"`straybit snapshot restore {self.project}`. To keep them as they are, run "
+            f"`straybit snapshot discard {self.project}`."
+        )
+
+    def writers(self) -> list[str]:
+        """Return the names of the started containers that can write to its volumes."""
+        names = []
+        for user in users_of(self.engine, self.contents):
+            writable = {mount.get("Name") for mount in user["Mounts"] if mount["RW"]}
+            if user["State"] in STARTED and not writable.isdisjoint(self.contents):
+                names.append(container_name(user))
+        return sorted(names)
+
+    def restore_with(self, agent: AgentContainer) -> None:
+        """Put all volumes back. Their containers must have stopped."""
+        if writers := self.writers():
+            raise VolumeRefusedError(f"{writers[0]} is still running")
+        agent.do(RestoreVolumes())
+
+    def discard(self) -> None:
+        """Remove the snapshot. Its agent must have ended."""
+        ask_docker(["volume", "rm", self.name])
+
+    # -- after its run -----------------------------------------------------------------------------
+
+    def require_abandoned(self) -> None:
+        """Refuse if the run that took the snapshot may still need it."""
+        is_mounted = ask_docker(["ps", "--quiet", f"--filter=volume={self.name}"]).strip()
+        if is_mounted or is_alive(self.owner):
+            raise VolumeRefusedError(
+                f"a run of straybit is still using the snapshot of {self.project}. Wait for it"
+            )
+
+    def restore_abandoned(self, image: str) -> None:
+        """Stop the containers of the volumes, restore these, and start the containers again."""
+        existing = list_volumes(self.engine)
+        for volume, created_at in self.contents.items():
+            if existing.get(volume, {}).get("CreatedAt") != created_at:
+                raise VolumeRefusedError(
+                    f"the volume {volume} was removed after the snapshot, and straybit never "
+                    "restores only a part of a cluster. Discard the snapshot"
+                )
+        refuse_other_users(self.engine, self.project, self.contents)
+        with DeferredSignals():
+            with closing(AgentContainer(image, self.contents, snapshot=self.name)) as agent:
+                agent.do(CheckSnapshot())
+                if writers := self.writers():
+                    ask_docker(["stop", "-t", "0", *writers])
+                self.restore_with(agent)
+            self.discard()
+            if errors := revive(self.engine, Revival(running=tuple(writers))):
+                raise EngineError("; ".join(errors))
+
+
+def refuse_left_snapshot(engine: Engine, project: str) -> None:
+    """Raise EngineError if an earlier run has not restored the project's volumes."""
+    if snapshot := VolumeSnapshot.find(engine, project):
+        raise EngineError(
+            f"An earlier run may have left damage in the volumes of {project}, "
+            f"and its snapshot still exists. {snapshot.advice}"
+        )
+
+
+def _volume_name(project: str) -> str:
+    return f"straybit-{project}-snapshot"

@@ -1,0 +1,157 @@
+"""The data that bit rot aims at: how to find it in a file, and how to read it through a node."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import closing
+from dataclasses import dataclass, field
+from functools import partial
+
+from straybit.backends import BackendError
+from straybit.backends.containers.containers import service_of
+from straybit.quoting import gate
+from straybit.targets.compose.services import ComposeServices
+from straybit.trial.rot_history import ReadResult, RotRead
+from straybit.workload.object_client import ObjectClient, body_of, require_success
+from straybit.workload.own_requests import S3Route
+from straybit.workload.session import MAX_ERROR_LENGTH, StoreSession
+from straybit.workload.values import value_of
+from straybit_faults.disk.protocol import Needle
+from straybit_faults.flip import FlipIdError
+
+PIECE_BYTES = 24
+"""A store may cut long data into blocks or shards, so a search looks for pieces of this size."""
+PIECES = 8
+_FIRST_DIGIT_OF_NUMBER = -6
+"""This byte of a workload's value is always `0`. A flip makes an id that was never written."""
+
+
+@dataclass(frozen=True)
+class DataReader:
+    """Reads some data through `node`. `compare` gets the damaged bytes, and may raise anything."""
+
+    node: str
+    compare: Callable[[bytes], ReadResult]
+    body: bytes | None = None
+    """The one object of the workload that it reads."""
+
+    def read(self, rotten: bytes) -> RotRead:
+        """Read the data, and say how that ended."""
+        try:
+            return RotRead(self.node, self.compare(rotten))
+        except Exception as error:
+            result = ReadResult.UNANSWERED if isinstance(error, TimeoutError) else ReadResult.FAILED
+            words = " ".join(str(error).split())
+            return RotRead(self.node, result, gate.mask(words)[:MAX_ERROR_LENGTH])
+
+
+@dataclass
+class StoredData:
+    """What to search for, the best first, and the reads that would show damage to it."""
+
+    needles: list[Needle] = field(default_factory=list)
+    readers: list[DataReader] = field(default_factory=list)
+
+
+def needles_in(data: bytes, offset: int | None) -> list[Needle]:
+    """Return the pieces that have the byte at `offset`, or else some from all over the data."""
+    last_start = max(0, len(data) - PIECE_BYTES)
+    if not 0 <= (offset or 0) < len(data):
+        raise FlipIdError(f"the data has {len(data)} bytes, so it has no offset {offset or 0}")
+    if offset is None:
+        starts = [last_start * step // (PIECES - 1) for step in range(PIECES)]
+        aims = [(start, start) for start in starts]
+    else:
+        starts = [offset - PIECE_BYTES // 2, offset, offset - PIECE_BYTES + 1]
+        aims = [(min(max(0, start), last_start), offset) for start in starts]
+    needles = [Needle(data[start : start + PIECE_BYTES], aim - start) for start, aim in aims]
+    return list(dict.fromkeys(needles))
+
+
+# -- the workload ----------------------------------------------------------------------------------
+
+
+def workload_data(sessions: Sequence[StoreSession]) -> StoredData:
+    """Return the writes so far. Large objects come first, since small ones may be metadata."""
+    data = StoredData()
+    for session in sessions:
+        clients = session.store.clients
+        keys = [write.key for write in session.history.acknowledged]
+        has_objects = all(isinstance(client, ObjectClient) for client in clients.values())
+        if has_objects:
+            keys.sort(key=lambda key: -len(body_of(key)))
+        for key in keys:
+            value = value_of(key)
+            data.needles.append(Needle(value, len(value) + _FIRST_DIGIT_OF_NUMBER))
+            if has_objects:
+                data.needles += needles_in(body_of(key).removeprefix(value), None)
+        batches = [[key] for key in keys] if has_objects else [keys]
+        for node in session.history.readers:
+            for batch in batches:
+                compare = partial(_compare_writes, session, node, batch)
+                body = body_of(batch[0]) if has_objects else None
+                data.readers.append(DataReader(node, compare, body))
+    return data
+
+
+def _compare_writes(
+    session: StoreSession, node: str, keys: Sequence[str], rotten: bytes
+) -> ReadResult:
+    values = session.store.clients[node].read(keys)
+    shown = [key for key in keys if key in values]
+    if any(values[key] != value_of(key) for key in shown) or (rotten and rotten in values.values()):
+        return ReadResult.WRONG
+    if len(shown) < len(keys) and node in session.history.replicas:
+        return ReadResult.MISSING
+    return ReadResult.RIGHT
+
+
+# -- objects ---------------------------------------------------------------------------------------
+
+
+def download(
+    routes: Mapping[str, S3Route], bucket: str, key: str
+) -> Iterator[tuple[bytes, DataReader]]:
+    """Yield an object's body and a reader, for each endpoint that has it."""
+    for node, route in routes.items():
+        with closing(route.connect()) as s3:
+            reply = s3.get(bucket, key)
+        if reply.ok:
+            compare = partial(_compare_object, route, bucket, key, reply.body)
+            yield reply.body, DataReader(node, compare)
+
+
+def _compare_object(route: S3Route, bucket: str, key: str, body: bytes, _: bytes) -> ReadResult:
+    with closing(route.connect()) as s3:
+        replies = [s3.get(bucket, key) for _server in range(route.read_count)]
+    if any(reply.ok and reply.body != body for reply in replies):
+        return ReadResult.WRONG
+    if any(reply.status == 404 for reply in replies):
+        return ReadResult.MISSING
+    for reply in replies:
+        require_success(reply)
+    return ReadResult.RIGHT
+
+
+# -- values in the state ---------------------------------------------------------------------------
+
+
+def state_readers(services: ComposeServices, value: bytes) -> Iterator[DataReader]:
+    """Yield a reader for each node whose `state` prints a value."""
+    for node in services.baseline_states:
+        print_state = partial(services.shell, node, services.hints.state[service_of(node)])
+        try:
+            before = print_state().encode()
+        except BackendError:
+            continue  # the trial reports that
+        if value in before:
+            yield DataReader(node, partial(_compare_state, print_state, value, before))
+
+
+def _compare_state(
+    print_state: Callable[[], str], value: bytes, before: bytes, rotten: bytes
+) -> ReadResult:
+    output = print_state().encode()
+    if rotten and rotten in output and rotten not in before:
+        return ReadResult.WRONG
+    return ReadResult.RIGHT if value in output else ReadResult.MISSING

@@ -1,0 +1,241 @@
+"""Bit rot in the volumes of a container."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import contextmanager
+from typing import Literal
+
+from straybit.backends.containers.containers import service_of
+from straybit.chaos.bit_rot import BitRot
+from straybit.quoting import gate
+from straybit.targets.compose.disks import stored_data
+from straybit.targets.compose.disks.agent import VolumeRefusedError
+from straybit.targets.compose.disks.cluster_disks import ClusterDisks
+from straybit.targets.compose.disks.stored_data import DataReader, StoredData
+from straybit.targets.compose.disks.volumes import refuse_outside_path, volumes_in
+from straybit.targets.compose.host import ComposeHost
+from straybit.trial.errors import UnsupportedError
+from straybit.trial.rot_fault import RotFault
+from straybit.trial.rot_history import ReadResult, RotChange, RotHistory, RotRead, RotReceipt
+from straybit.workload.own_requests import OwnRequests, S3Route
+from straybit_faults.disk import protocol
+from straybit_faults.disk.protocol import DamagedFile, FileStatus, StoredFile
+from straybit_faults.flip import FlipIdError
+
+MAX_EXITS = 3
+"""A node that has exited this often is down, although its restart policy keeps trying."""
+MIN_TRACED_BYTES = 5
+"""Fewer damaged bytes than this could appear on another disk by chance."""
+
+
+class VolumeRot(RotFault):
+    """One `BitRot`. Raises FlipIdError, before any change, if the cluster must not have it.
+
+    The clients of `routes` must not verify what they download: the server is on trial.
+    """
+
+    _file: DamagedFile
+    _readers: Sequence[DataReader]
+
+    def __init__(
+        self,
+        rot: BitRot,
+        host: ComposeHost,
+        *,
+        disks: ClusterDisks,
+        routes: Mapping[str, S3Route],
+        requests: OwnRequests,
+    ) -> None:
+        self._rot = rot
+        self._host = host
+        self._services = host.services
+        self._disks = disks
+        self._routes = routes
+        self._requests = requests
+        self._pattern = rot.path or "*"
+        self._node, *replicas = host.containers_of(rot.host)
+        if replicas:
+            raise FlipIdError(f"BitRot needs one container of {rot.host}, such as {replicas[0]}")
+        self.name = gate.mask(repr(rot))
+        self.description = f"the bit rot on {rot.host}"
+        self.is_control = rot.control
+        self.services = (self._node,)
+        with self._explaining_refusals():
+            disks.require_restorable(self._node)
+            self._mounts = disks.nodes()
+            refuse_outside_path(self._mounts[self._node], self._pattern)
+        self._had_rotten_bytes: set[str] = set()
+
+    @contextmanager
+    def _explaining_refusals(self) -> Iterator[None]:
+        try:
+            yield
+        except VolumeRefusedError as error:
+            raise VolumeRefusedError(f"{self._node} cannot get bit rot: {error}.") from None
+
+    # -- the damage --------------------------------------------------------------------------------
+
+    def prepare(self) -> None:
+        """Take the snapshot, which pauses all nodes."""
+        with self._explaining_refusals():
+            self._disks.save()
+            self._disks.agent.do(protocol.StopWatching())
+            self._disks.agent.do(protocol.CheckPath(self._mounts[self._node], self._pattern))
+
+    def apply(self) -> None:
+        """See Fault."""
+        rot = self._rot
+        workload = stored_data.workload_data(self.sessions)
+        data = self._find_data(workload)
+        request = protocol.DamageFile(
+            mounts=self._mounts[self._node],
+            pattern=self._pattern,
+            needles=tuple(data.needles),
+            offset=rot.offset or 0,
+            kind=_kind_of(rot),
+            bit=rot.bit,
+            block_bytes=rot.zero,
+        )
+        halted = self._stopped() if rot.restart else self._disks.paused([self._node])
+        with self._explaining_refusals(), halted:
+            self._file = self._disks.damage(request)
+            self._had_rotten_bytes = set(self.find_copies())
+            self.history = self._begin_history(data)
+        # The ledger reads all other objects later.
+        self._readers = [
+            reader
+            for reader in dict.fromkeys([*data.readers, *workload.readers])
+            if reader.body is None or self._file.needle in reader.body
+        ]
+
+    @contextmanager
+    def _stopped(self) -> Iterator[None]:
+        was_stopped = self._services.ended(self._node) is not None
+        try:
+            self._services.stop_together([self._node])
+            yield
+        finally:
+            if not was_stopped:
+                self._services.start_together([self._node])
+
+    def _find_data(self, workload: StoredData) -> StoredData:
+        rot = self._rot
+        if rot.bucket is not None and rot.key is not None:
+            return self._find_object(rot.bucket, rot.key)
+        if rot.value is not None:
+            return self._find_value(rot.value.encode() if isinstance(rot.value, str) else rot.value)
+        if rot.offset is not None:
+            any_state = stored_data.state_readers(self._services, b"")
+            return StoredData(readers=[*workload.readers, *any_state])
+        if not workload.needles:
+            raise UnsupportedError(
+                f"{self.name} aims at the workload's data, and there is none. "
+                "Add `s3`, or `write` and `read`, to x-straybit, or pass value="
+            )
+        return workload
+
+    def _find_object(self, bucket: str, key: str) -> StoredData:
+        data = StoredData()
+        for body, reader in stored_data.download(self._routes, bucket, key):
+            data.needles += stored_data.needles_in(body, self._rot.offset)
+            data.readers.append(reader)
+        if not data.readers:
+            raise FlipIdError(f"no S3 endpoint has /{bucket}/{key}; upload it before the trial")
+        return data
+
+    def _find_value(self, value: bytes) -> StoredData:
+        data = StoredData(stored_data.needles_in(value, self._rot.offset))
+        data.readers += stored_data.state_readers(self._services, value)
+        for bucket, key in self._requests.objects():
+            downloads = stored_data.download(self._routes, bucket, key)
+            data.readers += [reader for body, reader in downloads if value in body]
+        return data
+
+    def _begin_history(self, data: StoredData) -> RotHistory:
+        file = self._file
+        hints = self._services.hints
+        changes = [
+            RotChange(change.offset, change.before.hex(), change.after.hex())
+            for change in file.changes
+        ]
+        now = self._host.clock.now()
+        is_traced = self._rot.value is not None and len(file.rotten) >= MIN_TRACED_BYTES
+        return RotHistory(
+            receipt=RotReceipt(node=self._node, path=file.path, changes=tuple(changes), at=now),
+            service=service_of(self._node),
+            is_control=self._rot.control,
+            checks=(*hints.checks, *hints.notices),
+            rotten_text=file.rotten.decode(errors="replace") if is_traced else "",
+            other_paths=file.other_paths,
+            why_unchecked=self._why_unchecked({reader.node for reader in data.readers}),
+        )
+
+    def _why_unchecked(self, readers: set[str]) -> str:
+        """Return why these nodes would not show the damage. A gateway reads from all nodes."""
+        names = {self._node, self._host.node_of(self._node)}
+        has_gateway = bool(readers - self._mounts.keys() or readers & self._routes.keys())
+        if has_gateway or readers & names:
+            return ""
+        command = "`read`" if self._rot.value is None else "a `state` that prints the value"
+        return (
+            f"nothing reads the damaged data through {self._node}, so a wrong value would not "
+            f"show. Give that node {command} in x-straybit"
+        )
+
+    # -- its effects -------------------------------------------------------------------------------
+
+    def inspect(self) -> FileStatus:
+        """See RotFault."""
+        return self._disks.agent.ask(protocol.InspectFile(self._file.number), FileStatus)
+
+    def read(self) -> list[RotRead]:
+        """See RotFault. It leaves out the nodes that were stopped on purpose."""
+        skipped = set(filter(self._services.is_down_on_purpose, self._services.names))
+        reads = []
+        for reader in self._readers:
+            if reader.node not in skipped:
+                reads.append(reader.read(self._file.rotten))
+                if reads[-1].result is ReadResult.UNANSWERED:
+                    skipped.add(reader.node)
+        return list(dict.fromkeys(reads))
+
+    def find_copies(self) -> dict[str, str]:
+        """See RotFault."""
+        if len(self._file.rotten) < MIN_TRACED_BYTES:
+            return {}
+        own_volumes = volumes_in(self._mounts[self._node])
+        copies = {}
+        for node in sorted(self._mounts.keys() - self._had_rotten_bytes):
+            mounts = self._mounts[node].items()
+            unshared = {point: None if name in own_volumes else name for point, name in mounts}
+            request = protocol.FindFiles(unshared, self._file.rotten)
+            if files := self._disks.agent.ask(request, list[StoredFile]):
+                copies[node] = files[0].path
+        return copies
+
+    def is_down(self) -> bool:
+        """See RotFault."""
+        services = self._services
+        exits = [exit for exit in services.exits() if exit.service == self._node]
+        count = sum(exit.t >= self.history.receipt.at for exit in exits)
+        if not count or services.is_down_on_purpose(self._node):
+            return False
+        status = services.inspect(self._node)["State"]["Status"]
+        return bool(status == "exited" or (status == "restarting" and count >= MAX_EXITS))
+
+    def read_without_node(self) -> list[RotRead]:
+        """See RotFault. A gateway has no data of its own that it could lack."""
+        with self._stopped():
+            reads = self.read()
+        return [
+            read for read in reads if read.node in self._mounts or read.result is ReadResult.WRONG
+        ]
+
+
+def _kind_of(rot: BitRot) -> Literal["flip", "zero", "truncate", "control"]:
+    if rot.control:
+        return "control"
+    if rot.truncate:
+        return "truncate"
+    return "zero" if rot.zero else "flip"

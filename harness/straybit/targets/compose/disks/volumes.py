@@ -1,0 +1,139 @@
+"""Which mounts straybit may damage and restore. Functions raise VolumeRefusedError."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Collection, Mapping
+from pathlib import PurePosixPath
+from typing import Any
+
+from straybit.backends.containers.containers import ONE_OFF, service_of
+from straybit.backends.containers.engine import Engine
+from straybit.targets.compose.application import PROJECT
+from straybit.targets.compose.disks.agent import AGENT, VolumeRefusedError
+from straybit.targets.compose.group import STARTED, ContainerGroup, Details, Summary, container_name
+from straybit_faults.disk.protocol import NodeMounts
+
+_ANONYMOUS_NAME = re.compile("[0-9a-f]{64}")
+_WILDCARD = re.compile(r"[*?\[]")
+
+
+def list_volumes(engine: Engine) -> dict[str, dict[str, Any]]:
+    """Return the description of each of the engine's volumes, by name."""
+    listing = engine.ask(lambda api: api.volumes(), "volumes cannot be listed")
+    return {volume["Name"]: volume for volume in listing["Volumes"] or ()}
+
+
+def users_of(engine: Engine, volumes: Collection[str]) -> list[Summary]:
+    """Return the containers that mount one of these volumes, apart from the disk agent."""
+    users = []
+    for summary in engine.containers():
+        is_user = any(mount.get("Name") in volumes for mount in summary["Mounts"])
+        if is_user and AGENT not in summary["Labels"]:
+            users.append(summary)
+    return users
+
+
+def mounts_of(container: Details) -> NodeMounts:
+    """Return the mount points of a container, each with its volume if it can write to that."""
+    mounts: NodeMounts = dict.fromkeys(container["HostConfig"].get("Tmpfs") or ())
+    for mount in container["Mounts"] or ():
+        is_writable_volume = mount["Type"] == "volume" and mount["RW"]
+        mounts[mount["Destination"].rstrip("/")] = mount["Name"] if is_writable_volume else None
+    return mounts
+
+
+def volumes_in(*nodes: NodeMounts) -> set[str]:
+    """Return the names of the volumes that these nodes can write to."""
+    return {volume for mounts in nodes for volume in mounts.values() if volume}
+
+
+def refuse_foreign_mounts(application: ContainerGroup, containers: Mapping[str, Details]) -> None:
+    """Refuse if any container can write to a place that a restore would have to leave out."""
+    volumes = list_volumes(application.engine)
+    for name, container in containers.items():
+        for mount in container["Mounts"] or ():
+            if not mount["RW"] or mount["Type"] == "tmpfs":
+                continue
+            if mount["Type"] != "volume":
+                kind = f"a {mount['Type']} mount"
+            elif _has_subpath(container, mount["Name"]):
+                kind = "only a part of a volume"
+            else:
+                kind = _describe_foreign(volumes[mount["Name"]], application)
+            if kind:
+                raise VolumeRefusedError(
+                    f"{name} can write to {mount['Destination']}, which is {kind}. "
+                    "straybit leaves that alone, and never restores only a part of a cluster. "
+                    "Use a plain volume of this project, or mount it with `:ro`"
+                )
+
+
+def _has_subpath(container: Details, volume: str) -> bool:
+    for mount in container["HostConfig"].get("Mounts") or ():
+        subpath = (mount.get("VolumeOptions") or {}).get("Subpath")
+        if subpath and mount.get("Source") == volume and not mount.get("ReadOnly"):
+            return True
+    return False
+
+
+def _describe_foreign(volume: Mapping[str, Any], application: ContainerGroup) -> str:
+    """Return what a volume is, or "" if it is a plain one of this application."""
+    if volume["Driver"] != "local" or volume.get("Options"):
+        return "a volume with a driver or options, and so may be a folder of the host or a share"
+    declarations = (application.model.get("volumes") or {}).values()
+    declared = [entry for entry in declarations if entry.get("name") == volume["Name"]]
+    if not declared and _ANONYMOUS_NAME.fullmatch(volume["Name"]):
+        return ""
+    # A volume keeps the project's label if the file declares it external later.
+    is_external = any(entry.get("external") for entry in declared)
+    if is_external or (volume.get("Labels") or {}).get(PROJECT) != application.project:
+        return "an external volume"
+    return ""
+
+
+def refuse_other_users(engine: Engine, project: str, volumes: Collection[str]) -> None:
+    """Refuse if a container that is no service of the project uses one of these volumes."""
+    for user in users_of(engine, volumes):
+        labels = user["Labels"]
+        mounts = [mount for mount in user["Mounts"] if mount.get("Name") in volumes]
+        is_writing = user["State"] in STARTED and any(mount["RW"] for mount in mounts)
+        # An image that compose has built passes the project's label on to any container.
+        is_member = labels.get(PROJECT) == project and ONE_OFF in labels
+        if not is_member or (labels[ONE_OFF] != "False" and is_writing):
+            raise VolumeRefusedError(
+                f"the volume {mounts[0]['Name']} is also used by {container_name(user)}, "
+                f"which is no service of {project}. Remove that container first"
+            )
+
+
+def require_permission(
+    nodes: Mapping[str, NodeMounts], *, created: Collection[str], may_restore: Collection[str]
+) -> None:
+    """Refuse unless straybit has `created` each volume, or the user has listed its services."""
+    owners = [name for name, mounts in nodes.items() if volumes_in(mounts).difference(created)]
+    services = sorted(set(map(service_of, owners)))
+    if unlisted := [service for service in services if service not in may_restore]:
+        raise VolumeRefusedError(
+            f"straybit did not create the volumes of {', '.join(unlisted)}, "
+            "and a restore discards whatever anybody writes to them during the test. "
+            f"Allow that with `may_restore: [{', '.join(services)}]` in x-straybit"
+        )
+
+
+def refuse_outside_path(mounts: NodeMounts, pattern: str) -> None:
+    """Refuse a pattern that cannot match a file in one of a node's writable volumes."""
+    if ".." in PurePosixPath(pattern).parts:
+        raise VolumeRefusedError(f"{pattern} may lead out of the volume. Write it without `..`")
+    writable = [point for point, volume in mounts.items() if volume]
+    beginning = _WILDCARD.split(pattern)[0]
+    if not pattern.startswith("/") or any(point.startswith(beginning) for point in writable):
+        return
+    around = [point for point in mounts if f"{beginning}/".startswith(f"{point}/")]
+    if not around:
+        place = "the container's own layer"
+    elif max(around, key=len) not in writable:
+        place = "a read-only mount or a tmpfs"
+    else:
+        return
+    raise VolumeRefusedError(f"{pattern} is in {place}. Choose a file in {' or '.join(writable)}")

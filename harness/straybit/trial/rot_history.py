@@ -1,0 +1,101 @@
+"""The part of a trial's history that is about bit rot. Times are on the system's clock."""
+
+from __future__ import annotations
+
+from enum import StrEnum
+
+import msgspec
+
+from straybit_faults.disk.protocol import FileStatus
+
+
+class RotChange(msgspec.Struct, frozen=True):
+    """Up to 16 bytes at an offset, in hexadecimal. `after` is empty where a file was cut."""
+
+    offset: int
+    before: str
+    after: str
+
+
+class RotReceipt(msgspec.Struct, frozen=True, kw_only=True):
+    """Proof of damage to one file. There is a change for each copy of the data in that file."""
+
+    node: str
+    path: str
+    changes: tuple[RotChange, ...]
+    at: float
+
+    def __str__(self) -> str:
+        first, *others = self.changes
+        change = f"{first.before} became {first.after}" if first.after else "it was cut"
+        copies = f", and at {len(others)} more" if others else ""
+        return f"{self.path} of {self.node} ({change} at offset {first.offset}{copies})"
+
+
+class ReadResult(StrEnum):
+    """How a read of the data that was stored before the damage ended, worst first."""
+
+    WRONG = "returned wrong data"
+    MISSING = "lacked acknowledged data"
+    UNANSWERED = "got no answer"
+    FAILED = "failed"
+    RIGHT = "returned the right data"
+
+
+class RotRead(msgspec.Struct, frozen=True):
+    """A read through `node`."""
+
+    node: str
+    result: ReadResult
+    error: str = ""
+
+    def __str__(self) -> str:
+        line = f"a read through {self.node} {self.result}"
+        return f"{line}: {self.error}" if self.error else line
+
+
+class RotRound(msgspec.Struct, frozen=True, kw_only=True):
+    """The health probes, then the status of the file, and then a read through every node."""
+
+    began: float
+    ended: float
+    unhealthy: tuple[str, ...] = ()
+    file: FileStatus = FileStatus()
+    reads: tuple[RotRead, ...] = ()
+    is_down: bool = False
+    """Whether the damaged node has exited, and is not coming back."""
+
+    def reads_with(self, *results: ReadResult) -> list[RotRead]:
+        """Return the reads that had one of these results."""
+        return [read for read in self.reads if read.result in results]
+
+    @property
+    def problems(self) -> tuple[str, ...]:
+        """Why the system did not work."""
+        failures = self.reads_with(ReadResult.FAILED, ReadResult.UNANSWERED)
+        return (*self.unhealthy, *map(str, failures))
+
+
+class RotHistory(msgspec.Struct, kw_only=True):
+    """One damaged file, and what was seen of it."""
+
+    receipt: RotReceipt
+    service: str
+    """The name under which the node's notices appear."""
+    is_control: bool = False
+    checks: tuple[str, ...] = ()
+    """The checks whose notices may be about damage. A restart causes many other complaints."""
+    about: str = ""
+    """What such a notice must name, if notices name anything."""
+    rotten_text: str = ""
+    """What the damage has made of a value that the state shows."""
+    other_paths: tuple[str, ...] = ()
+    """The node's other files with the same data."""
+    why_unchecked: str = ""
+    """Why the node could hold a wrong value that no read shows."""
+
+    rounds: list[RotRound] = []
+    copies: dict[str, str] = {}
+    """A file of each other node that has got the damaged bytes."""
+    reads_without_node: tuple[RotRead, ...] | None = None
+    """The reads through other nodes while the damaged one was stopped, if that was tried."""
