@@ -1,9 +1,10 @@
-# The steps of `make chaos` and `make chaos-real`.
+# The steps of `make chaos`, `make chaos-real` and `make chaos-garage`.
 CHAOS_OUT := $(abspath $(OUT))/chaos
 REAL_OUT := $(abspath $(OUT))/chaos-real
+GARAGE_OUT := $(abspath $(OUT))/chaos-garage
 CHAOS_OPTIONS := -rfE -p no:cacheprovider
 
-.PHONY: chaos-anywhere try-containers chaos-on real-images chaos-on-real-nodes
+.PHONY: chaos-anywhere try-containers chaos-on real-images chaos-on-real-nodes chaos-on-garage
 chaos-anywhere: $(VENV)/.ready
 	@backend='$(if $(filter file,$(origin BACKEND)),,$(BACKEND))'; why=; built=; \
 	if [ -z "$$backend" ]; then \
@@ -44,3 +45,9 @@ chaos-on-real-nodes: $(VENV)/.ready real-images
 	$(BIN)/pytest examples/real-cluster --straybit-report=$(REAL_OUT) --straybit-replay-file=$(REAL_OUT)/replay.txt \
 		$(CHAOS_OPTIONS) $(PYTEST_ARGS); \
 	status=$$?; [ ! -f $(REAL_OUT)/report.html ] || echo "report: $(OUT)/chaos-real/report.html"; exit $$status
+
+chaos-on-garage: $(VENV)/.ready
+	@docker info >/dev/null 2>&1 || { echo "no Docker engine answers: start one, or run .ci/engine make chaos-garage" >&2; exit 2; }
+	@docker compose --progress quiet --file examples/garage/compose.yaml build
+	@rm -rf $(GARAGE_OUT)
+	@$(BIN)/pytest examples/garage --straybit-report=$(GARAGE_OUT) $(CHAOS_OPTIONS) $(PYTEST_ARGS)

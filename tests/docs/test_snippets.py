@@ -136,3 +136,9 @@ def test_the_tests_on_real_nodes_are_those_of_the_example():
     """CI runs that example with `make chaos-real`."""
     shown = sections(ROOT / "docs" / "own-nodes.md")["Try it"][0].code
     assert shown in (ROOT / "examples" / "real-cluster" / "test_real_cluster.py").read_text()
+
+
+def test_the_test_of_bit_rot_is_that_of_the_example():
+    """CI runs that example with `make chaos-garage`."""
+    shown = sections(ROOT / "docs" / "bit-rot.md")["Try it"][0].code
+    assert shown in (ROOT / "examples" / "garage" / "test_garage.py").read_text()
