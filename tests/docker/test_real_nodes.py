@@ -95,8 +95,9 @@ def test_init_writes_a_suite_that_passes(folder, straybit, tmp_path):
     tests = tmp_path / "suite" / "test_chaos.py"
     tests.write_text(tests.read_text().replace("watch(15)", "watch(1)"))  # Serf elects nobody
     words = [sys.executable, "-m", "pytest", "suite", "--reruns=2", "--only-rerun=InvalidTrial"]
+    words += ["-k", "not bit_rot"]  # as in the tutorial
     done = subprocess.run(words, cwd=tmp_path, capture_output=True, text=True, check=False)
-    assert " 4 passed" in done.stdout, done.stdout
+    assert " 4 passed, 1 deselected" in done.stdout, done.stdout
 
     url = f"http://{compose(folder, 'port', 'lb', '80').strip()}"
     session = boto3.Session("chaos", "chaos-secret", region_name="us-east-1")

@@ -10,9 +10,14 @@ from straybit_faults.wire import Direction, Field, FieldClass
 IMAGES = {"edge": "nginx", "blobs": "minio", "a": "node", "b": "node", "c": "node"}
 
 
-def draft_for(links, s3_ports=(), messages=(), **hints):
+def draft_for(links, s3_ports=(), messages=(), volumes=(), **hints):
     seen = SeenApplication(
-        images=IMAGES, links=links, s3_ports=dict(s3_ports), hints=Hints(**hints), messages=messages
+        images=IMAGES,
+        links=links,
+        s3_ports=dict(s3_ports),
+        hints=Hints(**hints),
+        messages=messages,
+        with_volumes=volumes,
     )
     draft = SuiteDraft(seen)
     ast.parse(draft.source())
@@ -94,3 +99,19 @@ def test_a_checksum_that_was_only_sent_briefly_is_not_flipped():
     assert 'field="crc"' not in draft.source()
     assert "no test of a CRC" in " ".join(draft.omissions())
     assert "checksum: PATTERN" in " ".join(draft.missing_hints())
+
+
+def test_a_node_with_a_volume_gets_bit_rot():
+    """The permission covers every volume, because all are restored together."""
+    draft = draft_for({"a#1:a#2": "turns"}, volumes=["a", "edge"])
+    assert 'BitRot("a#1")' in draft.source()
+    assert "expect_repaired" in draft.source()
+    assert list(draft.missing_hints())[-1].startswith("may_restore: [a, edge]")
+
+
+def test_a_single_server_need_not_repair_bit_rot():
+    """It has no other copy."""
+    draft = draft_for({"edge:blobs": "http1"}, {"edge": 80}, volumes=["blobs"])
+    assert 'BitRot("blobs")' in draft.source()
+    assert "expect_repaired" not in draft.source()
+    assert "checks:" in draft.missing_hints()

@@ -17,6 +17,7 @@ from straybit_faults.wire import Direction, FieldClass
 
 CRC_CHECK = "gossip-crc"
 WRITE_CHECK = "checksum"
+DISK_CHECK = "disk-checksum"
 GROUP = "peers"
 ROUTINE_S = 3.0
 """Messages that were sent for a shorter time, such as those of a join, may never come again."""
@@ -54,7 +55,16 @@ def test_a_partition_heals(cluster):
         trial.watch(15)  # seconds; longer than an election or a failover takes
     trial.expect_recovered()
 """
-_FAULTS = ("BitFlip", "FaultyBalancer", "Isolate", "Kill")
+_ROT_TEST = """
+def test_bit_rot_is_detected(cluster):
+    with cluster.trial(BitRot("{node}")) as trial:  # path="*.db" would choose the file
+        trial.expect_detected()
+{repair}    trial.expect_contained()
+"""
+_REPAIR = (
+    "        trial.expect_repaired(within_s=30)  # remove this if a node may refuse to start\n"
+)
+_FAULTS = ("BitFlip", "BitRot", "FaultyBalancer", "Isolate", "Kill")
 _DATA_COMMANDS = {
     "write": "stores the text $$ID, and fails unless that was acknowledged",
     "read": "prints all these texts, from the node's own copy if it can",
@@ -77,6 +87,7 @@ class SeenApplication:
     `images` has the image of each running service, and `links` the wire of each link in use.
     `s3_ports` has the port of each service that answered like an S3 server.
     `hints` is what its file already has.
+    `with_volumes` are the services that can write to a volume.
     """
 
     images: Mapping[str, str]
@@ -84,6 +95,7 @@ class SeenApplication:
     s3_ports: Mapping[str, int]
     hints: Hints
     messages: Sequence[CapturedMessage] = ()
+    with_volumes: Sequence[str] = ()
 
 
 class SuiteDraft:
@@ -114,6 +126,11 @@ class SuiteDraft:
         stores_objects = not {self._s3, *behind_s3}.isdisjoint(self._peers)
         self._needs_commands = self._changes_write and not stores_objects
         """Whether only `write` and `read` can reach the data of the peers."""
+        stores = [*seen.hints.read, *sorted(behind_s3), self._s3]
+        if self._changes_write:
+            stores = [*self._peers, *stores]
+        self._rotten = next((name for name in stores if name in seen.with_volumes), None)
+        """A service with a volume that the workload's data should reach."""
 
     def _forwards_http(self, service: str) -> bool:
         for link, (caller, callee) in self._calls.items():
@@ -199,6 +216,9 @@ class SuiteDraft:
             within = f', within="{self._group}"' if self._peers else ""
             yield _KILL_TEST.format(node=node)
             yield _PARTITION_TEST.format(node=node, within=within)
+        if self._rotten:
+            node = (self._names.members(self._rotten) or [self._rotten])[0]
+            yield _ROT_TEST.format(node=node, repair=_REPAIR if self._rotten in self._peers else "")
         # This test comes last, because a cluster that fails it may stay damaged.
         if self._changes_write:
             yield _WRITE_TEST.format(group=self._group, check=self._check(WRITE_CHECK))
@@ -223,6 +243,8 @@ class SuiteDraft:
             yield "There is no test of a CRC: no routine message had one that straybit can locate."
         if not self._victim:
             yield "There is no test of a kill or a partition: no service talked to another one."
+        if self._seen.with_volumes and not self._rotten:
+            yield "There is no test of bit rot: no service with a volume has `s3` or `read`."
 
     def missing_hints(self) -> Iterator[str]:
         """Yield the lines that `x-straybit` lacks. The user replaces the words in capitals."""
@@ -235,6 +257,16 @@ class SuiteDraft:
             yield from self._missing_hints_for_peers()
         elif self._victim and not (self._balancer or hints.traffic or hints.healthy):
             yield f"traffic: COMMAND  # uses the application, and fails without {self._victim}"
+        if self._rotten:
+            yield from self._missing_hints_for_rot()
+
+    def _missing_hints_for_rot(self) -> Iterator[str]:
+        hints = self._seen.hints
+        if not hints.checks and not self._peers:
+            yield from self._checks()
+        if not set(self._seen.with_volumes).issubset(hints.may_restore):
+            names = ", ".join(self._seen.with_volumes)
+            yield f"may_restore: [{names}]  # bit rot rolls their volumes back after its test"
 
     def _missing_hints_for_peers(self) -> Iterator[str]:
         hints = self._seen.hints
@@ -263,6 +295,8 @@ class SuiteDraft:
             yield f"  {CRC_CHECK}: {pattern}"
         if self._changes_write:
             yield f"  {WRITE_CHECK}: {_UNKNOWN_PATTERN}"
+        if self._rotten:
+            yield f"  {DISK_CHECK}: PATTERN  # logged for a damaged file"
 
     def _command(self, key: str, purpose: str) -> Iterator[str]:
         """Yield the lines of a command for the peers, unless they have one."""

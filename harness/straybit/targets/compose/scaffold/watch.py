@@ -49,6 +49,7 @@ def watch_application(application: Application, say: Say) -> SeenApplication:
             s3_ports=s3_ports,
             hints=hints,
             messages=host.links.seen_messages(),
+            with_volumes=sorted(set(map(service_of, session.disks.nodes()))),
         )
 
 
