@@ -12,7 +12,8 @@ from straybit.backends.containers.containers import service_of
 from straybit.quoting import gate
 from straybit.targets.compose.services import ComposeServices
 from straybit.trial.rot_history import ReadResult, RotRead
-from straybit.workload.object_client import ObjectClient, body_of, require_success
+from straybit.trial.workloads import SEED_TIMEOUT_S
+from straybit.workload.object_client import PADDING_BYTES, ObjectClient, body_of, require_success
 from straybit.workload.own_requests import S3Route
 from straybit.workload.session import MAX_ERROR_LENGTH, StoreSession
 from straybit.workload.values import value_of
@@ -22,6 +23,7 @@ from straybit_faults.flip import FlipIdError
 PIECE_BYTES = 24
 """A store may cut long data into blocks or shards, so a search looks for pieces of this size."""
 PIECES = 8
+MAX_REFILLS = 6
 _FIRST_DIGIT_OF_NUMBER = -6
 """This byte of a workload's value is always `0`. A flip makes an id that was never written."""
 
@@ -71,13 +73,31 @@ def needles_in(data: bytes, offset: int | None) -> list[Needle]:
 # -- the workload ----------------------------------------------------------------------------------
 
 
+def await_large_object(session: StoreSession, is_on_disk: Callable[[bytes], bool]) -> None:
+    """Store more objects, a few times, until a node has a large one.
+
+    A quorum may acknowledge a write without that node. The rot would then hit another kind of file.
+    """
+    for _ in range(MAX_REFILLS if _has_objects(session) else 0):
+        keys = [write.key for write in session.history.acknowledged]
+        large = [key for key in keys if len(body_of(key)) > max(PADDING_BYTES)]
+        if any(is_on_disk(value_of(key)) for key in large):
+            return
+        for _size in PADDING_BYTES:
+            session.write_everywhere()
+        session.seed(SEED_TIMEOUT_S)  # waits until reads show them
+
+
+def _has_objects(session: StoreSession) -> bool:
+    return all(isinstance(client, ObjectClient) for client in session.store.clients.values())
+
+
 def workload_data(sessions: Sequence[StoreSession]) -> StoredData:
     """Return the writes so far. Large objects come first, since small ones may be metadata."""
     data = StoredData()
     for session in sessions:
-        clients = session.store.clients
         keys = [write.key for write in session.history.acknowledged]
-        has_objects = all(isinstance(client, ObjectClient) for client in clients.values())
+        has_objects = _has_objects(session)
         if has_objects:
             keys.sort(key=lambda key: -len(body_of(key)))
         for key in keys:

@@ -86,6 +86,9 @@ class VolumeRot(RotFault):
     def apply(self) -> None:
         """See Fault."""
         rot = self._rot
+        if rot.key is None and rot.value is None and rot.offset is None:
+            for session in self.sessions:
+                stored_data.await_large_object(session, self._is_on_disk)
         workload = stored_data.workload_data(self.sessions)
         data = self._find_data(workload)
         request = protocol.DamageFile(
@@ -108,6 +111,9 @@ class VolumeRot(RotFault):
             for reader in dict.fromkeys([*data.readers, *workload.readers])
             if reader.body is None or self._file.needle in reader.body
         ]
+
+    def _is_on_disk(self, data: bytes) -> bool:
+        return bool(self._disks.agent.do(protocol.FindFiles(self._mounts[self._node], data)))
 
     @contextmanager
     def _stopped(self) -> Iterator[None]:

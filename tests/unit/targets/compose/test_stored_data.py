@@ -1,0 +1,27 @@
+"""Which of the workload's objects bit rot aims at."""
+
+from straybit.backends.clock import LIVE
+from straybit.targets.compose.disks.stored_data import await_large_object, workload_data
+from straybit.workload.object_client import ObjectClient
+from straybit.workload.session import StoreSession
+from straybit.workload.stores import DataStore
+
+
+class MemoryClient(ObjectClient):
+    def __init__(self):
+        self.values = {}
+
+    def write(self, key, value):
+        self.values[key] = value
+
+    def read(self, keys):
+        return self.values
+
+
+def test_a_node_that_missed_the_large_objects_gets_another():
+    """Every third object is large, and these are preferred to all small ones."""
+    session = StoreSession(DataStore("S3", {"lb": MemoryClient()}), LIVE)
+    session.seed(5)
+    await_large_object(session, lambda value: value.endswith(b"8"))
+    needles = [needle.data for needle in workload_data([session]).needles]
+    assert b"".join(data[-1:] for data in needles if data.startswith(b"sbdata")) == b"258013467"
