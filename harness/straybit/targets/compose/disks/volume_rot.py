@@ -7,6 +7,7 @@ from contextlib import contextmanager
 from typing import Literal
 
 from straybit.backends.containers.containers import service_of
+from straybit.backends.threads import DeferredSignals
 from straybit.chaos.bit_rot import BitRot
 from straybit.quoting import gate
 from straybit.targets.compose.disks import stored_data
@@ -101,7 +102,7 @@ class VolumeRot(RotFault):
             block_bytes=rot.zero,
         )
         halted = self._stopped() if rot.restart else self._disks.paused([self._node])
-        with self._explaining_refusals(), halted:
+        with DeferredSignals(), self._explaining_refusals(), halted:
             self._file = self._disks.damage(request)
             self._had_rotten_bytes = set(self.find_copies())
             self.history = self._begin_history(data)
