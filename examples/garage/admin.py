@@ -50,8 +50,8 @@ def id_of(node):
 def set_up():
     """Do whichever steps are missing."""
     ids = {node: id_of(node) for node in NODES}
-    for index, node in enumerate(NODES[:-1]):
-        peers = [f"{ids[peer]}@{peer}:3901" for peer in NODES[index + 1 :]]
+    for node in NODES:  # each direction has its own connection
+        peers = [f"{ids[peer]}@{peer}:3901" for peer in NODES if peer != node]
         call(node, "ConnectClusterNodes", peers)
     if HAS_KEY.is_set():
         return
