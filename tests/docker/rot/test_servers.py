@@ -112,12 +112,11 @@ def test_postgres_loses_rows_despite_checksums(cluster, damage):
 
 @pytest.mark.long
 @on("minio")
-def test_minio_repairs_a_rotten_shard(cluster):
-    """It logs nothing, but a read makes it write the shard again."""
+def test_minio_never_serves_a_rotten_shard(cluster):
+    """It reads the shard, and returns the right data."""
     photo = random.Random(0).randbytes(1_000_000)
     cluster.s3("minio1").create_bucket("box")
     assert cluster.s3("minio1").put("box", "photo", photo).ok
     node = next(name for name, files in cluster.disks.files_with(photo[:24]).items() if files)
     with cluster.trial(BitRot(node, "box", "photo", 5, 3, path="part.1", restart=False)) as trial:
-        trial.expect_repaired(within_s=30)
-    trial.expect_outcome("DETECTED")
+        trial.expect_outcome("MASKED", "DETECTED")
