@@ -1,4 +1,4 @@
-# The commands behind the figures in docs/contributing/measurements.md.
+# The commands behind the figures in docs/results/measurements.md.
 SEEDS ?= 20
 TWICE_FOR ?=
 AGREE ?= sim,process

@@ -194,7 +194,7 @@ TABLE: tuple[Row, ...] = (
     ),
     Row(Outcome.MASKED, "nothing differs, and nothing was detected", lambda _: True),
 )
-"""The first matching row wins. The table in docs/verdicts.md is generated from this one."""
+"""The first matching row wins. docs/reference/verdicts.md has a generated copy."""
 
 
 def judge(evidence: Evidence) -> Outcome:

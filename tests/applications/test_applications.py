@@ -1,4 +1,4 @@
-"""`straybit follow`, without options, on the real applications of docs/applications.md."""
+"""`straybit follow`, without options, on the real applications of docs/results/applications.md."""
 
 import json
 import os

@@ -1,4 +1,4 @@
-"""The table of clients in docs/applications.md, against real servers and clients."""
+"""The table of clients in docs/results/applications.md, against real servers and clients."""
 
 import json
 import re
@@ -18,7 +18,7 @@ from straybit_faults.wire import Direction
 
 pytestmark = [pytest.mark.fetched, pytest.mark.timeout(300)]
 
-PAGE = Path(__file__).parents[2] / "docs" / "applications.md"
+PAGE = Path(__file__).parents[2] / "docs/results/applications.md"
 STRAYBIT = str(Path(sys.executable).with_name("straybit"))
 SERVER = re.compile(r"127\.0\.0\.1:(\d+)")
 COLUMNS = {Direction.UP: "request", Direction.DOWN: "reply"}

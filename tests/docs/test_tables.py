@@ -39,19 +39,21 @@ def first_cells(page):
 
 
 def test_every_wire_is_listed():
-    """docs/wires.md has a row for each installed wire, and for no other."""
-    assert first_cells("wires.md") == entry_points(group=GROUP).names
+    """docs/reference/wires.md has a row for each installed wire, and for no other."""
+    assert first_cells("reference/wires.md") == entry_points(group=GROUP).names
 
 
 def test_every_fault_of_disrupt_is_listed():
-    """Each is in the first column of a table in docs/disrupt.md."""
-    cells = " ".join(re.findall(r"^\| ([^|]+)", (DOCS / "disrupt.md").read_text(), re.MULTILINE))
+    """Each is in the first column of a table in docs/applications/disrupt.md."""
+    cells = " ".join(
+        re.findall(r"^\| ([^|]+)", (DOCS / "applications/disrupt.md").read_text(), re.MULTILINE)
+    )
     assert [fault for fault in CallFault if f"`{fault}`" not in cells] == []
 
 
 def test_the_table_of_words_has_every_verdict():
-    """The first table of docs/verdicts.md has each outcome, with the words that reports use."""
-    table = (DOCS / "verdicts.md").read_text().partition("\n## ")[0]
+    """The first table of docs/reference/verdicts.md has each outcome, with the words that reports use."""
+    table = (DOCS / "reference/verdicts.md").read_text().partition("\n## ")[0]
     rows = re.findall(r"^\| `(\w+)` \| ([^|]+) \|", table, re.MULTILINE)
     assert dict(rows) == {outcome.name: outcome.words for outcome in Outcome}
     assert [verdict for verdict in OrderVerdict if verdict not in table] == []
@@ -60,7 +62,7 @@ def test_the_table_of_words_has_every_verdict():
 def test_every_fault_is_listed_with_its_attributes():
     """Every fault that changes something is listed with its attributes and an incident."""
     rows = {}
-    section = (DOCS / "faults.md").read_text().partition("\n## All toxics\n")[2]
+    section = (DOCS / "reference/faults.md").read_text().partition("\n## All toxics\n")[2]
     for line in section.partition("\n## ")[0].splitlines():
         if line.startswith("| `"):
             name, _, attributes, incident = (

@@ -1,4 +1,4 @@
-"""The findings that docs/systems.md repeats without straybit."""
+"""The findings that docs/results/systems.md repeats without straybit."""
 
 import re
 import shutil
@@ -13,7 +13,9 @@ pytestmark = pytest.mark.fetched
 
 ROOT = Path(__file__).parents[2]
 ROWS = re.findall(
-    r"^\| .* \| `(bash .*)` \| `(.*)` \|$", (ROOT / "docs/systems.md").read_text(), re.MULTILINE
+    r"^\| .* \| `(bash .*)` \| `(.*)` \|$",
+    (ROOT / "docs/results/systems.md").read_text(),
+    re.MULTILINE,
 )
 ISOLATED = (
     "import os, sys, straybit.systems.isolation as it; it.isolate(); "

@@ -212,7 +212,7 @@ def test_text_of_the_application_stays_text():
 def test_the_picture_in_the_documentation_is_what_straybit_draws():
     """The documentation's picture is what straybit draws from the way it found in examples/shop."""
     way = msgspec.json.decode((Path(__file__).parent / "shop.json").read_bytes(), type=Route)
-    assert route_svg(way) == (DOCS / "follow.svg").read_text()
+    assert route_svg(way) == (DOCS / "applications/follow.svg").read_text()
     assert "4 of its 6 hops" in next(format_route(way))
 
 

@@ -36,7 +36,7 @@ def first_hop(play, services=None):
 
 def test_the_manual_lists_the_rules_in_their_order():
     """Users look up the name that a report shows."""
-    page = (Path(__file__).parents[3] / "docs/follow.md").read_text()
+    page = (Path(__file__).parents[3] / "docs/applications/follow.md").read_text()
     assert re.findall(r"^\| `([a-z-]+)` \|", page, re.MULTILINE) == [rule.name for rule in RULES]
 
 
