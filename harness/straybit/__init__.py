@@ -20,6 +20,7 @@ if TYPE_CHECKING:
         WrongClock,
     )
     from straybit.chaos.partition import Isolate, Partition
+    from straybit.chaos.provoke import Provoke
     from straybit.outcome import DANGEROUS, Outcome
     from straybit.scenarios.run import Run
     from straybit.scenarios.scenario import scenario
@@ -46,6 +47,7 @@ __all__ = [
     "Outcome",
     "Partition",
     "Pause",
+    "Provoke",
     "Restart",
     "Run",
     "SlowDisk",
@@ -69,6 +71,7 @@ _MODULE_OF = {
     "Isolate": "straybit.chaos.partition",
     "Outcome": "straybit.outcome",
     "Partition": "straybit.chaos.partition",
+    "Provoke": "straybit.chaos.provoke",
     "Run": "straybit.scenarios.run",
     "Toxic": "straybit.trial.flips",
     "Trial": "straybit.trial.trial",

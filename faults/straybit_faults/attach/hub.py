@@ -282,9 +282,9 @@ class Hub:
         """Return a list of `SeenDatagrams`. It is a copy, because another thread sends it."""
         return msgspec.to_builtins(self._datagrams.seen())
 
-    def _do_recent_datagrams(self) -> list[tuple[float, str, bytes]]:
+    def _do_recent_datagrams(self, after: float) -> list[tuple[float, str, int, bytes]]:
         """See `DatagramSwitch.recent`."""
-        return list(self._datagrams.recent)
+        return [datagram for datagram in self._datagrams.recent if datagram[0] > after]
 
     def _do_take_overrun(self) -> list[str]:
         """See `DatagramSwitch.take_overrun`."""

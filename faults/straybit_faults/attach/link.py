@@ -8,7 +8,7 @@ from functools import lru_cache
 from typing import Any
 
 from straybit_faults.attach.envelope import Envelope
-from straybit_faults.attach.link_set import LinkSet
+from straybit_faults.attach.link_set import LinkSet, stable_port
 from straybit_faults.attach.tap import DatagramTap
 from straybit_faults.proxy.datagram import MAX_FLOWS
 from straybit_faults.proxy.flow import DatagramProxy, Flow
@@ -56,9 +56,15 @@ class AttachedLink(TcpProxy, DatagramProxy):
 
     def _active(self, connection: Caller, direction: Direction) -> Iterator[Armed[Any]]:
         toxics = super()._active(connection, direction)
-        if isinstance(connection, Flow):
-            return filter(self._reaches_datagrams, toxics)
+        if isinstance(connection, _DivertedFlow):
+            on_port = (
+                armed for armed in toxics if self._udp_port(armed) in (None, connection.port)
+            )
+            return filter(self._reaches_datagrams, on_port)
         return filter(self._reaches_connections, toxics)
+
+    def _udp_port(self, armed: Armed[Any]) -> int | None:
+        return self.sets[armed.name].udp_port if armed.name in self.sets else None
 
     def _reaches_datagrams(self, armed: Armed[Any]) -> bool:
         if armed.direction is Direction.DOWN or armed.connections is not None:
@@ -70,7 +76,7 @@ class AttachedLink(TcpProxy, DatagramProxy):
         is_by_role = armed.name in self.sets and self.sets[armed.name].by_role
         if is_by_role and self._rules_out(getattr(armed.attributes, "wire", None)):
             return False  # the wrong parser could find a message, or hold bytes back
-        return acts_on_connections(armed.attributes)
+        return self._udp_port(armed) is None and acts_on_connections(armed.attributes)
 
     def _rules_out(self, wire: str | None) -> bool:
         """Return whether a wire would have been recognised by now, if the link carried it."""
@@ -86,6 +92,7 @@ class _DivertedFlow(Flow):
         self, link: AttachedLink, number: int, tap: DatagramTap, envelope: Envelope
     ) -> None:
         super().__init__(link, number, envelope.source)
+        self.port = stable_port(envelope.port)
         self._tap = tap
         self._envelope = envelope
 

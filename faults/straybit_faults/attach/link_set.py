@@ -8,8 +8,17 @@ from straybit_faults.wire import Direction
 
 PORT_SEPARATOR = ".."
 """Separates a callee from a port in the name of a link."""
+UDP_PREFIX = "udp"
+"""Marks a port for datagrams, as in `a:b..udp7946`."""
+FIRST_EPHEMERAL_PORT = 32_768
+"""From here on, Linux chooses ports for clients. They differ in each run."""
 COPY_SEPARATOR = "//"
 """Separates the name of a set's toxic from what makes each of its copies unique."""
+
+
+def stable_port(port: int) -> int:
+    """Return a UDP port by a number that is the same in every run: 0 for an ephemeral one."""
+    return port if port < FIRST_EPHEMERAL_PORT else 0
 
 
 def original_name(toxic: str) -> str:
@@ -20,9 +29,10 @@ def original_name(toxic: str) -> str:
 class LinkSet(msgspec.Struct, frozen=True):
     """The links from any of `callers` to any of `callees`, including those that don't exist yet.
 
-    With a `port`, it has only the connections to that port. Otherwise it has the main links.
+    With a `port`, it has only the connections to that port, and with a `udp_port` only the
+    datagrams to that `stable_port`. Otherwise it has the main links.
 
-    If it is `by_role`, the default is every port, and it doesn't matter who has connected:
+    If it is `by_role`, it has every port, and it doesn't matter who has connected:
     `up` means all that `callers` send to `callees`, be it a request or a reply.
     """
 
@@ -30,6 +40,7 @@ class LinkSet(msgspec.Struct, frozen=True):
     callees: frozenset[str]
     port: int | None = None
     by_role: bool = False
+    udp_port: int | None = None
 
     def directions(
         self, link: str, port: int, direction: Direction = Direction.UP

@@ -13,6 +13,7 @@ from straybit_faults.attach.diversion import Treatment
 from straybit_faults.attach.envelope import Envelope
 from straybit_faults.attach.frames import SeenDatagrams
 from straybit_faults.attach.link import AttachedLink
+from straybit_faults.attach.link_set import stable_port
 from straybit_faults.attach.tap import DatagramTap
 from straybit_faults.proxy.flow import read_datagram
 from straybit_faults.proxy.server import Server
@@ -22,7 +23,7 @@ MAX_PAIRS = 16_384
 """Number of pairs of sender and receiver that are remembered."""
 MAX_PORTS = 16
 """Number of ports that are remembered for each pair. The lowest are kept."""
-MAX_RECENT = 256
+MAX_RECENT = 1_024
 """Number of datagrams whose content is remembered."""
 
 
@@ -34,8 +35,8 @@ class DatagramSwitch:
         """The service of each address."""
         self.others = ""
         """The name for all other senders."""
-        self.recent: deque[tuple[float, str, bytes]] = deque(maxlen=MAX_RECENT)
-        """The time, the link and the content of the latest datagrams that were seen."""
+        self.recent: deque[tuple[float, str, int, bytes]] = deque(maxlen=MAX_RECENT)
+        """The time, the link, the port and the content of the latest datagrams that were seen."""
         self._server = server
         self._taps: dict[str, DatagramTap] = {}
         self._seen: dict[tuple[str, str], SeenDatagrams] = {}
@@ -94,7 +95,7 @@ class DatagramSwitch:
             seen.passed_by.add(treatment)
         else:
             link = f"{self._name_of(envelope.source)}:{receiver}"
-            self.recent.append((time.monotonic(), link, payload))
+            self.recent.append((time.monotonic(), link, stable_port(envelope.port), payload))
             wire = recognise_datagram(payload)
             kinds = (message.kind for message in read_datagram(payload, wire))
             seen.kinds.setdefault(wire, set()).update(kinds)

@@ -53,6 +53,7 @@ class _Examination:
     pieces: list[tuple[int, int]]
     data: bytearray = field(default_factory=bytearray)
     examined: int = 0
+    is_taken: bool = False
     counted: Counter[Matcher] = field(default_factory=Counter)
 
     @property
@@ -170,12 +171,16 @@ class Examiner:
             self._record.lost(one.reader.wire.name, f"its values cannot be read: {error!r}")
             return
         for matcher in filter(_is_waiting, one.ordinals):
+            takes_turns = bool(matcher.attributes.group and not matcher.attributes.content)
+            if takes_turns and one.is_taken:
+                continue
             places = list(_places(matcher.attributes, whole, leaves))
             new = places[one.counted[matcher] :]
             one.counted[matcher] += len(new)
             index = (matcher.attributes.ordinal or 0) - matcher.seen
             matcher.add_seen(len(new))
             if index < len(new):
+                one.is_taken |= takes_turns
                 self._flip(one, matcher, whole, new[index])
 
     def _flip(self, one: _Examination, matcher: Matcher, whole: WholeMessage, leaf: Leaf) -> None:

@@ -29,6 +29,7 @@ class BitFlip(Content, kw_only=True, omit_defaults=True):
     With `path`, the toxic chooses the bit when the message passes: it takes number `choice` of
     the value's plausible flips, which begin with the largest change; -1 is the smallest.
     `ordinal` then counts values. For the attributes from `equals` to `skip`, see `ValueAim`.
+    Of the toxics that have a `path` and a `group`, only one changes each message.
     `decoded` extends an aim at a `text` to equal values in other encodings.
     """
 
@@ -76,7 +77,7 @@ class BitFlip(Content, kw_only=True, omit_defaults=True):
         if self.message is None or self.repair:
             raise ValueError("a path needs a wire and a message, and no repair")
         others = ("field", "bit", "bits", "classes", "rate", "every", "count", "until")
-        forbid(self, "path", *others, "group", "process")
+        forbid(self, "path", *others, "process")
 
     @property
     def value_aim(self) -> ValueAim | None:

@@ -42,6 +42,7 @@ class CapturedMessage(WholeMessage, frozen=True, kw_only=True, dict=True):
     For `main_identity` and `is_empty`, see `Message`.
     If rows are sampled, `row` is the number of a row in its result,
     and `omitted_rows` counts the rows after it that were left out.
+    `udp_port` is set for a message in a datagram; see `stable_port`.
     """
 
     link: str
@@ -55,6 +56,7 @@ class CapturedMessage(WholeMessage, frozen=True, kw_only=True, dict=True):
     main_identity: str = ""
     row: int = 0
     omitted_rows: int = 0
+    udp_port: int | None = None
 
     @cached_property
     def leaves(self) -> list[Leaf]:
@@ -123,6 +125,7 @@ class TrafficReader:
     with dump programs, which read thousands of such rows.
     With `sample`, only some rows of a long result become messages; see `sampling`.
     The wires in `unknown` are not recognised.
+    With `in_pieces`, bytes that no wire can read become a message each time that some arrive.
 
     Credentials in the messages are registered for redaction; see `credentials`.
     """
@@ -134,7 +137,9 @@ class TrafficReader:
         brief: bool = False,
         sample: bool = False,
         unknown: Collection[str] = (),
+        in_pieces: bool = False,
     ) -> None:
+        self._in_pieces = in_pieces
         self._brief = brief
         self._sample = sample
         self._wires = wires
@@ -152,6 +157,7 @@ class TrafficReader:
         events = list(events)
         outdated = _outdated_connections(events, since)
         messages: list[CapturedMessage] = []
+        pieces: list[CapturedMessage] = []
         closed: list[Closed] = []
         unreadable: set[tuple[str, str]] = set()
         for event in events:
@@ -160,9 +166,11 @@ class TrafficReader:
             match event.event:
                 case "data" if key not in outdated:
                     connection.feed(event, focus)
-                    reason = connection.streams[event.direction].unreadable
-                    if reason and event.t >= since:
-                        unreadable.add((event.proxy, reason))
+                    stream = connection.streams[event.direction]
+                    if stream.unreadable and event.t >= since:
+                        unreadable.add((event.proxy, stream.unreadable))
+                    if self._in_pieces and stream.is_unknown:
+                        pieces.append(_as_piece(event))
                 case "end" | "gone" if not connection.has_ended:
                     connection.has_ended = True
                     if event.t >= since:
@@ -172,6 +180,8 @@ class TrafficReader:
                 del self._connections[key]
         for connection in self._connections.values():
             messages += connection.take(whole=False)
+        if self._in_pieces:
+            messages = [message for message in messages if message.wire != "turns"] + pieces
         recent = [message for message in messages if message.at >= since]
         recent.sort(key=lambda message: message.at)
         return Capture(tuple(recent), tuple(closed), tuple(sorted(unreadable)))
@@ -195,6 +205,20 @@ def _outdated_connections(events: Sequence[TrafficEvent], since: float) -> set[t
         elif event.event == "data" and event.t >= since:
             recent.add((event.proxy, event.connection))
     return gone - recent
+
+
+def _as_piece(event: TrafficEvent) -> CapturedMessage:
+    return CapturedMessage(
+        link=event.proxy,
+        wire="turns",
+        direction=event.direction,
+        connection=event.connection,
+        kind="data",
+        identity="data",
+        data=event.data,
+        fields=(Field("payload", 0, len(event.data)),),
+        at=event.t,
+    )
 
 
 def _closed_by(event: TrafficEvent) -> Literal["client", "server", "reset"]:
@@ -345,6 +369,11 @@ class _Stream:
         self._first_row_bytes = 0
         self._last_row: _PendingMessage | None = None
         """The last row that was kept, unless another message has ended its result."""
+
+    @property
+    def is_unknown(self) -> bool:
+        """Whether no wire reads these bytes, or not any more."""
+        return bool(self.unreadable) or self._reader.wire.name == "turns"
 
     def feed(self, event: TrafficEvent, focus: str) -> None:
         """Add the next bytes, and count those that were not recorded."""

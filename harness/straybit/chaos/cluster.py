@@ -23,7 +23,7 @@ from straybit.trial.budgets import budgets_with, find_budget, to_seconds
 from straybit.trial.errors import UnsupportedError
 from straybit.trial.fault import Fault, FaultLog
 from straybit.trial.history import FaultPeriod
-from straybit.trial.instruments import HealthProbe
+from straybit.trial.instruments import HealthProbe, Tracer
 from straybit.trial.slow_motion import slow_down_toxic
 from straybit.trial.trial import Trial
 from straybit.trial.trials import Trials
@@ -98,6 +98,7 @@ class Cluster(ABC):
         title: str = "",
         aftershock: bool = False,
         checksum: str | None = DEFAULT_CHECKSUM,
+        trace: bool = False,
     ) -> Trial:
         """Return a trial of these faults, for use in a `with` block.
 
@@ -106,6 +107,8 @@ class Cluster(ABC):
         `checksum` is what the trial's own S3 clients send with their uploads, as for `s3`.
         With `aftershock`, the trial ends with an ordinary event that reveals latent damage,
         such as a restart.
+        With `trace`, the messages between the nodes of a compose file are recorded,
+        and a wrong value that a node sends on is wrong data, even if no `state` shows it.
         """
         on_links: list[Flip] = []
         others: list[Fault] = []
@@ -130,6 +133,7 @@ class Cluster(ABC):
             other_faults=others,
             fault_log=self._fault_log,
             workloads=self._workloads,
+            tracer=self._tracer() if trace else None,
         )
         self._announce_limits(on_links, aftershock=aftershock)
         return trial
@@ -331,6 +335,10 @@ class Cluster(ABC):
 
     def _admit(self, store: DataStore) -> None:  # noqa: B027 - optional
         """Raise TargetError if the workload cannot use a store of the user's."""
+
+    def _tracer(self) -> Tracer:
+        """Return what records the messages between the nodes."""
+        raise UnsupportedError("trace=True is for the nodes of a compose file")
 
     def _bind_rot(self, rot: BitRot) -> Fault:
         """Return the fault for a trial. Raises FlipIdError if the cluster cannot have it."""

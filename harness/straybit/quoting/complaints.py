@@ -255,6 +255,11 @@ def names_a_check(line: str) -> bool:
     return bool(failed_checks_in(line))
 
 
+def mentions_damage(line: str) -> bool:
+    """Return whether a complaint is about a check or about damage, in whichever words."""
+    return re.search(rf"\b{_ANY_CHECK}\b|corrupt|damage", line, re.IGNORECASE) is not None
+
+
 def has_phrase(data: bytes, phrase: str) -> bool:
     """Return whether some data has a phrase of `failed_checks_in`, in any spelling."""
     words = (re.escape(word.encode()) for word in phrase.split())

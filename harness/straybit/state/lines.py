@@ -22,6 +22,9 @@ split_lines = re.compile(r"[^\n]*\n|[^\n]+").findall
 `str.splitlines` also splits at characters that a flip may produce.
 """
 
+WRONG_LINE = "a wrong line"
+"""The name of the fact for a line that no baseline run printed."""
+
 TIME = re.compile(r"(?:\d{4}-\d\d-\d\d[T ])?\d\d:\d\d:\d\d(?:\.\d+)?")
 _VARYING = TIME.pattern + r"|[0-9a-f-]{16,}|(?<![\d.])\d+(?![\d.])"
 """What may differ from run to run: a time, a random id, or a whole number."""
@@ -114,7 +117,7 @@ class BaselineLines:
         Missing and repeated lines are reported only if `is_exact` is true and no line is wrong.
         """
         if wrong := found.keys() - self.lines.keys():
-            return {"a wrong line": min(wrong)}
+            return {WRONG_LINE: min(wrong)}
         examples = {}
         if is_exact:
             if repeated := found - self.lines:

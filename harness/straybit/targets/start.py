@@ -98,10 +98,10 @@ def start_target(
     Raises TargetError and BackendError.
     """
     if isinstance(target, Compose):
-        with start_compose(target, seed) as system:
-            system.found_as = name or system.found_as
-            system.trials = Trials(system)
-            yield system
+        with start_compose(target, seed) as containers:
+            containers.found_as = name or containers.found_as
+            containers.trials = Trials(containers)
+            yield containers
         return
     target_name = type(target).__name__
     wires = getattr(target, "wires", ())

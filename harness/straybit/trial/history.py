@@ -104,6 +104,18 @@ class Damage(msgspec.Struct, frozen=True, order=True):
         return description
 
 
+class SentOn(msgspec.Struct, frozen=True, kw_only=True):
+    """A wrong value in a later message. `receipt` is the number of the flip that made it."""
+
+    receipt: int
+    sender: str
+    receiver: str
+    value: str
+
+    def __str__(self) -> str:
+        return f"{self.sender} sent {self.value} on to {self.receiver}"
+
+
 class StateReading(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     """How the state of all services differed from the baseline at one time."""
 
@@ -246,6 +258,7 @@ class TrialHistory(msgspec.Struct, kw_only=True):
     rot: list[RotHistory] = []
     probes: list[ProbeRound] = []
     states: list[StateReading] = []
+    sent_on: tuple[SentOn, ...] = ()
     notices: list[Notice] = []
     other_messages: dict[str, bool] = {}
     """The noticed messages that other trials changed, and whether that was during this one."""

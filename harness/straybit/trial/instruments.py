@@ -4,8 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import KW_ONLY, dataclass
+from typing import Protocol
 
 from straybit.target import Answer, System
+from straybit.trial.history import SentOn
 from straybit_faults.receipt import Receipt
 
 HealthCheck = Callable[[], Iterable[str]]
@@ -23,6 +25,16 @@ class HealthProbe:
     """Whether it writes what the state shows. It then runs only if the state is right."""
     is_symptom: bool = True
     """False if it only reports the fault itself, which would make any recovery look instant."""
+
+
+class Tracer(Protocol):
+    """Watches what the nodes send to each other."""
+
+    def start(self) -> None:
+        """Begin to record, unless that has happened."""
+
+    def find_sent_on(self, receipts: Sequence[Receipt]) -> Iterable[SentOn]:
+        """Return the wrong values of these flips that their receivers have sent on."""
 
 
 class InstrumentedSystem(System):

@@ -25,6 +25,7 @@ from straybit.trial.history import (
     TrialHistory,
     TrialStage,
 )
+from straybit.trial.instruments import Tracer
 from straybit.trial.observer import Checkpoint, Observer
 from straybit.trial.prober import Prober
 from straybit.trial.record import judge_history, make_record
@@ -72,6 +73,7 @@ class Phases:
         asserts_recovery: bool = True,
         fault_log: FaultLog | None = None,
         workloads: Workloads | None = None,
+        tracer: Tracer | None = None,
     ) -> None:
         others = other_faults or ()
         self._subject = Subject(system)
@@ -86,6 +88,7 @@ class Phases:
         self._rots = [fault for fault in others if isinstance(fault, RotFault)]
         self._log = fault_log or FaultLog(self._clock)
         self._workloads = workloads
+        self._tracer = tracer
         self._options = _Options(drive=drive, aftershock=aftershock, start=start, raises=raises)
 
         self.id = id
@@ -159,10 +162,11 @@ class Phases:
 
     # -- before the faults -------------------------------------------------------------------------
 
-    def begin(self) -> None:
+    def begin(self, *, require_steady: bool = False) -> None:
         """Check that the system is steady, and apply the faults.
 
         If the system is not steady, the trial is INVALID.
+        With `require_steady` or bit rot, that raises InvalidTrial before any fault.
         Raises InvalidTrial if this trial has already run.
         Raises ProxyError if a flip cannot be armed; none is left armed in that case.
         """
@@ -175,10 +179,14 @@ class Phases:
         self.begun = True
         try:
             self._reserve()
+            if self._tracer is not None:
+                self._tracer.start()
             for rot in self._rots:
                 rot.prepare()
             self._start_observing()
-            self._begin_rot()
+            if require_steady or self._rots:
+                self._require_steady()
+            self._rot_watch.begin()
             for fault in self._faults:
                 if not fault.comes_last and fault not in self._rots:
                     self._observer.apply(fault)
@@ -187,10 +195,11 @@ class Phases:
                 self.revert()
             raise
 
-    def _begin_rot(self) -> None:
-        if self._rots and (problems := self.history.unsteady):
-            raise InvalidTrial(f"INVALID: the system was not steady before the rot: {problems[0]}")
-        self._rot_watch.begin()
+    def _require_steady(self) -> None:
+        if problems := self.history.unsteady:
+            raise InvalidTrial(
+                f"INVALID: the system was not steady before the fault: {problems[0]}"
+            )
 
     def _reserve(self) -> None:
         def release() -> None:
@@ -440,6 +449,9 @@ class Phases:
         """
         if sticky is not None:
             self.history.sticky = sticky
+        if self._tracer is not None:
+            self._observer.fetch_receipts()
+            self.history.sent_on = tuple(self._tracer.find_sent_on(self.history.receipts))
         self.record = make_record(self._observer.end())
         self._cleanup.close()
         return self.record

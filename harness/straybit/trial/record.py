@@ -125,7 +125,7 @@ def _evidence(findings: TrialFindings, *, is_valid: bool) -> Evidence:
         spread=0 if findings.is_latent else len(findings.reached),
         latent=findings.is_latent,
         adopted=findings.spread.adopted or bool(clients.stored) or findings.has_lost_writes,
-        served=bool(clients.misled or findings.rot_harm),
+        served=bool(clients.misled or findings.rot_harm or findings.history.sent_on),
         detected_by=tuple(detected_by),
         crashed=findings.crashed,
         hung=bool(findings.hung or clients.hung),
@@ -155,6 +155,7 @@ def describe_harm(findings: TrialFindings) -> Iterator[str]:
     if findings.spread.all_damage:
         yield findings.spread.example()
     yield from findings.rot_harm
+    yield from map(str, findings.history.sent_on)
     for answer in clients.misled:
         yield f"{answer.request} {answer.wrong}".strip()
     for stored in (*clients.stored, *clients.after_aftershock):

@@ -68,7 +68,7 @@ class Trial(Phases):
     by default the time at which the flips are armed.
     With `raises=False`, harm does not raise an exception.
     With `asserts_recovery=False`, a late recovery on a busy machine does not void the trial.
-    A cluster passes its `other_faults`, and the `fault_log` and `workloads` of its test.
+    A cluster passes `other_faults`, a `tracer`, and the `fault_log` and `workloads` of its test.
     `ended_by` is the type of the exception that ended the `with` block.
     Raises ValueError if there are no flips or two are the same,
     and FlipIdError for an impossible flip.

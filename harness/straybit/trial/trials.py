@@ -13,6 +13,7 @@ from straybit.trial.errors import TrialFailed
 from straybit.trial.fault import Fault, FaultLog
 from straybit.trial.flips import AT_WRITE, require_flips
 from straybit.trial.history import TrialHistory
+from straybit.trial.instruments import Tracer
 from straybit.trial.repair import Repair
 from straybit.trial.trial import Trial
 from straybit.trial.with_blocks import WithBlocks
@@ -56,6 +57,7 @@ class Trials:
         other_faults: Sequence[Fault] = (),
         fault_log: FaultLog | None = None,
         workloads: Workloads | None = None,
+        tracer: Tracer | None = None,
     ) -> Trial:
         """Return a trial of these flips.
 
@@ -64,8 +66,8 @@ class Trials:
         """
         require_flips(flips)
         system = on or self.system
-        if other_faults:
-            replay = ""  # a host fault has no id, so only the whole test repeats it
+        if other_faults or tracer:
+            replay = ""  # these have no id, so only the whole test repeats them
         else:
             replay = replay_command(system, flips, self.budgets or {}, aftershock=aftershock)
         self.on_trial(replay)
@@ -80,6 +82,7 @@ class Trials:
             other_faults=other_faults,
             fault_log=fault_log,
             workloads=workloads,
+            tracer=tracer,
             asserts_recovery=False,
         )
         self.made += (trial,)

@@ -7,10 +7,11 @@ import re
 from collections.abc import Sequence
 
 from straybit.quoting import gate
-from straybit.quoting.complaints import SERVICE_LOGS, names_a_check
+from straybit.quoting.complaints import SERVICE_LOGS, mentions_damage, names_a_check
 
 MAX_LINES_SHOWN = 8
 MAX_LINE_LENGTH = 300
+MAX_WHOLE_LENGTH = 40
 
 _COLOUR = re.compile(r"\x1b\[[0-9;]*m")
 _WORD = r"[A-Za-z]+(?:[:_-]+[A-Za-z]+)*"
@@ -35,13 +36,29 @@ def describe_new_lines(check: str, node: str, before: Sequence[str], after: Sequ
     new_lines.sort(key=lambda line: (not names_a_check(line), not SERVICE_LOGS.detect(line)))
     shown = [gate.mask(line) for line in new_lines[:MAX_LINES_SHOWN]]
     advice = [f"{node} got the message, and then logged:"]
-    advice += [f"  {_COLOUR.sub('', line).strip()[:MAX_LINE_LENGTH]}" for line in shown]
+    advice += [f"  {without_colours(line).strip()[:MAX_LINE_LENGTH]}" for line in shown]
     earlier = "\n".join(before)
     if unique := [phrase for phrase in _phrases_in(shown[0]) if phrase not in earlier]:
-        pattern = max(unique, key=lambda phrase: (names_a_check(phrase), len(phrase)))
+        pattern = max(unique, key=_weight)
         advice.append("If the first line is the rejection, put this under `checks` in x-straybit:")
         advice.append(f"  {check}: {json.dumps(pattern)}")
     return "\n".join(advice)
+
+
+def without_colours(line: str) -> str:
+    """Return a log line without the codes that colour it in a terminal."""
+    return _COLOUR.sub("", line)
+
+
+def main_phrase(line: str) -> str:
+    """Return the words of a log line that say best what went wrong. A short line stays whole."""
+    if len(line) <= MAX_WHOLE_LENGTH:
+        return line
+    return max(_phrases_in(line), key=_weight, default=line)[:MAX_LINE_LENGTH]
+
+
+def _weight(phrase: str) -> tuple[bool, bool, int]:
+    return names_a_check(phrase), mentions_damage(phrase), len(phrase)
 
 
 def _phrases_in(line: str) -> tuple[str, ...]:

@@ -22,9 +22,11 @@ from straybit.targets.compose.system import ComposeSystem
 from straybit.targets.compose.traffic import TEST, link_name, link_nodes
 from straybit.trial.errors import InvalidTrial, UnsupportedError
 from straybit.trial.flips import toxic_of
+from straybit.trial.instruments import Tracer
 from straybit.workload.own_requests import OwnRequests
 from straybit.workload.s3_clients import CHECKSUMS
 from straybit.workload.stores import DataStore
+from straybit_faults.attach.link_set import PORT_SEPARATOR
 from straybit_faults.client import Stream
 from straybit_faults.flip import Flip
 from straybit_faults.wire import Direction
@@ -58,6 +60,9 @@ class ComposeCluster(TargetCluster):
     def _admit(self, store: DataStore) -> None:
         self._target_system.data.admit(store)
 
+    def _tracer(self) -> Tracer:
+        return self._target_system.backend.tracer
+
     def _bind_rot(self, rot: BitRot) -> VolumeRot:
         system = self._target_system
         return VolumeRot(
@@ -86,6 +91,8 @@ class ComposeCluster(TargetCluster):
         host = self._target_system.backend
         for flip in flips:
             toxic = toxic_of(flip, host.links)
+            if toxic.kind == "bitflip" and PORT_SEPARATOR in toxic.link:
+                continue  # it is meant for one message on that port
             untouched = host.untouched(
                 toxic.link, toxic.kind, direction=toxic.direction, attributes=toxic.attributes
             )
@@ -102,6 +109,10 @@ class _ContainerNetwork:
         with_network = filter(self._has_own_network, self.host.services.names)
         nodes = map(self.host.node_of, with_network)
         return [link_name(*ends) for ends in itertools.permutations([*nodes, TEST], 2)]
+
+    def reconnect(self) -> None:
+        for link in self.host.links.connected_between_nodes():
+            self.host.proxy.cut(link)
 
     def _has_own_network(self, name: str) -> bool:
         mode = self.host.services.inspect(name)["HostConfig"]["NetworkMode"]

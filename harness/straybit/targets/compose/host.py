@@ -20,6 +20,7 @@ from straybit.targets.compose.attach.cuts import cut_packets
 from straybit.targets.compose.check_advice import describe_new_lines
 from straybit.targets.compose.node_names import NodeNames, container_of, node_of
 from straybit.targets.compose.services import ComposeServices
+from straybit.targets.compose.tracing import LinkTracer
 from straybit.targets.compose.traffic import TEST, link_ends, link_name, without_port
 from straybit.targets.compose.trial_links import ComposeLinks
 from straybit.trial.checkers.attribution import receiver_of
@@ -46,6 +47,7 @@ class ComposeHost:
         self.services = services
         self.links = ComposeLinks(services.proxies, proxy, self.node_names)
         self.proxy = self.links.server
+        self.tracer = LinkTracer(self.links)
         self.seed = seed
         self.serials = itertools.count()
         self.s3_endpoints = S3Endpoints()

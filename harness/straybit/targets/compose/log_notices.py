@@ -2,8 +2,11 @@
 
 from __future__ import annotations
 
+from msgspec.structs import replace
+
 from straybit.quoting.complaints import SERVICE_LOGS, Complaint, KnownComplaints
 from straybit.target import Notice
+from straybit.targets.compose.check_advice import without_colours
 from straybit.targets.compose.services import ComposeServices
 from straybit.trial.errors import TargetError
 
@@ -69,6 +72,6 @@ def _as_notice(complaint: Complaint, check: str, *, is_single: bool = False) -> 
         by=check,
         service=complaint.service,
         at=complaint.at,
-        about=complaint.brief,
+        about=replace(complaint, words=without_colours(complaint.words)).brief,
         is_single=is_single,
     )

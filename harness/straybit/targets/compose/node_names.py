@@ -10,7 +10,10 @@ from dataclasses import dataclass, field
 
 from straybit.backends.containers.containers import service_of
 from straybit.targets.compose.traffic import link_nodes
-from straybit_faults.attach.link_set import PORT_SEPARATOR, LinkSet
+from straybit_faults.attach.link_set import PORT_SEPARATOR, UDP_PREFIX, LinkSet
+
+ALL_LINKS = "*:*"
+"""Everything that any node sends to another. No flip can have this link."""
 
 
 def node_of(container: str, containers: Collection[str]) -> str:
@@ -46,18 +49,23 @@ class NodeNames:
         return min(groups, key=lambda name: len(self.members(name)), default=None)
 
     def is_by_role(self, link: str) -> bool:
-        """Return whether an end of a link is a group; see `LinkSet`."""
-        return any(end in self.groups for end in link_nodes(link))
+        """Return whether an end of a link is a group, on any port; see `LinkSet`."""
+        return PORT_SEPARATOR not in link and any(end in self.groups for end in link_nodes(link))
 
     def link_set(self, link: str) -> LinkSet | None:
         """Return the links that a name stands for, or None if it can only be one link's own."""
+        if link == ALL_LINKS:
+            return LinkSet(frozenset(self.nodes), frozenset(self.nodes), by_role=True)
         caller, _, end = link.partition(":")
         callee, has_port, port = end.partition(PORT_SEPARATOR)
         callers = self.members(caller)
         callees = self.members(callee)
-        if not callers or not callees or (has_port and not port.isdecimal()):
+        number = port.removeprefix(UDP_PREFIX)
+        if not callers or not callees or (has_port and not number.isdecimal()):
             return None
         if (callers, callees) == ([caller], [end]):
             return None
+        if number != port:
+            return LinkSet(frozenset(callers), frozenset(callees), udp_port=int(number))
         by_role = self.is_by_role(link)
         return LinkSet(frozenset(callers), frozenset(callees), int(port) if port else None, by_role)

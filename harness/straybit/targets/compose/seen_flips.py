@@ -8,6 +8,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from typing import NamedTuple
 
 from straybit.capture.messages import CapturedMessage, is_setup
+from straybit.capture.spots import identity_pattern
 from straybit.targets.compose.survey import LinkSurvey
 from straybit.targets.compose.traffic import TEST, link_name, link_nodes
 from straybit_faults.aim import places_of
@@ -15,10 +16,6 @@ from straybit_faults.flip import FieldAim, Flip, Link, ToxicAim
 from straybit_faults.identity import matches
 from straybit_faults.values.places import find_equal, find_packed
 from straybit_faults.wire import Direction, FieldClass
-from straybit_faults.wires import find_wire
-
-NO_CONNECTION = -1
-"""The number of the connection of a message in a datagram."""
 
 
 class _Route(NamedTuple):
@@ -57,7 +54,9 @@ def frequent_flips(
     sorts: dict[tuple[_Route, str, str | None], list[CapturedMessage]] = defaultdict(list)
     for message in messages:
         if not is_setup(message):
-            sorts[_route_of(message, survey), message.kind, _pattern_for(message)].append(message)
+            sorts[_route_of(message, survey), message.kind, identity_pattern(message)].append(
+                message
+            )
     for (route, kind, identity), alike in sorted(sorts.items(), key=lambda sort: -len(sort[1])):
         # A flip takes the first such message, so each of them must have the field.
         names = [_field_names(message, field_class) for message in alike]
@@ -82,7 +81,7 @@ def as_source(flip: Flip) -> str:
             options |= {name: int(attributes[name]) for name in numbers if name in attributes}
         case ToxicAim(kind, pairs):
             call = f'Toxic("{kind}", "{flip.link}"'
-            options = dict(pairs)
+            options = {name: _as_literal(text) for name, text in pairs}
     if flip.direction is Direction.DOWN:
         options["direction"] = "down"
     if flip.control:
@@ -93,6 +92,10 @@ def as_source(flip: Flip) -> str:
         elif value is not None:
             call += f", {name}={value}"
     return f"{call})"
+
+
+def _as_literal(text: str) -> str | int:
+    return int(text) if text.isdecimal() and str(int(text)) == text else text
 
 
 def _would_hit(flip: Flip, message: CapturedMessage) -> bool:
@@ -135,17 +138,9 @@ def _route_of(message: CapturedMessage, survey: LinkSurvey) -> _Route:
         return _Route(Link(group, group), Direction.UP)
     link = message.link
     ports = [port for other, port in survey.ports.items() if link_nodes(other) == ends]
-    if len(ports) > 1 and message.connection != NO_CONNECTION:
+    if len(ports) > 1 and message.udp_port is None:
         link = link_name(*ends, survey.ports[link])
     return _Route(Link.parse(link), message.direction)
-
-
-def _pattern_for(message: CapturedMessage) -> str | None:
-    """Return a pattern such as `PUT *`. The rest of an identity may differ in each run."""
-    if find_wire(message.wire).identity is None or message.identity == message.kind:
-        return None
-    first_word, space, _ = message.identity.partition(" ")
-    return f"{first_word} *" if space else first_word
 
 
 def _field_names(message: CapturedMessage, field_class: FieldClass) -> list[str]:

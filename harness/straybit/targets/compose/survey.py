@@ -8,7 +8,7 @@ from typing import Any
 
 from straybit.capture.logins import UNKNOWN
 from straybit.targets.compose.node_names import NodeNames
-from straybit.targets.compose.traffic import link_name, link_nodes
+from straybit.targets.compose.traffic import link_name, link_nodes, names_tcp_port
 from straybit_faults.attach.diversion import Treatment
 from straybit_faults.attach.frames import SeenDatagrams
 from straybit_faults.attach.link_set import PORT_SEPARATOR
@@ -90,13 +90,13 @@ class LinkSurvey:
         return self.connections.get(link) or by_port[:1]
 
     def _callee_wires(self, link: str) -> list[str]:
-        caller, callee = link_nodes(link)
+        _, callee = link_nodes(link)
         links = self.names.link_set(link)
         callees = links.callees if links else {callee}
         own_port = (links.port or 0) if links else self.ports.get(link)
         wires = []
         for seen in self.datagrams:
-            if seen.receiver in callees and link == link_name(caller, callee):
+            if seen.receiver in callees and not names_tcp_port(link):
                 wires += sorted(seen.kinds)
         for other, port in self.ports.items():
             if link_nodes(other)[1] in callees and own_port in (0, port):
@@ -104,7 +104,7 @@ class LinkSurvey:
         return wires
 
     def _datagrams_on(self, link: str) -> list[SeenDatagrams]:
-        if PORT_SEPARATOR in link:
+        if names_tcp_port(link):
             return []
         links = self.real_links(link)
         return [seen for seen in self.datagrams if link_name(seen.sender, seen.receiver) in links]
@@ -160,7 +160,7 @@ class LinkSurvey:
         is_reply = direction == Direction.DOWN and not self.names.is_by_role(link)
         if unreachable := self.unreachable.keys() & receivers:
             yield f"UDP datagrams ({self.unreachable[min(unreachable)]})"
-        elif has_udp and (is_reply or PORT_SEPARATOR in link):
+        elif has_udp and (is_reply or names_tcp_port(link)):
             yield f"the UDP datagrams from {sender} to {receiver} (they travel up {carrier})"
         elif has_udp and not acts_on_datagrams(toxic):
             yield "its UDP datagrams"

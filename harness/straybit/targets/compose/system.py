@@ -41,7 +41,7 @@ from straybit.trial.instruments import HealthProbe, InstrumentedSystem
 from straybit.trial.states import Lacking, compare_states
 from straybit.trial.steady import await_no_problems
 from straybit.trial.subject import forget_earlier_trials
-from straybit_faults.client import STREAMS, ProxyError
+from straybit_faults.client import ProxyError
 from straybit_faults.flip import Flip
 from straybit_faults.receipt import Receipt
 from straybit_faults.traffic import TrafficEvent
@@ -98,7 +98,7 @@ class ComposeSystem(InstrumentedSystem):
         self._has_traffic = send is not None
         self.health = ContainerHealth(host.services)
         self._log_notices = LogNotices(host.services)
-        self._observed_links: set[str] = set()
+        self._has_had_flips = False
         self._events: list[TrafficEvent] = []
         self._state = StateReader(host.services)
         self._status = _TrafficStatus()
@@ -199,8 +199,8 @@ class ComposeSystem(InstrumentedSystem):
         If the first attempt fails, also restart the services that call other services.
         """
         with suppress(BackendError, ProxyError):
-            self.backend.proxy.reset()
-            self._observed_links.clear()
+            self.backend.links.reset()
+            self._has_had_flips = False
             for restart in ((), self._services.proxies.callers()):
                 self._services.revive(restart)
                 self.backend.s3_endpoints.forget_bucket()
@@ -224,12 +224,9 @@ class ComposeSystem(InstrumentedSystem):
 
     def prepare(self, flips: Sequence[Flip]) -> Iterable[str]:
         """See System. Also record traffic on the flipped links, which `felt` needs."""
-        for link in {str(flip.link) for flip in flips} - self._observed_links:
-            for stream in STREAMS.values():
-                self.backend.proxy.add_toxic(
-                    link, "observe", {"brief": True}, stream=stream, name=f"observe-{stream}"
-                )
-            self._observed_links.add(link)
+        for flip in flips:
+            self.backend.links.observe(str(flip.link))
+            self._has_had_flips = True
         # A receiver without `state` only hands a value on to the service that stores it.
         receivers = {self.backend.server(flip.receiver) for flip in flips}
         receivers.update(*(self._services.hints.groups.get(name, ()) for name in receivers))
@@ -285,7 +282,7 @@ class ComposeSystem(InstrumentedSystem):
 
     def drive(self, link: str) -> Iterable[Answer]:
         """See System. The traffic is the same for all links."""
-        if not self._observed_links:
+        if not self._has_had_flips:
             # Before its first trial, a campaign cuts connections, which may make a service exit.
             if not self.backend.away():
                 self._services.revive()

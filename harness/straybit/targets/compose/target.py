@@ -16,7 +16,7 @@ from straybit.backends import BackendError
 from straybit.backends.containers.engine import find_engine
 from straybit.experiment.command import CommandRunner
 from straybit.quoting import gate
-from straybit.target import Answer, System
+from straybit.target import Answer
 from straybit.targets.announce import LOG, announce
 from straybit.targets.compose.application import Application
 from straybit.targets.compose.attach.reconnection import RunTest
@@ -51,7 +51,9 @@ class Compose(msgspec.Struct, frozen=True):
 
 
 @contextmanager
-def start_compose(target: Compose, seed: int) -> Iterator[System]:
+def start_compose(
+    target: Compose, seed: int, *, more_groups: Mapping[str, tuple[str, ...]] = {}
+) -> Iterator[ComposeSystem]:
     """Put the application behind proxies, and restore it afterwards.
 
     Raises TargetError and BackendError.
@@ -64,6 +66,7 @@ def start_compose(target: Compose, seed: int) -> Iterator[System]:
         if len(application.files) > 1:  # the header has named the first
             announce(f"compose files: {', '.join(map(os.path.relpath, application.files))}")
         hints = read_hints(application, Hints(), announce)
+        hints = msgspec.structs.replace(hints, groups={**hints.groups, **more_groups})
         if not (target.traffic or hints.traffic or hints.state or hints.s3 or hints.write):
             announce("x-straybit has no `traffic`, `state` or `s3`, so damage cannot be seen.")
         with behind_proxies(

@@ -48,6 +48,17 @@ def without_port(end: str) -> str:
     return end.partition(PORT_SEPARATOR)[0]
 
 
+def sender_and_receiver(link: str, direction: Direction) -> tuple[str, str]:
+    """Return the nodes between which a message travels."""
+    caller, callee = link_nodes(link)
+    return (caller, callee) if direction is Direction.UP else (callee, caller)
+
+
+def names_tcp_port(link: str) -> bool:
+    """Return whether a link has only the connections to one port, and so no datagrams."""
+    return link.partition(PORT_SEPARATOR)[2].isdecimal()
+
+
 def ends_of(message: CapturedMessage) -> tuple[str, str]:
     """Return the sender and the receiver of a message."""
     caller, callee = link_ends(message.link)

@@ -4,19 +4,19 @@ from __future__ import annotations
 
 from collections import defaultdict, deque
 from collections.abc import Iterable, Mapping, Sequence
-from itertools import chain
+from itertools import chain, product
 
 from straybit.capture.messages import CapturedMessage
 from straybit.targets.compose.attach.attachment import Attachment
 from straybit.targets.compose.attach.datagrams import DatagramTaps
 from straybit.targets.compose.attach.diverting import DivertingServer
-from straybit.targets.compose.node_names import NodeNames
+from straybit.targets.compose.node_names import ALL_LINKS, NodeNames
 from straybit.targets.compose.proxies import ApplicationProxies
 from straybit.targets.compose.seen_flips import suggest_flip
 from straybit.targets.compose.survey import LinkSurvey
-from straybit.targets.compose.traffic import link_nodes
+from straybit.targets.compose.traffic import TEST, link_nodes
 from straybit_faults.attach.link_set import LinkSet
-from straybit_faults.client import ProxyServer
+from straybit_faults.client import STREAMS, ProxyServer
 from straybit_faults.flip import Flip, FlipIdError
 from straybit_faults.toxics.transports import DATAGRAM
 
@@ -33,6 +33,8 @@ class ComposeLinks:
 
     def __init__(self, proxies: ApplicationProxies, server: ProxyServer, names: NodeNames) -> None:
         self.server = server
+        self.observed: set[str] = set()
+        """The links whose connections are being recorded."""
         self._attachment: Attachment | None = None
         self._baseline_wires: dict[str, list[str]] = {}
         self._baseline_messages: dict[tuple[str, str], deque[CapturedMessage]] = defaultdict(
@@ -52,6 +54,34 @@ class ComposeLinks:
         if self._attachment is not None:
             self._attachment.reserve_links()
             self._taps.await_samples()
+
+    def observe(self, link: str) -> None:
+        """Record the connections of a link until `reset`. `ALL_LINKS` replaces all others."""
+        if self.observed & {link, ALL_LINKS}:
+            return
+        streams = list(STREAMS.values())
+        if link == ALL_LINKS:
+            for other, stream in product(self.observed, streams):
+                self.server.remove_toxic(other, f"observe-{stream}")
+            streams = ["upstream"]  # by role, that is both directions
+        for stream in streams:
+            self.server.add_toxic(
+                link, "observe", {"brief": True}, stream=stream, name=f"observe-{stream}"
+            )
+        self.observed.add(link)
+
+    def reset(self) -> None:
+        """Remove all toxics."""
+        self.server.reset()
+        self.observed.clear()
+
+    def take_datagrams(self) -> list[CapturedMessage]:
+        """Return samples of the messages over UDP since the last call."""
+        return [] if self._attachment is None else self._taps.take_messages()
+
+    def connected_between_nodes(self) -> list[str]:
+        """Return the links between two nodes that have had a connection."""
+        return [link for link in self.survey().connections if TEST not in link_nodes(link)]
 
     def wires(self, caller: str | None = None) -> Mapping[str, str]:
         """See Links. With `caller`, the result has its links to all services.

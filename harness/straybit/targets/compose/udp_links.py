@@ -13,11 +13,9 @@ from straybit.backends.containers.engine import EngineError
 from straybit.targets.compose.application import Application
 from straybit.targets.compose.group import addresses_of
 from straybit_faults.attach.frames import SeenDatagrams
+from straybit_faults.attach.link_set import stable_port
 from straybit_faults.attach.sockets import UDP_TABLES, parse_sockets
 from straybit_faults.toxics.transports import DATAGRAM
-
-FIRST_EPHEMERAL_PORT = 32_768
-"""From here on, Linux chooses ports for clients. They differ in each run, and are not shown."""
 
 _TRACKED_FLOWS = "/proc/net/nf_conntrack"
 _DESTINATION = re.compile(r"dst=(\S+) sport=\d+ dport=(\d+)")
@@ -90,4 +88,4 @@ def find_destinations(tables: str) -> Iterator[tuple[str, int]]:
 
 
 def _link(sender: str, receiver: str, port: int) -> DatagramLink:
-    return DatagramLink(sender, receiver, port if port < FIRST_EPHEMERAL_PORT else 0)
+    return DatagramLink(sender, receiver, stable_port(port))

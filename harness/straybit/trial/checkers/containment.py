@@ -15,6 +15,8 @@ def describe_escapes(record: records.Trial, findings: TrialFindings) -> Iterator
         yield f"the damage spread to {', '.join(record.reached)}: {record.why}"
     for damage in damage_handed_on(findings.history, findings.spread):
         yield f"the damage did not stay with its receiver: {damage}"
+    for sent in findings.history.sent_on:
+        yield f"the damage did not stay with its receiver: {sent}"
     for harm in findings.rot_harm:
         yield f"the damage reached a client: {harm}"
     for ledger in findings.ledgers:

@@ -105,8 +105,8 @@ class TrialFindings:
 
     @property
     def has_wrong_data(self) -> bool:
-        """Whether there was damage, or a client accepted a wrong answer."""
-        return self.has_damage or bool(self.clients.misled)
+        """Whether there was damage, or a wrong value went to a client or to another node."""
+        return self.has_damage or bool(self.clients.misled or self.history.sent_on)
 
     @cached_property
     def is_sticky(self) -> bool:

@@ -4,13 +4,14 @@ from __future__ import annotations
 
 import logging
 import time
+from collections.abc import Iterator
+from itertools import islice
 
 import msgspec
 
 from straybit.backends.clock import LIVE
 from straybit.capture.messages import CapturedMessage
 from straybit.targets.compose.attach.sidecars import Sidecar, Sidecars
-from straybit.targets.compose.seen_flips import NO_CONNECTION
 from straybit.targets.compose.traffic import TEST, link_name, link_nodes
 from straybit_faults.about import clip_fields
 from straybit_faults.attach.frames import SeenDatagrams
@@ -23,6 +24,7 @@ _LOG = logging.getLogger(__name__)
 
 FIRST_DATAGRAM_S = 2.0
 """How long to wait for a service's first datagram. Gossip usually probes once a second."""
+NO_CONNECTION = -1
 
 
 class DatagramTaps:
@@ -36,6 +38,7 @@ class DatagramTaps:
         self._senders: dict[str, set[str]] = {}
         """For each sidecar with a tap, the services whose datagrams it diverts."""
         self._wanted: list[tuple[str, str]] = []
+        self._taken_until = 0.0
         with sidecars.lock:
             sidecars.followers.append(self)
             self.refresh()
@@ -47,23 +50,32 @@ class DatagramTaps:
 
     def recent_messages(self) -> list[CapturedMessage]:
         """Return the messages in the latest samples."""
-        messages = []
-        for at, link, payload in self._hub.ask("", "recent_datagrams"):
-            wire = recognise_datagram(payload)
-            for message in read_datagram(payload, wire):
-                captured = CapturedMessage(
-                    link=link,
-                    wire=wire,
-                    connection=NO_CONNECTION,
-                    direction=Direction.UP,
-                    kind=message.kind,
-                    identity=message.identity or message.kind,
-                    data=payload,
-                    at=at,
-                    fields=tuple(clip_fields(message.fields, len(payload))),
-                )
-                messages.append(captured)
+        datagrams = self._hub.ask("", "recent_datagrams", 0.0)
+        return [message for datagram in datagrams for message in self._read(*datagram)]
+
+    def take_messages(self) -> list[CapturedMessage]:
+        """Return the samples since the last call, each as one message that has its passengers."""
+        messages: list[CapturedMessage] = []
+        for at, link, port, payload in self._hub.ask("", "recent_datagrams", self._taken_until):
+            self._taken_until = at
+            messages += islice(self._read(at, link, port, payload), 1)
         return messages
+
+    def _read(self, at: float, link: str, port: int, payload: bytes) -> Iterator[CapturedMessage]:
+        wire = recognise_datagram(payload)
+        for message in read_datagram(payload, wire):
+            yield CapturedMessage(
+                link=link,
+                wire=wire,
+                connection=NO_CONNECTION,
+                direction=Direction.UP,
+                kind=message.kind,
+                identity=message.identity or message.kind,
+                data=payload,
+                at=self._hub.clock.from_monotonic(at),
+                fields=tuple(clip_fields(message.fields, len(payload))),
+                udp_port=port,
+            )
 
     def listeners(self) -> set[str]:
         """Return the services that have a UDP port."""

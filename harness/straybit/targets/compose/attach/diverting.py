@@ -10,7 +10,7 @@ import msgspec
 from straybit.targets.compose.attach.datagrams import DatagramTaps
 from straybit.targets.compose.attach.hub import HubConnection
 from straybit.targets.compose.survey import LinkSurvey, is_only_for_datagrams
-from straybit.targets.compose.traffic import link_name, link_nodes
+from straybit.targets.compose.traffic import link_name, link_nodes, names_tcp_port
 from straybit_faults.attach.link_set import LinkSet, original_name
 from straybit_faults.client import ProxyError, ProxyInfo, ProxyServer, ToxicInfo
 from straybit_faults.proxy.events import Event
@@ -116,7 +116,7 @@ class DivertingServer(ProxyServer):
                 f"datagrams only travel up a link. For those from {callee} to {caller}, "
                 f"use the link {link_name(callee, caller)}"
             )
-        if link != link_name(caller, callee):
+        if names_tcp_port(link):
             raise ProxyError(f"the datagrams to all ports belong to {link_name(caller, callee)}")
 
     def _call(self, method: Any, path: str, *args: Any, **kwargs: Any) -> Any:  # noqa: ANN401 - see ProxyServer

@@ -47,6 +47,11 @@ class ClusterDisks:
         self._start_order: list[str] = []
         self.is_damaged = False
 
+    @property
+    def are_temporary(self) -> bool:
+        """Whether straybit has created all containers and volumes, and removes them at the end."""
+        return self._created.are_temporary
+
     def nodes(self) -> dict[str, NodeMounts]:
         """Return the mounts of each container that can write to a volume."""
         services = self._services
