@@ -56,7 +56,7 @@ def test_every_module_keeps_to_the_arrows():
     assert {path: names for path, names in found.items() if names} == {}
 
 
-FRONT_DOORS = ("campaign", "check", "disrupt", "follow", "scenarios", "systems")
+FRONT_DOORS = ("campaign", "check", "disrupt", "follow", "protection", "scenarios", "systems")
 """The features behind the commands. Only the command line and the plugin import them."""
 LAYERS = (
     ("target", "environment", "outcome", "stats", "inputs", "quoting", "disk"),

@@ -1,4 +1,4 @@
-"""The options of `straybit check SYSTEM`. `_survey.py` runs the check."""
+"""The options of `straybit check` for a SYSTEM and for a compose file."""
 
 from __future__ import annotations
 
@@ -49,10 +49,22 @@ def or_system(check_command: Callable[..., None]) -> Callable[..., None]:
         option(
             "--lanes", type=click.IntRange(1, 64), help="With SYSTEM: number of trials at a time."
         ),
+        option(
+            "--control",
+            "is_control",
+            is_flag=True,
+            help="With a compose file: go through every step, but change no bit.",
+        ),
     )
     @wraps(check_command)
     def call(**given: Any) -> None:  # noqa: ANN401 - click's options
         name, *rest = given["words"]
+        if name.endswith((".yaml", ".yml")) and not rest:
+            from straybit.cli._protection import check_compose_file  # noqa: PLC0415 - see below
+
+            sys.exit(check_compose_file(given))
+        refuse_options(["is_control"], "is for a compose file")
+        del given["is_control"]
         if given["to"] or given["through"] or (rest and name != "s3"):
             refuse_options(_SYSTEM_OPTIONS, "is for a SYSTEM, not for a COMMAND")
             for key in _SYSTEM_OPTIONS:

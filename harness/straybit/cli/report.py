@@ -15,6 +15,7 @@ from straybit.check.report.files import rewrite as rewrite_check
 from straybit.cli._applications import say
 from straybit.cli._errors import one_line
 from straybit.cli._findings import describe_missing_journal
+from straybit.cli._protection import print_map
 from straybit.cli._screen import Screen, busy
 from straybit.cli.disrupt import print_report
 from straybit.disk import DiskFull
@@ -24,6 +25,7 @@ from straybit.follow.files import rewrite as rewrite_follow
 from straybit.journal.file import JOURNAL, JournalError, read_journal
 from straybit.journal.records import Detail, Trial
 from straybit.journal.result import RunResult, exit_code
+from straybit.protection.report import rewrite as rewrite_protection
 from straybit.report.write import write_reports
 
 
@@ -59,6 +61,8 @@ def command(folders: tuple[Path, ...], out: Path, as_json: bool) -> None:
         print_report(folder, prints_json=False)
         for reason in result.reasons:
             say(f"No verdict: {reason}")
+    elif kind == "protection":
+        print_map(folder, result, as_json=as_json)
     else:
         Screen(as_json=as_json).show(result, folder)
     sys.exit(exit_code(result.verdict))
@@ -107,4 +111,6 @@ def _regenerate_reports(folder: Path, kind: str) -> RunResult:
         return rewrite_follow(folder)
     if kind == "disrupt":
         return rewrite_disrupt(folder)
+    if kind == "protection":
+        return rewrite_protection(folder)
     return write_reports(folder)

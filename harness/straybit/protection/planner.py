@@ -1,0 +1,230 @@
+"""Choose the next round from what is known so far; pure."""
+
+from __future__ import annotations
+
+import itertools
+from collections import Counter, defaultdict
+from collections.abc import Callable, Iterator, Sequence
+from dataclasses import dataclass, replace
+from fnmatch import fnmatchcase
+
+import msgspec
+
+from straybit.chaos.provoke import Provoke
+from straybit.protection.model import RECONNECT, TRAFFIC, Attempt, Content, Ending, Round, Shot
+from straybit.protection.notebook import Notebook, PlaceNotes
+from straybit.protection.places import MessagePlace, name_of
+from straybit.protection.shots import propose_shots
+from straybit.protection.verdicts import MIN_FLIPS, may_be_protected
+from straybit_faults.flip import FieldAim, Flip
+
+SHOTS_PER_ROUND = 4
+"""The limit for one place."""
+MAX_TRIES = 2
+"""How often a spot is aimed at in vain, and how many rounds a place without a checksum gets."""
+MAX_ROUNDS = 14
+PATIENCE_S = 0.5
+LONG_PATIENCE_S = 8.0
+"""How long a round waits for its messages, and how long if one of them has not come before."""
+
+
+@dataclass(frozen=True)
+class _Wish:
+    """The next shots of one place."""
+
+    notes: PlaceNotes
+    event: Provoke | None
+    shots: Sequence[Shot]
+
+    @property
+    def last_round(self) -> Sequence[Attempt]:
+        return self.notes.rounds[-1] if self.notes.rounds else ()
+
+    @property
+    def goes_alone(self) -> bool:
+        """Whether its harm would not name its flip."""
+        is_nameless = any(shot.content is not Content.FIELD for shot in self.shots)
+        return is_nameless or any(attempt.trouble for attempt in self.last_round)
+
+    @property
+    def expects_rejection(self) -> bool:
+        notes = self.notes
+        return may_be_protected(notes.judged) if notes.judged else notes.shows_checksum
+
+
+class RoundPlanner:
+    """Plans from a notebook that gets each result. `only` is a pattern for the names of places."""
+
+    def __init__(
+        self, notebook: Notebook, *, only: str = "*", seed: int = 0, is_control: bool = False
+    ) -> None:
+        self._notebook = notebook
+        self._outline = notebook.outline
+        self._only = only
+        self._is_control = is_control
+        self._events = [TRAFFIC, RECONNECT, *notebook.outline.restarts]
+        self._fired: defaultdict[str, int] = defaultdict(lambda: seed)
+
+    def rounds(self) -> Iterator[Round]:
+        """Yield all rounds. Flips in the workload's data come early, and damage nothing else."""
+        yield self._round(TRAFFIC)
+        yield from self._try_places(
+            lambda wish: wish.notes.has_workload_data and not wish.last_round
+        )
+        for event in self._events[1:]:
+            yield self._round(event)
+        yield from self._try_places(lambda _: True)
+
+    def selected(self) -> list[PlaceNotes]:
+        """Return the places that were asked for."""
+        return [
+            notes
+            for place, notes in self._notebook.places.items()
+            if self._only == name_of(place) or fnmatchcase(name_of(place), self._only)
+        ]
+
+    def _try_places(self, is_due: Callable[[_Wish], bool]) -> Iterator[Round]:
+        while wishes := [wish for wish in self._wishes() if is_due(wish)]:
+            yield self._combine(sorted(wishes, key=self._priority))
+
+    def _priority(self, wish: _Wish) -> tuple[object, ...]:
+        # Without new clusters, the flips that should do no damage must come first.
+        is_later = wish.expects_rejection == self._outline.can_renew
+        cost = self._events.index(wish.event) if wish.event else 1
+        return len(wish.notes.rounds), cost, is_later, name_of(wish.notes.place)
+
+    def _round(self, event: Provoke | None) -> Round:
+        return Round(
+            event=event,
+            needs_new_cluster=self._notebook.is_spoiled,
+            is_cluster_pristine=self._notebook.is_pristine,
+        )
+
+    # -- one place ---------------------------------------------------------------------------------
+
+    def _wishes(self) -> Iterator[_Wish]:
+        for notes in self.selected():
+            wish = self._wish_of(notes)
+            notes.is_finished = wish is None
+            if wish is not None:
+                yield wish
+
+    def _wish_of(self, notes: PlaceNotes) -> _Wish | None:
+        is_proven = any(attempt.proof for attempt in notes.judged)
+        if is_proven or notes.why_skipped or len(notes.rounds) >= MAX_ROUNDS:
+            return None
+        event = self._choose_event(notes)
+        if event is None and notes.rot is None:
+            return None
+        suspects = [one for one in (notes.rounds or [[]])[-1] if one.trouble and one.why]
+        if any(one.needs_new_cluster for one in suspects) and not self._outline.can_renew:
+            return None
+        if suspects:
+            spots = {attempt.shot.spot for attempt in suspects}
+            shots = [shot for shot in self._propose(notes) if shot.spot in spots]
+        else:
+            shots = self._choose_shots(notes, event)
+        is_one_message = isinstance(notes.place, MessagePlace) and not notes.place.is_unknown
+        limit = SHOTS_PER_ROUND if is_one_message and notes.place not in notes.rivals else 1
+        return _Wish(notes, event, shots[:limit]) if shots else None
+
+    def _choose_event(self, notes: PlaceNotes) -> Provoke | None:
+        """Return the cheapest event that brings a place's messages, and has failed least often."""
+        failures = Counter(attempts[0].event for attempts in notes.rounds if _all_missed(attempts))
+        harmful = self._notebook.harmful_events
+        events = [
+            event for event in self._events if notes.sightings[event] and event not in harmful
+        ]
+        if not events or failures.total() >= max(MAX_TRIES, len(events)):
+            return None
+        # A single message may have come by chance.
+        return min(events, key=lambda event: (failures[event], notes.sightings[event] == 1))
+
+    def _choose_shots(self, notes: PlaceNotes, event: Provoke | None) -> list[Shot]:
+        """Return new spots first. A checksum must show in all of them, and in enough flips."""
+        judged = Counter(attempt.shot.spot for attempt in notes.judged)
+        in_vain = Counter(
+            attempt.shot.spot
+            for attempts in notes.rounds
+            for attempt in _had_their_chance(attempts)
+            if attempt.ending is not Ending.JUDGED and attempt.event == event
+        )
+        shots = [shot for shot in self._propose(notes) if in_vain[shot.spot] < MAX_TRIES]
+        new_spots = [shot for shot in shots if not judged[shot.spot]]
+        if not may_be_protected(notes.judged):
+            fruitful_rounds = sum(not _all_missed(attempts) for attempts in notes.rounds)
+            return new_spots if fruitful_rounds < MAX_TRIES else []
+        return new_spots or (shots if judged.total() < MIN_FLIPS else [])
+
+    def _propose(self, notes: PlaceNotes) -> list[Shot]:
+        place = notes.place
+        if isinstance(place, MessagePlace):
+            return propose_shots(place, notes.samples, self._outline, self._fired)
+        assert notes.rot is not None, "a file is only known by its data"
+        fault = msgspec.structs.replace(notes.rot, bit=len(notes.rounds) % 3)  # a digit stays one
+        return [Shot(place=place, spot="the stored data", fault=fault, content=Content.ARBITRARY)]
+
+    # -- one round ---------------------------------------------------------------------------------
+
+    def _combine(self, wishes: Sequence[_Wish]) -> Round:
+        """Return a round for the first wish, and for all others that fit in."""
+        chosen: list[_Wish] = []
+        shots: list[Shot] = []
+        for wish in wishes:
+            if all(_get_along(wish, other) for other in chosen):
+                chosen.append(wish)
+                shots += self._fire(wish)
+        round = self._round(chosen[0].event)
+        needs_new = any(attempt.needs_new_cluster for attempt in chosen[0].last_round)
+        has_missed = any(
+            wish.last_round and _all_missed(wish.last_round) and not wish.notes.judged
+            for wish in chosen
+        )
+        return replace(
+            round,
+            shots=shots,
+            patience_s=LONG_PATIENCE_S if has_missed else PATIENCE_S,
+            needs_new_cluster=round.needs_new_cluster
+            or (needs_new and not round.is_cluster_pristine),
+        )
+
+    def _fire(self, wish: _Wish) -> Iterator[Shot]:
+        """Yield a wish's shots with new wrong values, each for a message of its own."""
+        spots = {shot.spot for shot in wish.shots}
+        shots = [shot for shot in self._propose(wish.notes) if shot.spot in spots]
+        # Flips at decoded values take the first messages, one each.
+        ordinals = itertools.count(sum(not _is_at_field(shot) for shot in shots))
+        for shot in shots:
+            self._fired[shot.spot] += 1
+            fault = msgspec.structs.replace(shot.fault, control=self._is_control)
+            if isinstance(fault, Flip) and isinstance(fault.aim, FieldAim):
+                aim = msgspec.structs.replace(fault.aim, ordinal=next(ordinals))
+                fault = msgspec.structs.replace(fault, aim=aim)
+            yield replace(shot, fault=fault)
+
+
+def _is_at_field(shot: Shot) -> bool:
+    return isinstance(shot.fault, Flip) and isinstance(shot.fault.aim, FieldAim)
+
+
+def _get_along(wish: _Wish, other: _Wish) -> bool:
+    """Return whether the evidence of two places could be told apart in one round."""
+    if wish.event != other.event or wish.goes_alone or other.goes_alone:
+        return False
+    if wish.notes.place in other.notes.rivals or wish.expects_rejection != other.expects_rejection:
+        return False
+    # Of two wrong values of one counter, the larger would hide the smaller.
+    best = wish.shots[0]
+    is_same_counter = _is_at_field(best) and any(shot.spot == best.spot for shot in other.shots)
+    return wish.expects_rejection or not is_same_counter
+
+
+def _all_missed(attempts: Sequence[Attempt]) -> bool:
+    return all(attempt.ending is Ending.MISSED for attempt in attempts)
+
+
+def _had_their_chance(attempts: Sequence[Attempt]) -> list[Attempt]:
+    """Leave out the shots from which others may have taken the only messages, or the evidence."""
+    if _all_missed(attempts):
+        return list(attempts)
+    return [one for one in attempts if one.ending is not Ending.MISSED and not one.rivals]
