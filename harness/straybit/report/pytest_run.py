@@ -43,13 +43,23 @@ def describe_test(test: ReportedTest, *, verbose: bool) -> Iterator[str]:
             if test.about.get("defended") == facts.OWN_DEFENCES:
                 lines += _quote_detection(trial)
         lines += map(_describe_alarm, test.alarms)
-    lines += map(facts.describe_recovery, test.recoveries)
+    lines += map(facts.describe_recovery, (*_expected_recoveries(test), *test.recoveries))
     for check in test.data:
         if not any(f" {line}".endswith(f" {check.summary}") for line in lines):
             lines.append(check.summary)
     if lines:
         yield gate.quote(test.test)
         yield from (f"  {gate.quote(line)}" for line in lines)
+
+
+def _expected_recoveries(test: ReportedTest) -> Iterator[records.Recovery]:
+    """Yield the recoveries that the test has timed with `trial.expect_recovered`."""
+    for span in test.spans:
+        is_of_trial = span.kind is records.SpanKind.RECOVERY and span.trial is not None
+        if is_of_trial and span.asserted and span.took_s is not None and span.budget_s is not None:
+            yield records.Recovery(
+                test=test.test, problem=span.what, took_s=span.took_s, budget_s=span.budget_s
+            )
 
 
 def _describe_trial(trial: records.Trial) -> str:
