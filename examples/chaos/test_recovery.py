@@ -1,11 +1,12 @@
 """Recovery within a budget.
 
-The clock runs from the start of each `expect_recovery` block until the cluster works.
+`trial.expect_recovered` counts from the end of the fault.
+If the test repairs the cluster itself, `cluster.expect_recovery` counts from the start of that.
 """
 
 import pytest
 
-from straybit import BitFlip, FaultyBalancer
+from straybit import BitFlip, FaultyBalancer, Isolate
 
 
 @pytest.mark.parametrize("straybit_defences", ["none"])
@@ -18,9 +19,9 @@ def test_a_poisoned_cluster_is_restored_in_stages(cluster):
 
 
 def test_a_partition_heals(cluster):
-    with cluster.partition("eu") as partition:
-        with cluster.expect_recovery():
-            partition.heal()
+    with cluster.trial(Isolate("eu")) as trial:
+        trial.watch(2)  # hold the partition
+    trial.expect_recovered()
 
 
 def test_a_faulty_balancer_is_taken_out(cluster):

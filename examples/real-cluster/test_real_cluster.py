@@ -1,6 +1,6 @@
 """The README's three tests on SeaweedFS, nginx and Serf, and a hole in SeaweedFS."""
 
-from straybit import BitFlip, FaultyBalancer
+from straybit import BitFlip, FaultyBalancer, Isolate
 
 FLIP = BitFlip(
     "gossip-1:gossip-2", message="user", identity="crc *", field="payload.Payload", bit=3
@@ -20,9 +20,9 @@ def test_the_crc_rejects_a_flipped_bit(cluster):
 
 
 def test_a_partition_heals(cluster):
-    with cluster.partition("gossip-3") as partition:
-        with cluster.expect_recovery():
-            partition.heal()
+    with cluster.trial(Isolate("gossip-3")) as trial:
+        trial.watch(2)  # hold the partition
+    trial.expect_recovered()
 
 
 def test_the_default_checksums_of_boto3_are_not_verified(cluster):

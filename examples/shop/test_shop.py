@@ -39,7 +39,10 @@ def test_an_order_that_waited_for_a_killed_worker_is_checked(cluster):
 
 
 def test_an_order_outlasts_a_paused_worker_and_a_restart(cluster):
-    """The order waits in the queue, and its invoice in the database."""
+    """The order waits in the queue, and its invoice in the database.
+
+    This is no trial, whose `reset` would delete the invoice. Only the assertion judges it.
+    """
     with cluster.fault(Pause("worker")):
         order = place()
     with cluster.fault(Restart("web")):

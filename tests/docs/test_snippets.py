@@ -107,12 +107,11 @@ def test_a_section_does_what_it_says(page, blocks, tmp_path, warm_pytest):
 
 
 def test_every_block_of_the_readme_is_run():
-    """The exception is the example of disrupt.md, which tests/docker runs."""
-    in_containers = (ROOT / "docs/applications/disrupt.md").read_text()
+    """The exception is the test of examples/sentinel, which tests/docker runs."""
+    in_containers = (ROOT / "examples/sentinel/test_sentinel.py").read_text()
     for blocks in sections(README).values():
         for block in blocks:
-            is_output = block.language == "text"
-            assert block.runs or is_output or block.code in in_containers
+            assert block.runs or block.code in in_containers
 
 
 @pytest.mark.parametrize(
@@ -128,7 +127,7 @@ def test_the_chaos_tests_on_a_page_are_those_of_the_suite(page):
         block.code
         for heading, blocks in sections(page).items()
         for block in blocks
-        if block.language == "python" and heading != "Other faults"
+        if block.language == "python" and block.runs and heading != "Other faults"
     )
     tests = re.findall(r"^def test_.*\n(?: .*\n)+", code, re.MULTILINE)
     assert len(tests) >= 2

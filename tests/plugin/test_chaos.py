@@ -47,13 +47,14 @@ def test_make_chaos_says_where_it_runs_and_ends_with_the_report(tmp_path):
     assert lines[0] == "The chaos suite runs in the simulator."
     assert lines[-1] == f"report: {tmp_path}/chaos/report.html"
     result = load_result(tmp_path / "chaos")
-    assert [recovery.took_s > 0.01 for recovery in result.recoveries] == [True] * 3
+    assert [recovery.took_s > 0.01 for recovery in result.recoveries] == [True] * 2
+    assert result.trials[1].phases.recovered_s > 0.01
     assert (result.defences, result.off, result.defended) == (
         (),
         (),
         "defences that differ between tests",
     )
-    assert [trial.title for trial in result.trials] == ["no defences", "all defences"]
+    assert [trial.title for trial in result.trials] == ["no defences", *["all defences"] * 2]
     assert [alarm.culprit for alarm in result.alarms] == ["lb-2"]
     assert "Recovery within budget" in (tmp_path / "chaos" / "report.html").read_text()
 

@@ -227,9 +227,11 @@ def test_one_file_and_one_line_are_enough(row, code, tmp_path):
 
 
 def test_the_examples_of_the_architecture_pass(code, tmp_path):
-    """The tests that the page shows for its faults and its wire pass."""
+    """The tests that the page shows for its faults, client, checker and wire pass."""
     for path, text in EXAMPLES.items():
         if path.startswith("tests/"):
             (tmp_path / Path(path).name).write_text(text)
+        else:
+            (code / path).write_text(text)
     done = run_python(code, tmp_path, "-m", "pytest", "--straybit-backend=sim")
-    assert " 3 passed" in done.stdout, done.stdout + done.stderr
+    assert " 5 passed" in done.stdout, done.stdout + done.stderr

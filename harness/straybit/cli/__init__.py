@@ -24,7 +24,7 @@ COMMANDS = {
     "list": "list the names that other commands take",
     "replay": "repeat a finding of any run, by its trial id or its flip id",
     "campaign": "flip every bit of a message, and draw a map of the dangerous ones",
-    "check": "repeat any command, flipping one bit each time",
+    "check": "flip bits in the traffic of a system or a command, and see who notices",
     "follow": "find out where a value could change without anybody noticing",
     "disrupt": "find out whether a request can take effect twice, or get lost",
     "links": "list which service of a compose application calls which",
@@ -36,7 +36,7 @@ COMMANDS = {
     "proxy": "run only the proxy, with Toxiproxy's API and bit flips",
     "compose": "write the reference cluster's compose file",
     "image": "build the image that the reference cluster needs in containers",
-    "doctor": "check what this machine can run, and say what is missing",
+    "doctor": "say what this machine can run, and what is missing",
     "sweep": "remove containers that a killed run left behind",
     "snapshot": "restore or discard the snapshot of volumes that a killed run left behind",
     "report": "write the files of any run again, from its journal",
@@ -46,8 +46,9 @@ COMMANDS = {
 `straybit --help` reads this table and imports none of them.
 """
 SECTIONS = {
-    "Start here": ("demo", "init"),
-    "Find bugs without writing tests": ("disrupt", "follow", "check", "campaign"),
+    "Start here": ("demo", "init", "doctor"),
+    "Find what has no checksum": ("check", "campaign"),
+    "Test an application": ("disrupt", "follow"),
     "Explore the reference cluster": ("run", "cluster", "restore", "agree", "compose"),
 }
 """The sections of `straybit --help`. All other commands are listed under "Tools"."""
@@ -96,8 +97,12 @@ class _LazyGroup(click.Group):
 def cli() -> None:
     """A fault-injection chaos harness for pytest.
 
-    Damage the messages between your services, and assert that checksums detect it and that
-    recovery stays within budget. `straybit init --file compose.yaml` writes such tests.
+    Describe your cluster in a few lines, and straybit damages its messages, disks and network.
+    The tests assert that checksums catch it, that nothing is lost, and that it recovers in time.
+
+    \b
+      straybit init --file compose.yaml   # write the tests
+      pytest chaos-tests                  # run them
 
     Exit codes: 0 if every expectation was met, 1 if one was not, 2 if there is no verdict
     (an invalid trial, wrong usage, or something missing on this machine), 130 after Ctrl-C.

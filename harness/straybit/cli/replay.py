@@ -107,7 +107,7 @@ def command(
 ) -> None:
     """Repeat one trial and compare the outcome.
 
-    Give the id of a trial, or a flip id that a check or follow printed.
+    Give the id of a trial, or a flip id that `check` or `follow` printed.
     The trial is looked up in the newest run that has it, and the command that repeats it is
     printed and run. The exit code is 0 if the outcome is the same, and 1 if it is not.
     A trial of a campaign can be repeated on another --backend.

@@ -44,7 +44,7 @@ from straybit.report.write import write_reports
 def command(folders: tuple[Path, ...], out: Path, as_json: bool) -> None:
     """Write result.json, report.html, summary.md and junit.xml of a run again, from its journal.
 
-    DIR is the folder of any run: a check, a campaign, a scenario, and so on.
+    DIR is the folder of any run: a suite, a campaign, a scenario, and so on.
     The folders of `straybit disrupt --shard` are joined, and none may be missing.
     The exit code is that of the run, or 2 if the journal is damaged.
     """

@@ -82,7 +82,7 @@ OPTIONS = (
     (
         "report",
         "",
-        "Folder for the report. Default: straybit-out/pytest, or straybit-out/check for a check.",
+        "Folder for the report. Default: straybit-out/pytest, or straybit-out/check for a scan.",
     ),
 )
 """Name, default and help of each option. The ini option has underscores in its name."""

@@ -31,19 +31,20 @@ def test_help_names_every_command_and_the_exit_codes(straybit):
 def test_help_groups_the_commands(straybit):
     """The commands are grouped in the order of the README."""
     sections = {}
-    for paragraph in straybit("--help").stdout.split("\n\n")[-4:]:
+    for paragraph in straybit("--help").stdout.split("\n\n")[-5:]:
         title, *rows = paragraph.splitlines()
         sections[title] = re.findall(r"^  (\w+)", "\n".join(rows), re.MULTILINE)
-    start, own, model, tools = sections.values()
+    start, search, own, model, tools = sections.values()
     assert [*sections] == [
         "Start here:",
-        "Find bugs without writing tests:",
+        "Find what has no checksum:",
+        "Test an application:",
         "Explore the reference cluster:",
         "Tools:",
     ]
     assert (start[0], own[0]) == ("demo", "disrupt")
     assert "replay" in tools
-    assert sorted(start + own + model + tools) == sorted(COMMANDS)
+    assert sorted(start + search + own + model + tools) == sorted(COMMANDS)
 
 
 @pytest.mark.parametrize(
