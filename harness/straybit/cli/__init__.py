@@ -100,9 +100,7 @@ def cli() -> None:
     Describe your cluster in a few lines, and straybit damages its messages, disks and network.
     The tests assert that checksums catch it, that nothing is lost, and that it recovers in time.
 
-    \b
-      straybit init --file compose.yaml   # write the tests
-      pytest chaos-tests                  # run them
+    `straybit init --file compose.yaml` writes the tests, and `pytest chaos-tests` runs them.
 
     Exit codes: 0 if every expectation was met, 1 if one was not, 2 if there is no verdict
     (an invalid trial, wrong usage, or something missing on this machine), 130 after Ctrl-C.
