@@ -16,7 +16,7 @@ import tenacity
 
 from straybit.backends.stalls import HostWatch
 from straybit.backends.threads import Workers
-from straybit.workload import load
+from straybit.workload import pacer
 from straybit_faults.client import ProxyServer
 
 T = TypeVar("T")
@@ -41,11 +41,11 @@ class Clock:
         """Return the current date and time."""
         return datetime.now(UTC)
 
-    def event(self) -> load.Signal:
+    def event(self) -> pacer.Signal:
         """Return an event that workers and others can wait for."""
         return threading.Event()
 
-    def workers(self, size: int, name: str) -> load.WorkerPool:
+    def workers(self, size: int, name: str) -> pacer.WorkerPool:
         """Return a pool of `size` workers. The caller must close it."""
         return Workers(size, name)
 

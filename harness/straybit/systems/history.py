@@ -1,18 +1,20 @@
-"""The writes to a replicated system, and the values that each server may hold as a result.
+"""The writes to a replicated system, and how far each server has applied them.
 
 Theory of operation.
 Servers apply writes in order, and no write repeats an earlier one.
 So the newest write that a server holds shows the server's position in the history.
-A server that lacks an earlier write is wrong. A server that lacks only later writes is lagging.
+The ledger judges its contents like a read that began just after that write,
+so a server that lacks only later writes is lagging, and not wrong.
 No clock is involved, so a slow machine cannot make a server look wrong.
-A write that was not acknowledged may be applied at any time, or never.
 """
 
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from typing import NamedTuple
+
+from straybit.workload.ledger import Ledger, ReadVerdict
 
 
 class StoredValue(NamedTuple):
@@ -25,42 +27,37 @@ class StoredValue(NamedTuple):
     stamp: str = ""
 
 
-class ClientWrite(NamedTuple):
-    """A write; the value None deletes the key."""
-
-    key: str
-    value: str | None
-    is_acknowledged: bool
-
-
 Contents = Mapping[str, StoredValue]
 
 
-class History(list[ClientWrite]):
-    """All writes, in order."""
+class History:
+    """Writes that follow each other. A position is a `mark` of the `ledger`."""
+
+    def __init__(self) -> None:
+        self.ledger = Ledger()
+        self._positions: dict[tuple[str, str | None], int] = {}
+
+    def record(self, key: str, value: str | None, send: Callable[[str, str | None], None]) -> None:
+        """Send a write, which is acknowledged unless `send` raises. None deletes the key."""
+        write = self.ledger.begin(key, _encode(value))
+        send(key, value)
+        self.ledger.ack(write)
+        self._positions[key, value] = self.ledger.mark()
 
     def position(self, held: Contents) -> int:
-        """Return the 1-based number of the newest acknowledged write in `held`, or 0 if none is."""
-        applied = {
-            ClientWrite(key, stored.value, is_acknowledged=True) for key, stored in held.items()
-        }
-        return max((number for number, write in enumerate(self, 1) if write in applied), default=0)
+        """Return the position of the newest acknowledged write in `held`, or 0 if there is none."""
+        positions = (self._positions.get((key, stored.value), 0) for key, stored in held.items())
+        return max(positions, default=0)
 
     def compare(self, held: Contents) -> dict[str, str]:
         """Describe each wrong value in `held`, by key, as in `99.99 instead of 19.99`."""
         position = self.position(held)
-        expected = {write.key: write.value for write in self[:position] if write.is_acknowledged}
-        possible = {
-            (write.key, write.value)
-            for index, write in enumerate(self)
-            if index >= position or not write.is_acknowledged
-        }
-
+        latest = dict(write for write, at in self._positions.items() if at <= position)
         wrong = {}
-        for key in (*held, *expected):
+        for key in dict.fromkeys((*held, *latest)):
             value = held[key].value if key in held else None
-            if value != expected.get(key) and (key, value) not in possible:
-                wrong[key] = f"{_format_value(value)} instead of {_format_value(expected.get(key))}"
+            if self.ledger.check(key, _encode(value), position) is not ReadVerdict.RIGHT:
+                wrong[key] = f"{_format_value(value)} instead of {_format_value(latest.get(key))}"
         return wrong
 
 
@@ -77,6 +74,10 @@ def compare_stamps(held: Contents, everywhere: list[Contents]) -> dict[str, str]
         if count > stamps[stamp]:
             wrong[key] = f"{value} with {stamp} instead of {majority}"
     return wrong
+
+
+def _encode(value: str | None) -> bytes | None:
+    return None if value is None else value.encode(errors="surrogatepass")
 
 
 def _format_value(value: str | None) -> str:

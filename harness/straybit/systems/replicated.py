@@ -10,7 +10,7 @@ from typing import ClassVar, TypeVar, cast
 
 from straybit.backends.processes.host import ProcessHost
 from straybit.systems.clients import Client
-from straybit.systems.history import ClientWrite, Contents, History, compare_stamps
+from straybit.systems.history import Contents, History, compare_stamps
 from straybit.systems.programs import Program
 from straybit.target import Answer, Host, Late, State, Step, System
 from straybit_faults.flip import Flip
@@ -73,7 +73,7 @@ class Replicated(System, ABC):
         self.has_restarted = False
         self._history = History()
         self._key_numbers = itertools.count(1000)
-        self._required_writes = 1  # number of writes that every server must have applied
+        self._required_position = self._history.ledger.mark()  # a server before it is lagging
         self._drive_count = 0
         # Triggers the message to flip, if ordinary traffic does not send it.
         self._trigger_message: Callable[[], None] | None = None
@@ -143,7 +143,7 @@ class Replicated(System, ABC):
             if problems := list(self.problems()):
                 return problems
             if self._lagging_servers():
-                self._write(self._new_key(), PRICE)
+                self._history.record(self._new_key(), PRICE, self.write)
                 self.backend.clock.wait_until(lambda: not self._lagging_servers(), POLL_INTERVAL_S)
             return [f"{name} is behind" for name in self._lagging_servers()]
         except OSError as error:
@@ -167,8 +167,8 @@ class Replicated(System, ABC):
         writes.append((last, PRICE))
         try:
             for key, value in writes:
-                self._required_writes = len(self._history) + 1
-                self._write(key, value)
+                self._required_position = self._history.ledger.mark()
+                self._history.record(key, value, self.write)
             return [*self.use()]
         except OSError:
             return [Answer(request="a client's request", lost=True)]
@@ -188,7 +188,7 @@ class Replicated(System, ABC):
             if view is None:
                 continue
             wrong = self._history.compare(contents) or compare_stamps(contents, [*held.values()])
-            if wrong or self._history.position(contents) >= self._required_writes:
+            if wrong or self._history.position(contents) >= self._required_position:
                 state[name] = {**view, **wrong}
             else:
                 state[name] = Late()
@@ -228,7 +228,7 @@ class Replicated(System, ABC):
             event()
         if self._wait_until_steady(self.restart_within_s / 2):
             # A server may only have a snapshot so far. Wait until it replicates a new write.
-            self._required_writes = len(self._history) + 1
+            self._required_position = self._history.ledger.mark()
             self._wait_until_steady(self.restart_within_s / 8)
 
     def _restart(self, servers: Sequence[str]) -> bool:
@@ -237,7 +237,7 @@ class Replicated(System, ABC):
         Return whether a new write then reaches every server.
         """
         host = self.backend
-        self._required_writes = len(self._history) + 1
+        self._required_position = self._history.ledger.mark()
         for name in reversed(servers):
             host.terminate(name)
         for name in servers:
@@ -255,14 +255,9 @@ class Replicated(System, ABC):
     def _new_key(self) -> str:
         return f"order-{next(self._key_numbers)}"
 
-    def _write(self, key: str, value: str | None) -> None:
-        self._history.append(ClientWrite(key, value, is_acknowledged=False))
-        self.write(key, value)
-        self._history[-1] = ClientWrite(key, value, is_acknowledged=True)
-
     def _lagging_servers(self) -> list[str]:
         return [
             name
             for name in self.holders or self.servers
-            if self._history.position(self.read(name)) < self._required_writes
+            if self._history.position(self.read(name)) < self._required_position
         ]

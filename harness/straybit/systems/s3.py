@@ -10,6 +10,7 @@ import random
 import re
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import ExitStack, closing, contextmanager
+from functools import partial
 from typing import Self
 
 from straybit.backends.processes.fork_server import ForkServer
@@ -22,7 +23,9 @@ from straybit.systems.s3_bucket import KEY_VARIABLES, BucketClient, find_keys, p
 from straybit.target import Address, Answer, Host, Step, System
 from straybit.targets.command import filled
 from straybit.trial.flips import BitFlip
-from straybit.workload.ledger import payload
+from straybit.workload.answers import as_answer
+from straybit.workload.checked_client import judge_read, record_write
+from straybit.workload.ledger import Ledger, payload
 from straybit_faults.flip import Flip
 
 CLIENTS = {
@@ -68,7 +71,7 @@ class Endpoint(System):
             for name, mode in CLIENTS.items()
         }
         self._body = payload(host.seed, "object", OBJECT_BYTES)
-        self._is_stored = False
+        self._ledger = Ledger()
 
     def driver(self) -> TrialDriver[Self]:
         """Return a driver that runs each trial on this endpoint, with a new key."""
@@ -86,16 +89,15 @@ class Endpoint(System):
         key = self._keys[-1]
         with closing(self._clients[name]) as client:
             upload = client.put_in_parts if name == "multipart" else client.put
-            reply = upload(self._bucket, key, self._body)
-            self._is_stored = reply.ok
-            request = f"PUT /{self._bucket}/{key}"
-            yield Answer(request=request, noticed_by=reply.refusal, lost=reply.is_lost)
+            send = partial(upload, self._bucket, key, self._body)
+            reply = record_write(self._ledger, key, self._body, send)
+            yield as_answer(f"PUT /{self._bucket}/{key}", reply)
             if reply.ok:
-                yield from self._download(client)
+                yield self._download(client)
 
     def reread(self) -> Iterator[Answer]:
         """Read the object directly, because the server may have stored a rejected upload."""
-        return self._download(self._direct)
+        yield self._download(self._direct)
 
     def go_on(self) -> Iterator[Step]:
         """Do nothing between requests."""
@@ -106,16 +108,10 @@ class Endpoint(System):
         self._keys.append(f"t{len(self._keys) + 1:03}")
         yield self
 
-    def _download(self, client: BucketClient) -> Iterator[Answer]:
+    def _download(self, client: BucketClient) -> Answer:
         key = self._keys[-1]
-        reply = client.get(self._bucket, key)
-        if reply.status == 404 and not self._is_stored:
-            return  # the upload was refused, so the object should be missing
-        wrong = ""
-        if reply.ok and reply.body != self._body:
-            wrong = "returned other bytes than were written"
-        request = f"GET /{self._bucket}/{key}"
-        yield Answer(request=request, wrong=wrong, noticed_by=reply.refusal, lost=reply.is_lost)
+        read = judge_read(self._ledger, key, partial(client.get, self._bucket, key))
+        return as_answer(f"GET /{self._bucket}/{key}", read.reply, read.verdict)
 
 
 def plan_objects(*, bits: int, seed: int, repeat: Flip | None = None) -> list[Flip]:

@@ -46,7 +46,7 @@ class TargetView(Guard):
             self.probe_advice = ""
         self._endpoints: S3Endpoints = getattr(self.backend, "s3_endpoints", None) or S3Endpoints()
         self._only_uploads = checksum != DEFAULT_CHECKSUM
-        self._traffic: list[EndpointTraffic] = []
+        self._traffic: EndpointTraffic | None = None
         self._announce = announce
 
         is_replayable = not self._only_uploads and workload is None and steady is None
@@ -69,27 +69,22 @@ class TargetView(Guard):
             return doubts
         return self._rehearse(flips)
 
-    def _rehearse(self, flips: Sequence[Flip]) -> list[str]:
+    def _rehearse(self, flips: Sequence[Flip]) -> tuple[str, ...]:
         self._traffic = self._create_traffic(flips)
-        failures = [traffic.rehearse() for traffic in self._traffic]
+        failures = self._traffic.rehearse()
         changed = find_changed_bodies(flips, Direction.UP)
-        self.changes_uploads = bool(self._traffic and changed.links)
-        self.left_out = []
-        for traffic in self._traffic:
-            self.left_out += traffic.uploads.describe_left_out()
-        if any(failures):
-            return list(filter(None, failures))
-        for line in self.left_out:
-            self._announce(line)
-        return []
+        self.changes_uploads = bool(self._s3_services and changed.links)
+        self.left_out = self._traffic.describe_left_out()
+        if not failures:
+            for line in self.left_out:
+                self._announce(line)
+        return failures
 
-    def _create_traffic(self, flips: Sequence[Flip] = ()) -> list[EndpointTraffic]:
-        return [
-            EndpointTraffic(
-                self._endpoints, service, backend=self.backend, checksum=self._checksum, flips=flips
-            )
-            for service in self._s3_services
-        ]
+    def _create_traffic(self, flips: Sequence[Flip] = ()) -> EndpointTraffic:
+        services = self._s3_services
+        return EndpointTraffic(
+            self._endpoints, services, backend=self.backend, checksum=self._checksum, flips=flips
+        )
 
     def steady(self) -> Iterable[str]:
         """See System."""
@@ -113,7 +108,7 @@ class TargetView(Guard):
             with not_the_tests_own():
                 return list(self._workload.step() or ())
         self._traffic = self._traffic or self._create_traffic()
-        answers = [self._timed(answer) for traffic in self._traffic for answer in traffic.step()]
+        answers = [self._timed(answer) for answer in self._traffic.step()]
         if not self._only_uploads:
             answers += super().drive(link)
         return answers
@@ -123,7 +118,7 @@ class TargetView(Guard):
 
     def has_unsent_traffic(self) -> bool:
         """See InstrumentedSystem. Without `checksum=`, the test may mean only its own client's."""
-        return self._only_uploads and any(traffic.has_unsent_kinds for traffic in self._traffic)
+        return self._only_uploads and self._traffic is not None and self._traffic.has_unsent_kinds
 
     def reread(self) -> Iterable[Answer]:
         """See System."""
@@ -131,8 +126,8 @@ class TargetView(Guard):
         if self._workload is not None:
             with not_the_tests_own():
                 answers += self._workload.reread() or ()
-        for traffic in self._traffic:
-            answers += traffic.uploads.reread()
+        if self._traffic is not None:
+            answers += self._traffic.reread()
         return answers
 
     def confirm_absent(self, paths: Iterable[str]) -> Iterable[Answer]:

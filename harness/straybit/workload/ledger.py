@@ -17,6 +17,7 @@ from __future__ import annotations
 import hashlib
 import itertools
 import threading
+from collections.abc import Container
 from enum import StrEnum
 
 import msgspec
@@ -69,6 +70,13 @@ def digest(data: bytes) -> ValueDigest:
     """Return the size and the digests of `data`."""
     md5 = hashlib.md5(data, usedforsecurity=False).hexdigest()
     return ValueDigest(len(data), md5, hashlib.sha256(data).hexdigest())
+
+
+def judge_value(value: object, possible: Container[object]) -> ReadVerdict:
+    """Judge what a read returned by what its key may hold. None stands for a missing key."""
+    if value in possible:
+        return ReadVerdict.RIGHT
+    return ReadVerdict.LOST if value is None else ReadVerdict.WRONG
 
 
 class Ledger:
@@ -133,9 +141,7 @@ class Ledger:
         if isinstance(outcome, Exception):
             return ReadVerdict.ERROR
         value = None if outcome is None else digest(outcome)
-        if value in self.expected(key, since):
-            return ReadVerdict.RIGHT
-        return ReadVerdict.LOST if value is None else ReadVerdict.WRONG
+        return judge_value(value, self.expected(key, since))
 
     def keys(self) -> tuple[str, ...]:
         """Return every key for which a write has started, sorted by name."""

@@ -2,17 +2,14 @@
 
 from __future__ import annotations
 
-import itertools
-import threading
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Mapping
 from contextlib import suppress
 from functools import partial
-from typing import Protocol, Self, TypeVar
+from typing import Self
 
 import msgspec
 
-T = TypeVar("T")
-U = TypeVar("U")
+from straybit.workload.pacer import Lane, Pacer, Scheduler
 
 CLIENTS_PER_REQUEST = 4
 """Clients per request that a region starts within one request timeout.
@@ -42,45 +39,6 @@ class Success(msgspec.Struct, frozen=True):
         return self.ok / self.total if self.total else 0.0
 
 
-class Signal(Protocol):
-    """An event that happens once, such as `threading.Event`."""
-
-    def set(self) -> None:
-        """Set the event."""
-
-    def wait(self, timeout: float) -> bool:
-        """Wait for the event for at most `timeout` seconds, and return whether it has happened."""
-
-
-class WorkerPool(Protocol):
-    """Workers that run at the same time."""
-
-    def submit(self, work: Callable[[], object]) -> None:
-        """Run `work` as soon as a worker is free."""
-
-    def each(self, work: Callable[[T], U], items: Iterable[T]) -> list[U]:
-        """Call `work` for every item and return the results in order.
-
-        Waits for all calls, then raises the first error.
-        """
-
-    def close(self) -> None:
-        """Wait for running work."""
-
-
-class Scheduler(Protocol):
-    """The part of a cluster's clock that a load uses."""
-
-    def now(self) -> float:
-        """Return the monotonic time in seconds."""
-
-    def event(self) -> Signal:
-        """Return a new event."""
-
-    def workers(self, size: int, name: str) -> WorkerPool:
-        """Return `size` new workers."""
-
-
 class Load:
     """Sends requests at a constant rate per region, without waiting for earlier ones to finish.
 
@@ -103,28 +61,24 @@ class Load:
     ) -> None:
         self._request = request
         self._rates = dict(rates)
-        self._client_limits = {region: width(rate, deadline_s) for region, rate in rates.items()}
+        self._deadline_s = deadline_s
         self._now = now
         self._clock = clock
         self._samples: list[RequestResult] = []
-        self._in_progress: dict[tuple[str, int], float] = {}
-        self._lock = threading.Lock()
+        self._lanes: dict[str, Lane] = {}
         self.started_s = now()
 
     def __enter__(self) -> Self:
         """Start sending requests."""
-        self._stop = self._clock.event()
-        self._clients = self._clock.workers(sum(self._client_limits.values()), "straybit-load")
-        self._pacers = self._clock.workers(len(self._rates), "straybit-pace")
-        for region in self._rates:
-            self._pacers.submit(partial(self._pace, region))
+        self._pacer = Pacer(self._clock)
+        for region, rate in self._rates.items():
+            self._lanes[region] = self._pacer.lane(width(rate, self._deadline_s))
+            self._pacer.every(1 / rate, partial(self._start, region))
         return self
 
     def __exit__(self, *_: object) -> None:
         """Start no more requests, and wait for those in progress."""
-        self._stop.set()
-        self._pacers.close()
-        self._clients.close()
+        self._pacer.close()
 
     @property
     def regions(self) -> tuple[str, ...]:
@@ -133,23 +87,20 @@ class Load:
 
     def samples(self) -> tuple[RequestResult, ...]:
         """Return all finished requests, in the order in which they finished."""
-        with self._lock:
-            return tuple(self._samples)
+        return tuple(self._samples)
 
     def settled_s(self) -> float:
         """Return a time such that all requests that began before it have finished."""
         now = self._now()
-        with self._lock:
-            return min(self._in_progress.values(), default=now)
+        return min((at_s for lane in self._lanes.values() for at_s in lane.in_flight), default=now)
 
     def success(self, region: str, since_s: float, until_s: float) -> Success:
         """Count the region's requests that began in [since_s, until_s) and have finished."""
-        with self._lock:
-            results = [
-                sample.ok
-                for sample in self._samples
-                if sample.region == region and since_s <= sample.at_s < until_s
-            ]
+        results = [
+            sample.ok
+            for sample in self.samples()
+            if sample.region == region and since_s <= sample.at_s < until_s
+        ]
         return Success(ok=sum(results), total=len(results))
 
     def worst(self, since_s: float, until_s: float) -> float:
@@ -160,36 +111,16 @@ class Load:
         """Return the highest share of success of any region in that period."""
         return max(self.success(region, since_s, until_s).share for region in self.regions)
 
-    def _pace(self, region: str) -> None:
-        due = self._clock.now()
-        for number in itertools.count():
-            if self._stop.wait(max(0.0, due - self._clock.now())):
-                return
-            if self._begin(region, number):
-                self._clients.submit(partial(self._perform, region, number))
-            due += 1 / self._rates[region]
+    def _start(self, region: str, number: int) -> None:
+        at_s = self._now()
+        if not self._lanes[region].start(partial(self._perform, region, number, at_s), at_s):
+            self._samples.append(RequestResult(region, at_s, ok=False))
 
-    def _perform(self, region: str, number: int) -> None:
+    def _perform(self, region: str, number: int, at_s: float) -> None:
         ok = False
         with suppress(Exception):  # a request that raises has failed, and the others continue
             ok = self._request(region, number)
-        self._end(region, number, ok)
-
-    def _begin(self, region: str, number: int) -> bool:
-        """Count a request, and return whether there is a client for it."""
-        at_s = self._now()
-        with self._lock:
-            busy_clients = sum(other_region == region for other_region, _ in self._in_progress)
-            if busy_clients >= self._client_limits[region]:
-                self._samples.append(RequestResult(region, at_s, ok=False))
-                return False
-            self._in_progress[region, number] = at_s
-            return True
-
-    def _end(self, region: str, number: int, ok: bool) -> None:
-        with self._lock:
-            began_s = self._in_progress.pop((region, number))
-            self._samples.append(RequestResult(region, began_s, ok))
+        self._samples.append(RequestResult(region, at_s, ok))
 
 
 def width(rate: float, deadline_s: float) -> int:

@@ -15,10 +15,10 @@ from functools import partial
 import msgspec
 
 from straybit.target import Answer
+from straybit.workload.answers import as_answer, first_failure
 from straybit.workload.checked_client import judge_read, record_write
 from straybit.workload.ledger import Ledger
 from straybit.workload.s3_clients import S3, Reply, S3Request
-from straybit.workload.uploads import WRONG, first_failure
 
 MAX_UNANSWERED = 3
 """After this many reads in a row without an answer, reading back gives up on an endpoint."""
@@ -82,9 +82,8 @@ class OwnRequests:
             reply, verdict = self._read(self._object_of(request), send, link, may_lag=may_lag)
         else:
             reply = self._write(request, send, link)
-        answer = _as_answer(request, reply, verdict, link)
-        if not (answer.lost or reply.is_bad_checksum or reply.status == 404):
-            answer = msgspec.structs.replace(answer, noticed_by=reply.refusal)
+        is_expected = reply.is_bad_checksum or reply.status == 404
+        answer = _as_answer(request, reply, verdict, link, ignores_error=is_expected)
         self.answers.append(msgspec.structs.replace(answer, at=now()))
         return reply
 
@@ -112,7 +111,7 @@ class OwnRequests:
             get = partial(s3.get, stored.bucket, stored.key)
             reply, verdict = self._read(stored, get, route.link)
             request = S3Request("GET", stored.bucket, stored.key)
-            return _as_answer(request, reply, verdict, route.link)
+            return _as_answer(request, reply, verdict, route.link, ignores_error=True)
 
         unanswered = 0
         for stored in objects:
@@ -158,11 +157,15 @@ class OwnRequests:
             self.forget(path for path, stored in objects if stored.bucket == request.bucket)
 
 
-def _as_answer(request: S3Request, reply: Reply, verdict: str, link: str) -> Answer:
-    return Answer(
-        request=f"{request.method} {request.path}",
-        wrong=WRONG.get(verdict, ""),
-        noticed_by=reply.noticed_by,
-        lost=reply.is_lost or reply.status >= 500,
+def _as_answer(
+    request: S3Request, reply: Reply, verdict: str, link: str, *, ignores_error: bool
+) -> Answer:
+    name = f"{request.method} {request.path}"
+    return as_answer(
+        name,
+        reply,
+        verdict,
         link=link,
+        is_unserved=reply.status >= 500,
+        ignores_error=ignores_error,
     )

@@ -2,14 +2,12 @@
 
 from __future__ import annotations
 
-import itertools
 import math
 from collections.abc import Callable, Sequence
-from contextlib import ExitStack, closing
 from functools import partial
 
-from straybit.workload.load import Signal, WorkerPool
 from straybit.workload.operations import StoreHistory
+from straybit.workload.pacer import Pacer
 from straybit.workload.session import StoreSession, WorkloadClock
 from straybit.workload.stores import DataStore
 from straybit.workload.values import prefix_of, searchable_run
@@ -23,32 +21,6 @@ MAX_WRITES_IN_FLIGHT = 12
 """The limit for each node."""
 MAX_WRITES = 100_000
 """The workload of one trial stops writing to a store after this many attempts."""
-
-
-class _Lane:
-    """Starts one kind of operation through one node, usually one at a time.
-
-    A write that hangs because of a fault could hide a failover, so another one begins beside it.
-    At any other time, more work would only keep a slow node from recovering.
-    """
-
-    def __init__(self, operate: Callable[[], None], *, hangs_after_s: float = math.inf) -> None:
-        self._operate = operate
-        self._hangs_after_s = hangs_after_s
-        self._in_flight: list[float] = []
-
-    def start(self, workers: WorkerPool, now: float, *, last_fault_at: float) -> None:
-        in_flight = tuple(self._in_flight)
-        all_hang = all(at <= min(last_fault_at, now - self._hangs_after_s) for at in in_flight)
-        if all_hang and len(in_flight) < MAX_WRITES_IN_FLIGHT:
-            self._in_flight.append(now)
-            workers.submit(partial(self._run, now))
-
-    def _run(self, began: float) -> None:
-        try:
-            self._operate()
-        finally:
-            self._in_flight.remove(began)
 
 
 class Workload:
@@ -68,7 +40,8 @@ class Workload:
         self._has_fault = has_fault
         self._clock = clock
         self._interval_s = WRITE_INTERVAL_S * slow_motion
-        self._running: ExitStack | None = None
+        self._pacer: Pacer | None = None
+        self._last_fault_at = -math.inf
 
     @property
     def histories(self) -> list[StoreHistory]:
@@ -78,7 +51,7 @@ class Workload:
     @property
     def is_running(self) -> bool:
         """Whether it works in the background."""
-        return self._running is not None
+        return self._pacer is not None
 
     def seed(self, timeout_s: float) -> tuple[str, ...]:
         """Store some data before the fault, and return what is wrong."""
@@ -103,41 +76,41 @@ class Workload:
 
     def start(self) -> None:
         """Begin to work in the background; safe to call twice."""
-        if self._running is not None:
-            return
-        self._running = ExitStack()
-        stop = self._clock.event()
-        for session in self.sessions:
-            size = len(session.store.clients) * (MAX_WRITES_IN_FLIGHT + 1)
-            workers = self._open_workers(self._running, size)
-            self._open_workers(self._running, 1).submit(partial(self._pace, session, workers, stop))
-        self._running.callback(stop.set)
+        if self._pacer is None:
+            self._pacer = Pacer(self._clock)
+            for session in self.sessions:
+                self._pace(session, self._pacer)
 
     def stop(self) -> None:
         """Begin no more operations, and wait for those in progress; safe to call twice."""
-        running, self._running = self._running, None
-        if running is not None:
-            running.close()
+        pacer, self._pacer = self._pacer, None
+        if pacer is not None:
+            pacer.close()
 
-    def _open_workers(self, stack: ExitStack, size: int) -> WorkerPool:
-        return stack.enter_context(closing(self._clock.workers(size, "straybit-workload")))
+    def _pace(self, session: StoreSession, pacer: Pacer) -> None:
+        """Keep one write and one read going through each node.
 
-    def _pace(self, session: StoreSession, workers: WorkerPool, stop: Signal) -> None:
+        A write that hangs because of a fault could hide a failover, so another begins beside it.
+        At any other time, more work would only keep a slow node from recovering.
+        """
         history = session.history
         quickest_s = min((write.ended - write.began for write in history.acknowledged), default=0)
         slow_s = max(SLOW_WRITE_S, SLOW_WRITE_FACTOR * quickest_s)
-        writers = [
-            _Lane(partial(session.write, node), hangs_after_s=slow_s) for node in history.writers
-        ]
-        readers = [_Lane(partial(session.read_recent, node)) for node in session.store.readers]
-        last_fault_at = -math.inf
-        ticks = itertools.count()
-        while not stop.wait(self._interval_s) and len(history.writes) < MAX_WRITES:
-            if self.must_wait():
-                continue
+        writers = {node: pacer.lane(MAX_WRITES_IN_FLIGHT) for node in history.writers}
+        readers = {node: pacer.lane(1) for node in session.store.readers}
+
+        def tick(number: int) -> None:
+            if self.must_wait() or len(history.writes) >= MAX_WRITES:
+                return
             now = self._clock.now()
             if self._has_fault():
-                last_fault_at = now
-            lanes = writers if next(ticks) % WRITES_PER_READ else writers + readers
-            for lane in lanes:
-                lane.start(workers, now, last_fault_at=last_fault_at)
+                self._last_fault_at = now
+            hangs_if_begun_by = min(self._last_fault_at, now - slow_s)
+            for node, lane in writers.items():
+                if all(began <= hangs_if_begun_by for began in lane.in_flight):
+                    lane.start(partial(session.write, node), now)
+            if number % WRITES_PER_READ == 0:
+                for node, lane in readers.items():
+                    lane.start(partial(session.read_recent, node), now)
+
+        pacer.every(self._interval_s, tick, after_s=self._interval_s)

@@ -13,8 +13,9 @@ import msgspec
 
 from straybit.quoting import gate
 from straybit.target import Time
-from straybit.workload.load import Scheduler
+from straybit.workload.ledger import ReadVerdict, judge_value
 from straybit.workload.operations import DataRead, DataWrite, StoreHistory, WriteResult
+from straybit.workload.pacer import Scheduler
 from straybit.workload.stores import DataStore
 from straybit.workload.values import make_key, value_of
 
@@ -111,9 +112,8 @@ class StoreSession:
     def _read(self, keys: Sequence[str], node: str) -> DataRead:
         began = self._clock.now()
         batches = [[key] for key in keys] if self.store.reads_singly else [list(keys)]
-        missing: list[str] = []
-        changed: list[str] = []
-        unread: list[str] = []
+        judged: dict[ReadVerdict, list[str]] = {verdict: [] for verdict in ReadVerdict}
+        unread = judged[ReadVerdict.ERROR]
         reason = ""
         failures = 0
         for batch in batches:
@@ -128,10 +128,11 @@ class StoreSession:
                 failures += 1
                 continue
             failures = 0
-            missing += [key for key in batch if key not in values]
-            changed += [key for key in batch if key in values and values[key] != value_of(key)]
-        ended = self._clock.now()
-        return DataRead(node, began, ended, tuple(missing), tuple(changed), tuple(unread), reason)
+            for key in batch:  # it was written once, and acknowledged before this read
+                judged[judge_value(values.get(key), [value_of(key)])].append(key)
+        missing = tuple(judged[ReadVerdict.LOST])
+        changed = tuple(judged[ReadVerdict.WRONG])
+        return DataRead(node, began, self._clock.now(), missing, changed, tuple(unread), reason)
 
     def _on_each(self, work: Callable[[str], T], nodes: Sequence[str]) -> list[T]:
         with closing(self._clock.workers(len(nodes) or 1, "straybit-workload")) as workers:

@@ -4,16 +4,15 @@ from __future__ import annotations
 
 import itertools
 import threading
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from enum import StrEnum
 from functools import partial
 from typing import Protocol
 
-import msgspec
-
 from straybit.target import Answer
+from straybit.workload.answers import as_answer, first_failure
 from straybit.workload.checked_client import LedgerClient
-from straybit.workload.ledger import Ledger, payload
+from straybit.workload.ledger import Ledger, ReadVerdict, payload
 from straybit.workload.s3_clients import S3, Reply
 
 OBJECT_BYTES = 512
@@ -31,11 +30,6 @@ boto3 reports the status as the code if the reply is not an error of S3. That ha
 could not even parse the request, or if a balancer found no server.
 """
 BUCKET_EXISTS_CODES = frozenset({"BucketAlreadyExists", "BucketAlreadyOwnedByYou"})
-WRONG = {
-    "wrong": "was answered with other bytes than were written",
-    "lost": "was answered as if it were not there",
-}
-"""Descriptions of wrong answers that a client accepted, by the ledger's verdict."""
 
 
 class Traffic(Protocol):
@@ -55,19 +49,6 @@ class UploadKind(StrEnum):
     OVERWRITE = "overwrite"
     LARGE = "large upload"
     MULTIPART = "multipart upload"
-
-
-def first_failure(read: Callable[[], Answer], count: int) -> Answer:
-    """Read `count` times in a row. Return the first damage, or else an unanswered read, if any."""
-    answers: list[Answer] = []
-    for _ in range(count):
-        answer = read()
-        if answer.wrong or answer.noticed_by:
-            return answer
-        answers.append(answer)
-        if sum(earlier.lost for earlier in answers) > 1:  # each may have waited for its timeout
-            break
-    return max(answers, key=lambda answer: answer.lost)
 
 
 class Uploads:
@@ -168,23 +149,18 @@ class Uploads:
         return self._clients[self._link].put(key, body, multipart=kind is UploadKind.MULTIPART)
 
     def _read(self, key: str, link: str) -> Answer:
-        is_other = link not in self._own_links
-        stored = self._clients[link].get(key, may_lag=is_other)
-        answer = self._answer("GET", key, link, stored.reply, stored.verdict)
-        if is_other:  # another store may refuse the request
-            return msgspec.structs.replace(answer, noticed_by=stored.reply.noticed_by)
-        return answer
+        stored = self._clients[link].get(key, may_lag=link not in self._own_links)
+        return self._answer("GET", key, link, stored.reply, stored.verdict)
 
     def _answer(self, method: str, key: str, link: str, reply: Reply, verdict: str = "") -> Answer:
-        is_lost = reply.is_lost or reply.code in UNPROCESSED_CODES
-        # Report no error twice: a failed checksum is a notice, and the ledger judges a 404.
-        is_explained = reply.is_bad_checksum or (reply.status == 404 and verdict)
-        return Answer(
-            request=self.request(method, key),
-            wrong=WRONG.get(verdict, ""),
-            noticed_by="" if is_lost or is_explained else reply.refusal,
-            lost=is_lost,
+        return as_answer(
+            self.request(method, key),
+            reply,
+            verdict,
             link=link,
+            is_unserved=reply.code in UNPROCESSED_CODES,
+            # A failed checksum is a notice already, and another store may refuse any request.
+            ignores_error=reply.is_bad_checksum or link not in self._own_links,
         )
 
 
@@ -213,13 +189,14 @@ class UploadProbe:
                     return self._describe_failure("create bucket", created)
                 self.has_bucket = True
             key = next(self._keys)
-            put = self._s3.put(self._bucket, key, body)
+            client = LedgerClient(self._s3, Ledger(), bucket=self._bucket)  # no older value counts
+            put = client.put(key, body)
             if not put.ok:
                 return self._describe_failure("put", put)
-            fetched = self._s3.get(self._bucket, key)
-            if not fetched.ok:
-                return self._describe_failure("get", fetched)
-            if fetched.body != body:
+            fetched = client.get(key)
+            if not fetched.reply.ok:
+                return self._describe_failure("get", fetched.reply)
+            if fetched.verdict != ReadVerdict.RIGHT:
                 return f"a get through {self._service} returned a different body than was written"
             return ""
 

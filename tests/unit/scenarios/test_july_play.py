@@ -11,7 +11,7 @@ import pytest
 from straybit.scenarios.july_2008 import play
 from straybit.scenarios.july_2008.play import BASELINE_S, DOWN_S, ROLLING_S, VERIFY_S, July
 from straybit.targets.reference.virtual.clock import SimClock
-from straybit.workload.load import Load
+from straybit.workload.load import Load, RequestResult
 from straybit_nodes.topology import Topology
 
 NOW_S = 20.0
@@ -29,10 +29,8 @@ class Told(Load):
         self.started_s = 0.0
         for region, (share, rate) in regions.items():
             for number in range(int(rate * now_s)):
-                self._now = lambda at_s=number / rate: at_s
-                self._begin(region, number)
-                self._end(region, number, number % 100 >= 100 * (1 - share))
-        self._now = lambda: now_s
+                ok = number % 100 >= 100 * (1 - share)
+                self._samples.append(RequestResult(region, number / rate, ok))
 
     def __enter__(self):
         return self

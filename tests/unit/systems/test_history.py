@@ -1,11 +1,16 @@
 """What a server may hold after a series of writes."""
 
+from unittest.mock import Mock
+
 import pytest
 
-from straybit.systems.history import ClientWrite, History, StoredValue, compare_stamps
+from straybit.systems.history import History, StoredValue, compare_stamps
 
 WRITES = [("a", "1"), ("b", "1"), ("b", "2"), ("a", None), ("c", "1")]
-HISTORY = History(ClientWrite(key, value, True) for key, value in WRITES)
+HISTORY = History()
+for write in WRITES:
+    BEFORE_LAST = HISTORY.ledger.mark()
+    HISTORY.record(*write, Mock())
 
 
 def held(**values):
@@ -16,7 +21,7 @@ def held(**values):
 def test_a_server_that_is_late_is_not_wrong(applied):
     contents = held(**dict(WRITES[:applied]))
     assert HISTORY.compare(contents) == {}
-    assert (HISTORY.position(contents) == len(WRITES)) == (applied == len(WRITES))
+    assert (HISTORY.position(contents) > BEFORE_LAST) == (applied == len(WRITES))
 
 
 @pytest.mark.parametrize(
@@ -36,7 +41,10 @@ def test_a_server_that_skipped_or_changed_a_write_is_wrong(contents, wrong):
 
 @pytest.mark.parametrize(("value", "is_wrong"), [(None, False), ("1", False), ("9", True)])
 def test_a_write_without_an_answer_may_or_may_not_be_there(value, is_wrong):
-    history = History([ClientWrite("a", "1", False), ClientWrite("b", "1", True)])
+    history = History()
+    with pytest.raises(TimeoutError):
+        history.record("a", "1", Mock(side_effect=TimeoutError))
+    history.record("b", "1", Mock())
     assert bool(history.compare(held(a=value, b="1"))) == is_wrong
 
 

@@ -2,6 +2,7 @@
 
 import threading
 import time
+from unittest.mock import Mock
 
 import pytest
 import tenacity
@@ -91,13 +92,26 @@ class Counted(Load):
 
     def __init__(self):
         self.now_s = 0.0
+        self.ok = True
+        self.running = {}
         super().__init__(
-            None, rates={"eu": 1.0, "us": 1.0}, deadline_s=1, now=lambda: self.now_s, clock=None
+            lambda *_: self.ok,
+            rates={"eu": 1.0, "us": 1.0},
+            deadline_s=1,
+            now=lambda: self.now_s,
+            clock=Mock(),
         )
+        self.__enter__()
 
     def begin(self, region, number, at_s):
         self.now_s = at_s
-        return self._begin(region, number)
+        self._clock.workers().submit = lambda work: self.running.update({(region, number): work})
+        self._start(region, number)
+        return (region, number) in self.running
+
+    def end(self, region, number, ok):
+        self.ok = ok
+        self.running.pop((region, number))()
 
 
 def test_requests_count_by_when_they_began():
@@ -110,7 +124,7 @@ def test_requests_count_by_when_they_began():
         [("eu", 1.0, True), ("eu", 2.0, False), ("us", 1.5, True)]
     ):
         load.begin(region, number, at_s)
-        load._end(region, number, ok)
+        load.end(region, number, ok)
     assert load.success("eu", 1.0, 2.0) == Success(1, 1)
     assert load.success("eu", 1.0, 2.1) == Success(1, 2)
     assert (load.worst(1.0, 3.0), load.best(1.0, 3.0)) == (0.5, 1.0)
@@ -124,9 +138,9 @@ def test_what_is_under_way_is_not_settled():
     load.begin("us", 0, 2.0)
     load.now_s = 3.0
     assert load.settled_s() == 1.0
-    load._end("eu", 0, ok=True)
+    load.end("eu", 0, ok=True)
     assert load.settled_s() == 2.0
-    load._end("us", 0, ok=True)
+    load.end("us", 0, ok=True)
     assert load.settled_s() == 3.0
 
 
@@ -135,7 +149,7 @@ def test_a_request_without_a_client_is_not_sent():
     load = Counted()
     assert [load.begin("eu", number, 1.0) for number in range(5)] == [True] * 4 + [False]
     assert load.success("eu", 1.0, 2.0) == Success(0, 1)
-    load._end("eu", 0, ok=True)
+    load.end("eu", 0, ok=True)
     assert load.begin("eu", 5, 1.5)
 
 

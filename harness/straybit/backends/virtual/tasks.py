@@ -120,12 +120,12 @@ class VirtualEvent:
         self._future: asyncio.Future[None] = tasks.loop.create_future()
 
     def set(self) -> None:
-        """See load.Signal."""
+        """See pacer.Signal."""
         if not self._future.done():
             self._future.set_result(None)
 
     def wait(self, timeout: float) -> bool:
-        """See load.Signal."""
+        """See pacer.Signal."""
         self._tasks.wait(self._future, timeout)
         return self._future.done()
 
@@ -141,14 +141,14 @@ class VirtualWorkers:
         self._idle: asyncio.Future[None] | None = None
 
     def submit(self, work: Callable[[], object]) -> None:
-        """See load.WorkerPool."""
+        """See pacer.WorkerPool."""
         self._queue.append(work)
         if self._running < self._size:
             self._running += 1
             self._tasks.spawn(self._work)
 
     def each(self, work: Callable[[T], U], items: Iterable[T]) -> list[U]:
-        """See load.WorkerPool."""
+        """See pacer.WorkerPool."""
         results: dict[int, U] = {}
         errors: dict[int, Exception] = {}
 

@@ -2,8 +2,7 @@
 
 from __future__ import annotations
 
-import itertools
-from collections.abc import Collection, Iterable, Iterator
+from collections.abc import Collection, Iterable
 from functools import partial
 
 from straybit.target import Answer
@@ -11,6 +10,7 @@ from straybit.targets.reference.cluster import ReferenceCluster
 from straybit.targets.reference.service_names import names_of_kind
 from straybit.workload.balancer_uploads import BalancerUploads
 from straybit.workload.s3_clients import CHECKSUMS, DEFAULT_CHECKSUM
+from straybit.workload.upload_traffic import UploadTraffic
 from straybit.workload.uploads import Traffic, Uploads
 from straybit_faults.flip import Flip, Link
 from straybit_nodes.storage.placement import holders
@@ -68,7 +68,7 @@ class S3Traffic(Uploads):
         first_client.create_bucket(BUCKET)
 
 
-class CustomerTraffic:
+class CustomerTraffic(UploadTraffic):
     """Traffic from several clients through several balancers, for comparing the balancers.
 
     Uses the balancers in the regions of the `faulty` ones, or all balancers if that is only one.
@@ -85,6 +85,7 @@ class CustomerTraffic:
         name: str,
         checksum: str,
     ) -> None:
+        super().__init__()
         self._cluster = cluster
         region_of = {other: cluster.topology.service(other).region for other in cluster.endpoints()}
         regions = {region_of[balancer] for balancer in faulty}
@@ -92,15 +93,13 @@ class CustomerTraffic:
         if len(balancers) <= 1:
             balancers = list(region_of)
 
-        self._steps = itertools.count()
-        self._clients: dict[str, list[S3Traffic]] = {}
         for other in balancers:
             self._clients[other] = []
             for number in range(CLIENTS_PER_BALANCER):
                 prefix = f"{name}/{other}/{number}"
                 client = S3Traffic(cluster, [other], name=prefix, checksum=checksum, client=number)
                 self._clients[other].append(client)
-        self._unsent = {balancer: self._aim_at(balancer, flips) for balancer in faulty}
+        self._faulty = {balancer: self._aim_at(balancer, flips) for balancer in faulty}
 
     def _aim_at(self, balancer: str, flips: Collection[Flip]) -> BalancerUploads:
         links = self._cluster.topology.balancer_links()[balancer]
@@ -112,31 +111,12 @@ class CustomerTraffic:
             server_of=lambda key: nodes.index(holders(nodes, BUCKET, key)[0]),
         )
 
-    @property
-    def has_unsent_kinds(self) -> bool:
-        """Whether a faulty balancer has yet to get each kind of upload."""
-        return bool(self._unsent)
-
-    def rehearse(self) -> tuple[str, ...]:
-        """Send each kind of upload unchanged, and return what went wrong."""
-        return tuple(filter(None, (uploads.rehearse() for uploads in self._unsent.values())))
-
-    def describe_left_out(self) -> list[str]:
-        """Return a line for each kind of upload that is not sent."""
-        return [line for first, *_ in self._clients.values() for line in first.describe_left_out()]
-
-    def step(self) -> Iterator[Answer]:
-        """Write and read through each balancer that was not taken out."""
-        step = next(self._steps)
-        for balancer, clients in self._clients.items():
-            traffic = self._unsent.pop(balancer, None) or clients[step % len(clients)]
-            if balancer in self._cluster.endpoints():
-                yield from traffic.step()
-
-    def reread(self) -> Iterator[Answer]:
-        """Read every key that was written."""
-        for client in itertools.chain(*self._clients.values()):
-            yield from client.reread()
+    def _step_through(self, endpoint: str, number: int) -> Iterable[Answer]:
+        if endpoint not in self._cluster.endpoints():  # it was taken out
+            return ()
+        if number == 0 and endpoint in self._faulty:
+            return self._faulty[endpoint].step()
+        return self._clients[endpoint][number % CLIENTS_PER_BALANCER].step()
 
 
 def traffic_for(
