@@ -1,15 +1,18 @@
-"""Minimal clients for the ready-made systems, so that users need not install four drivers."""
+"""Clients for the ready-made systems. All of them raise OSError, whatever their driver raises."""
 
 from __future__ import annotations
 
-import http.client
 import json
 import socket
-import struct
 from collections.abc import Iterator
-from contextlib import closing, contextmanager
+from contextlib import ExitStack, closing, contextmanager, suppress
 from io import BufferedRWPair
-from typing import Any
+from typing import Any, ClassVar
+
+import pg8000.exceptions
+import pg8000.native
+import redis
+import urllib3
 
 HOST = "127.0.0.1"
 TIMEOUT_S = 2.0
@@ -25,125 +28,121 @@ class Client:
     Methods raise OSError.
     """
 
+    driver_errors: ClassVar[tuple[type[Exception], ...]] = ()
+
     def __init__(self, port: int) -> None:
         self.port = port
-        self._file: BufferedRWPair | None = None
+        self._connection: Any = None
+        self._cleanup = ExitStack()
 
     def close(self) -> None:
         """Close the connection."""
-        file = self._file
-        self._file = None
-        if file is not None:
-            file.close()
+        self._connection = None
+        with suppress(OSError, *self.driver_errors):  # the server may be gone
+            self._cleanup.close()
 
-    def _log_in(self) -> None:
-        """Send the handshake of a new connection."""
+    def _connect(self) -> object:
+        """Return a new connection, which `_cleanup` closes."""
+        raise NotImplementedError
 
     @contextmanager
-    def _request(self, data: bytes) -> Iterator[None]:
+    def _connected(self) -> Iterator[Any]:
         try:
-            if self._file is None:
-                with socket.create_connection((HOST, self.port), TIMEOUT_S) as connection:
-                    self._file = connection.makefile("rwb")
-                self._log_in()
-            self._file.write(data)
-            self._file.flush()
-            yield
+            if self._connection is None:
+                self._connection = self._connect()
+            yield self._connection
         except OSError:
             self.close()
             raise
-
-    def _read(self, size: int | None = None) -> bytes:
-        """Read `size` bytes, or a line if `size` is None."""
-        assert self._file is not None
-        if size is None:
-            data = self._file.readline()
-            is_complete = data.endswith(b"\n")
-        else:
-            data = self._file.read(size)
-            is_complete = len(data) == size
-        if not is_complete:
-            raise RefusedError("the server closed the connection")
-        return data
+        except self.driver_errors as error:
+            self.close()
+            raise RefusedError(str(error)) from error
 
 
 class JsonClient(Client):
     """A client of an HTTP API."""
 
+    driver_errors = (urllib3.exceptions.HTTPError,)
+
     def ask(self, path: str, body: object = None) -> Any:  # noqa: ANN401 - JSON
         """GET a path, or POST `body` to it."""
-        with closing(http.client.HTTPConnection(HOST, self.port, timeout=TIMEOUT_S)) as connection:
-            try:
-                if body is None:
-                    connection.request("GET", path)
-                else:
-                    connection.request("POST", path, json.dumps(body))
-                reply = connection.getresponse()
-                text = reply.read().decode(errors="replace")
-            except http.client.HTTPException as error:
-                raise RefusedError(repr(error)) from error
+        with closing(self), self._connected() as pool:
+            if body is None:
+                reply = pool.request("GET", path)
+            else:
+                reply = pool.request("POST", path, body=json.dumps(body))
+        text = reply.data.decode(errors="replace")
         if reply.status != 200:
             raise RefusedError(text.strip())
         return json.loads(text)
+
+    def _connect(self) -> object:
+        pool = urllib3.HTTPConnectionPool(HOST, self.port, timeout=TIMEOUT_S, retries=False)
+        return self._cleanup.enter_context(pool)
 
 
 class RespClient(Client):
     """A client of Valkey or Redis."""
 
+    driver_errors = (redis.RedisError,)
+
     def ask(self, *words: str) -> Any:  # noqa: ANN401 - text, None, or a list of them
         """Send a command and return the reply. If `words` is empty, read the next message."""
-        request = b"*%d\r\n" % len(words)
-        for word in words:
-            request += b"$%d\r\n%s\r\n" % (len(word), word.encode("latin-1"))
-        with self._request(request):
-            return self._reply()
+        with self._connected() as connection:
+            if words:
+                connection.send_command(*(word.encode("latin-1") for word in words))
+            return _as_text(connection.read_response())
 
-    def _reply(self) -> object:
-        line = self._read().decode("latin-1").strip()
-        match line[0], line[1:]:
-            case "-", error:
-                raise RefusedError(error)
-            case "*", count:
-                return [self._reply() for _ in range(int(count))]
-            case "$", "-1":
-                return None
-            case "$", size:
-                with_crlf = self._read(int(size) + 2)
-                return with_crlf[:-2].decode("latin-1")
-        return line[1:]
+    def _connect(self) -> object:
+        connection = redis.Connection(  # type: ignore[no-untyped-call]
+            HOST, self.port, socket_timeout=TIMEOUT_S, protocol=2
+        )
+        self._cleanup.callback(connection.disconnect)
+        connection.connect()  # type: ignore[no-untyped-call]
+        return connection
+
+
+def _as_text(reply: object) -> object:
+    match reply:
+        case list():
+            return list(map(_as_text, reply))
+        case bytes():
+            return reply.decode("latin-1")
+        case int():
+            return str(reply)
+        case Exception():
+            raise reply
+    return reply
 
 
 class PostgresClient(Client):
     """A client of a PostgreSQL server that trusts the user `postgres`."""
 
+    driver_errors = (pg8000.exceptions.Error,)
+
     def ask(self, sql: str) -> str:
         """Run `sql`, and return the value in the last row. The result must have one column."""
-        body = sql.encode() + b"\0"
-        with self._request(b"Q" + (len(body) + 4).to_bytes(4) + body):
-            return self._reply()
+        with self._connected() as connection:
+            rows = connection.run(sql)
+        value: str | None = rows[-1][0] if rows else None
+        return value or ""
 
-    def _log_in(self) -> None:
-        body = b"\0\3\0\0user\0postgres\0\0"
-        with self._request((len(body) + 4).to_bytes(4) + body):
-            self._reply()
-
-    def _reply(self) -> str:
-        value = b""
-        while True:
-            kind, size = struct.unpack("!cI", self._read(5))
-            body = self._read(size - 4)
-            if kind == b"E":  # ErrorResponse; its field M is the message
-                _, _, rest = body.partition(b"\0M")
-                message, _, _ = rest.partition(b"\0")
-                raise RefusedError(message.decode(errors="replace"))
-            if kind == b"D":  # DataRow: the number of columns, a length, and the value
-                value = body[6:]
-            if kind == b"Z":  # ReadyForQuery
-                return value.decode(errors="replace")
+    def _connect(self) -> object:
+        connection = pg8000.native.Connection(
+            "postgres",
+            host=HOST,
+            port=self.port,
+            timeout=TIMEOUT_S,
+            ssl_context=False,
+            startup_params={"client_encoding": "LATIN1"},  # a flip can leave any byte in a text
+        )
+        for type_id in tuple(connection.pg_types):
+            connection.register_in_adapter(type_id, str)
+        return self._cleanup.enter_context(connection)
 
 
 class NatsClient(Client):
-    """A client of JetStream."""
+    """A client of JetStream, for which straybit depends on no driver."""
 
     _requests = 0
 
@@ -152,10 +151,9 @@ class NatsClient(Client):
         self._requests += 1
         inbox = f"reply.{self._requests % 10}"
         request = f"SUB {inbox} 1\r\nUNSUB 1 1\r\nPUB {subject} {inbox} {len(text)}\r\n{text}\r\n"
-        with self._request(request.encode()):
-            line = self._read_until_message()
-            size = int(line.split()[-1])
-            data = self._read(size + len(b"\r\n"))
+        with self._connected() as stream:
+            stream.write(request.encode())
+            data = _read_nats_message(stream)
             try:
                 reply = json.loads(data)
             except ValueError:
@@ -164,16 +162,22 @@ class NatsClient(Client):
                 raise RefusedError(str(reply["error"]))
             return reply
 
-    def _read_until_message(self) -> bytes:
-        """Return the first line of the next message, and answer any pings before it."""
-        while True:
-            line = self._read()
-            if line.startswith((b"MSG", b"HMSG")):
-                return line
-            if line.startswith(b"PING"):
-                with self._request(b"PONG\r\n"):
-                    pass
+    def _connect(self) -> object:
+        with socket.create_connection((HOST, self.port), TIMEOUT_S) as connection:
+            stream = self._cleanup.enter_context(connection.makefile("rwb"))
+        stream.readline()  # the server's greeting
+        stream.write(b'CONNECT {"verbose":false,"headers":true,"no_responders":true}\r\n')
+        return stream
 
-    def _log_in(self) -> None:
-        with self._request(b'CONNECT {"verbose":false,"headers":true,"no_responders":true}\r\n'):
-            self._read()
+
+def _read_nats_message(stream: BufferedRWPair) -> bytes:
+    """Send what was written, answer any pings, and return the payload of the next message."""
+    while True:
+        stream.flush()
+        line = stream.readline()
+        if not line.endswith(b"\n"):
+            raise RefusedError("the server closed the connection")
+        if line.startswith((b"MSG", b"HMSG")):
+            return stream.read(int(line.split()[-1]) + len(b"\r\n"))
+        if line.startswith(b"PING"):
+            stream.write(b"PONG\r\n")

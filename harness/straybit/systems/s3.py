@@ -88,7 +88,7 @@ class Endpoint(System):
         name = link.partition(":")[0]
         key = self._keys[-1]
         with closing(self._clients[name]) as client:
-            upload = client.put_in_parts if name == "multipart" else client.put
+            upload = client.put_multipart if name == "multipart" else client.put
             send = partial(upload, self._bucket, key, self._body)
             reply = record_write(self._ledger, key, self._body, send)
             yield as_answer(f"PUT /{self._bucket}/{key}", reply)

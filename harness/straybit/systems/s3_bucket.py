@@ -64,34 +64,6 @@ class BucketClient(S3):
             region=self._region,
         )
 
-    def put_in_parts(self, bucket: str, key: str, body: bytes) -> Reply:
-        """Upload an object as `upload_file` does for large ones, but in one part.
-
-        A failed upload is aborted.
-        """
-
-        def upload() -> object:
-            created = self._client.create_multipart_upload(
-                Bucket=bucket, Key=key, ChecksumAlgorithm="CRC32"
-            )
-            upload_id: Any = {"Bucket": bucket, "Key": key, "UploadId": created["UploadId"]}
-            try:
-                uploaded: Any = self._client.upload_part(
-                    **upload_id, PartNumber=1, Body=body, ChecksumAlgorithm="CRC32"
-                )
-                digests = {
-                    name: uploaded[name] for name in ("ETag", "ChecksumCRC32") if name in uploaded
-                }
-                part: Any = {"PartNumber": 1, **digests}
-                return self._client.complete_multipart_upload(
-                    **upload_id, MultipartUpload={"Parts": [part]}
-                )
-            except BaseException:
-                self._call(lambda: self._client.abort_multipart_upload(**upload_id))
-                raise
-
-        return self._call(upload)
-
     def probe_bucket(self, bucket: str) -> Reply:
         """Check that a bucket exists by listing it. Unlike HEAD, a listing returns an error code.
 
