@@ -17,6 +17,10 @@ class BackendError(RuntimeError):
     slow = False
 
 
+class StillRunningError(BackendError):
+    """The machine or the engine failed to pause or kill a service, which is still running."""
+
+
 @contextmanager
 def clean_up_on_error(clean_up: Callable[[], object]) -> Iterator[None]:
     """Call `clean_up` if the block fails or is interrupted.

@@ -4,11 +4,12 @@ from __future__ import annotations
 
 import time
 from collections.abc import Callable, Collection, Iterator, Mapping
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack, contextmanager, suppress
 from typing import Protocol, TypeVar
 
 import msgspec
 
+from straybit.backends import BackendError, StillRunningError
 from straybit.chaos.host_faults import (
     HostFault,
     HostReceipt,
@@ -20,6 +21,7 @@ from straybit.chaos.host_faults import (
     apply_fault,
     heal,
 )
+from straybit.trial.errors import InvalidTrial, Retry
 from straybit.trial.fault import Fault, FaultLog
 from straybit_faults.flip import FlipIdError
 from straybit_faults.names import suggest_alternatives
@@ -50,6 +52,22 @@ class Machines(Protocol):
 
     def unpause(self, name: str) -> None:
         """Resume a paused service."""
+
+
+class UnappliedFaultError(InvalidTrial, BackendError):
+    """The machine failed to apply a fault, which says nothing about the system."""
+
+
+@contextmanager
+def _invalid_if_unapplied(fault: Fault, undo: Callable[[], None]) -> Iterator[None]:
+    """Undo what a failed attempt may have left: a pending signal, or some paused replicas."""
+    try:
+        yield
+    except StillRunningError as error:
+        with suppress(BackendError):  # an engine refuses to resume what it has not paused
+            undo()
+        message = f"INVALID: {fault.name} could not be applied: {error}"
+        raise UnappliedFaultError(message, retry=Retry.AGAIN) from error
 
 
 class _DirectHosts:
@@ -95,7 +113,8 @@ class _FaultOnHost(Fault):
         self._changes: list[str] = []
 
     def apply(self) -> None:
-        receipt = apply_fault(self._hosts, self._fault)
+        with _invalid_if_unapplied(self, self.revert):
+            receipt = apply_fault(self._hosts, self._fault)
         self._changes.append(f"{self._fault.host}: {receipt.before} became {receipt.after}")
         self._keep(receipt)
 
@@ -121,8 +140,13 @@ class _Stop(Fault):
         self._changes: list[str] = []
 
     def apply(self) -> None:
-        self._machines.stop(self._service)
+        with _invalid_if_unapplied(self, self._restart):
+            self._machines.stop(self._service)
         self._changes.append(f"{self._service} has stopped")
+
+    def _restart(self) -> None:
+        self._machines.stop(self._service)
+        self.revert()
 
     def receipts(self) -> list[str]:
         return self._changes
@@ -213,9 +237,23 @@ class ClusterHosts:
 
     def interrupt(self, fault: Kill | Pause) -> None:
         """Kill or pause a service until `restart` or `unpause`."""
-        for member in self._on_each_member(fault):
-            hosts = self._hosts_for(member, lambda: True)
-            self._log.apply(_FaultOnHost(member, hosts, lambda _: None))
+        faults = self._on_each_member(fault)
+        with self._all_or_none():
+            for member in faults:
+                hosts = self._hosts_for(member, lambda: self._waits_for(faults))
+                self._log.apply(_FaultOnHost(member, hosts, lambda _: None))
+
+    @contextmanager
+    def _all_or_none(self) -> Iterator[None]:
+        """Revert the faults of the block if one of them cannot be applied."""
+        earlier = set(self._log.active)
+        try:
+            yield
+        except UnappliedFaultError:
+            for fault in tuple(self._log.active):
+                if fault not in earlier:
+                    self._log.revert(fault)
+            raise
 
     def stop(self, name: str) -> None:
         """Stop a service in the ordinary way, whatever its state."""
@@ -227,8 +265,9 @@ class ClusterHosts:
     def restart(self, name: str) -> None:
         """Stop a service and start it again. The fault ends when the service is told to start."""
         members = self._members(name)
-        for member in members:
-            self.stop(member)
+        with self._all_or_none():
+            for member in members:
+                self.stop(member)
         for member in members:
             self._end_outages(member)
         for member in members:

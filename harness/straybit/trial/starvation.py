@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Self
 
+from straybit.backends import StillRunningError
 from straybit.backends.exit_tracker import ENGINE
 from straybit.target import Backend
 from straybit.trial.errors import InvalidTrial, Retry, TrialFailed
@@ -52,6 +53,8 @@ class StarvationWatch:
             return InvalidTrial(
                 f"INVALID: straybit's own proxy failed: {first_line}", retry=Retry.AGAIN
             )
+        if isinstance(error, StillRunningError):
+            return InvalidTrial(f"INVALID: {first_line}", retry=Retry.AGAIN)
         engine_failure = find_engine_failure(self._backend, self._earlier_exits)
         if cause := engine_failure or self._starved_client(error):
             return InvalidTrial(f"INVALID: {cause}; {first_line}", retry=Retry.SLOWER)

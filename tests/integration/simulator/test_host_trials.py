@@ -2,7 +2,9 @@
 
 import pytest
 
-from straybit import BitFlip, BitRot, Kill, WrongClock
+from straybit import BitFlip, BitRot, InvalidTrial, Kill, Pause, Restart, WrongClock
+from straybit.backends import StillRunningError
+from straybit.trial.errors import Retry
 from straybit_faults.flip import FlipIdError
 from straybit_nodes.topology import Topology
 
@@ -47,3 +49,33 @@ def test_only_storage_nodes_have_a_clock(cluster):
     ):
         with running.fault(WrongClock("gossip-2", 3600)):
             pass
+
+
+@pytest.mark.parametrize("in_trial", [True, False])
+@pytest.mark.parametrize(
+    ("fault", "method"), [(Kill, "kill"), (Pause, "pause"), (Restart, "terminate")]
+)
+def test_a_fault_that_was_not_applied_has_no_verdict(cluster, monkeypatch, fault, method, in_trial):
+    """The whole group runs afterwards, even if the failed attempt has taken effect late."""
+    running = cluster()
+    services = running._machines.services
+    act = getattr(services, method)
+
+    def fail_once(name):
+        act(name)
+        if name == "storage-2":
+            monkeypatch.setattr(services, method, act)
+            raise StillRunningError("too busy")
+
+    def apply(group):
+        if in_trial:
+            with running.trial(fault(group)):
+                pass
+        else:
+            getattr(running, fault.__name__.lower())(group)
+
+    monkeypatch.setattr(services, method, fail_once)
+    with pytest.raises(InvalidTrial, match="could not be applied: too busy") as raised:
+        apply(running.topology.service("storage-2").region)
+    assert raised.value.retry is Retry.AGAIN
+    assert not running.away()

@@ -5,10 +5,11 @@ import socket
 import threading
 from contextlib import closing
 from types import SimpleNamespace
+from unittest.mock import MagicMock
 
 import pytest
 
-from straybit.backends import BackendError, clean_up_on_error
+from straybit.backends import BackendError, StillRunningError, clean_up_on_error
 from straybit.backends.containers import leftovers, subnets
 from straybit.backends.containers.containers import KILL_TIMEOUT_S, ONE_OFF, SERVICE, Containers
 from straybit.backends.containers.engine import EngineError
@@ -19,6 +20,7 @@ from straybit.backends.folders import cluster_folder
 from straybit.backends.signals import interruption
 from straybit.targets.reference.containers import ClusterContainers
 from straybit.targets.reference.control import ControlError
+from straybit.trial.starvation import StarvationWatch
 
 NAME = "gossip-1"
 
@@ -385,3 +387,29 @@ def test_without_a_routing_table_the_interfaces_are_avoided(tmp_path, monkeypatc
     monkeypatch.setattr("random.SystemRandom.sample", lambda *_: [0, 1])
     engine = SimpleNamespace(ask=lambda *_: [])
     assert subnets.free_subnets(engine, table=tmp_path / "none")[0] == "10.209.1"
+
+
+@pytest.mark.parametrize(
+    ("state", "is_blamed"),
+    [
+        ({}, True),
+        ({"Running": False}, False),
+        ({"Restarting": True}, False),
+        ({"Paused": True}, False),
+    ],
+)
+def test_the_engine_is_only_blamed_for_not_pausing_what_runs(engine, containers, state, is_blamed):
+    """A container that has crashed, or was paused twice, is no reason to try a test again."""
+    engine.api.refuses = "pause"
+    engine.api.state |= state
+    with pytest.raises(EngineError) as raised:
+        containers.pause(NAME)
+    invalid = StarvationWatch(MagicMock(), lambda: None).explain(raised.value)
+    assert (invalid is not None) == is_blamed
+
+
+def test_a_container_that_survives_a_kill_is_still_running(containers, monkeypatch):
+    """The type of the error says so."""
+    monkeypatch.setattr("straybit.backends.containers.containers.KILL_TIMEOUT_S", 0)
+    with pytest.raises(StillRunningError):
+        containers.kill(NAME)

@@ -14,7 +14,7 @@ from typing import Any, Literal
 
 from docker.types import CancellableStream
 
-from straybit.backends import BackendError
+from straybit.backends import BackendError, StillRunningError
 from straybit.backends.containers.command_run import COMMAND_TIMEOUT_S, CommandRun
 from straybit.backends.containers.engine import Engine, EngineError, last_error_line
 from straybit.backends.containers.exec_stream import ExecStream
@@ -47,6 +47,10 @@ LOG_OVERLAP_S = 0.001
 def service_of(name: str) -> str:
     """Return the service of a container. The containers of `web` are `web`, `web#2`, and so on."""
     return name.partition("#")[0]
+
+
+class _PauseError(EngineError, StillRunningError):
+    """The engine could not freeze a running container."""
 
 
 class Containers(ExitTracker):
@@ -284,8 +288,13 @@ class Containers(ExitTracker):
             self._engine.ask(
                 lambda api: api.pause(self._containers[name]), f"{name} cannot be paused"
             )
-        except EngineError:
+        except EngineError as error:
             self.set_paused(name, False)
+            state = self.inspect(name)["State"]
+            if state.get("Paused"):
+                self.set_paused(name, True)
+            elif state["Running"] and not state.get("Restarting"):
+                raise _PauseError(str(error), error.reason) from error
             raise
 
     def unpause(self, name: str) -> None:
@@ -352,7 +361,7 @@ class Containers(ExitTracker):
                 return
             self._check_exit(name)
         if self.ended(name) is None:
-            raise BackendError(f"{name} did not exit within {KILL_TIMEOUT_S:g} s")
+            raise StillRunningError(f"{name} did not exit within {KILL_TIMEOUT_S:g} s")
 
     def inspect(self, name: str) -> dict[str, Any]:
         """Return a container's details, as `docker inspect` does."""

@@ -10,7 +10,7 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import NamedTuple
 
-from straybit.backends import BackendError, clean_up_on_error
+from straybit.backends import BackendError, StillRunningError, clean_up_on_error
 from straybit.backends.exit_tracker import ExitTracker
 from straybit.backends.folders import cluster_folder, data_folder
 from straybit.backends.processes.fork_server import ForkServer, ForkServerError
@@ -88,7 +88,7 @@ class Processes(ExitTracker):
         self.expect_exit(name)
         self._signal(name, signal.SIGKILL)
         if not self.wait([name], self._gone_s):
-            raise BackendError(f"{name} did not exit within {self._gone_s:g} s of SIGKILL")
+            raise StillRunningError(f"{name} did not exit within {self._gone_s:g} s of SIGKILL")
 
     def pause(self, name: str) -> None:
         """See Services.pause."""

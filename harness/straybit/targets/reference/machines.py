@@ -57,5 +57,7 @@ class ReferenceMachines:
 
     def unpause(self, name: str) -> None:
         """See Machines."""
-        self.services.unpause(name)
-        self.inspector.after_unpause(name)
+        try:
+            self.services.unpause(name)
+        finally:  # the pause itself may have failed
+            self.inspector.after_unpause(name)

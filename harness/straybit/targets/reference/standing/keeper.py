@@ -25,7 +25,7 @@ from typing import Any
 
 import msgspec
 
-from straybit.backends import BackendError
+from straybit.backends import BackendError, StillRunningError
 from straybit.targets.reference.backends import open_backend
 from straybit.targets.reference.cluster import ReferenceCluster
 from straybit.targets.reference.service_names import service_names
@@ -115,7 +115,8 @@ class _Handler(socketserver.StreamRequestHandler):
         try:
             return KeeperReply(result=self.server.answer(request))
         except (BackendError, ValueError, KeyError) as error:
-            return KeeperReply(error=str(error))
+            is_still_running = isinstance(error, StillRunningError)
+            return KeeperReply(error=str(error), is_still_running=is_still_running)
 
 
 def keep(settings: Settings, folder: Path, report: Callable[[str], None]) -> None:

@@ -18,7 +18,7 @@ from typing import Any
 
 import msgspec
 
-from straybit.backends import BackendError
+from straybit.backends import BackendError, StillRunningError
 from straybit.backends.observers import Follower, Observers
 from straybit.target import Exit
 from straybit.targets.reference.cluster import ReferenceCluster, Spec
@@ -54,6 +54,7 @@ class KeeperReply(msgspec.Struct, frozen=True):
 
     result: Any = None
     error: str = ""
+    is_still_running: bool = False
 
 
 _REPLY = msgspec.json.Decoder(KeeperReply)
@@ -89,6 +90,8 @@ def ask(card: ClusterFile, call: str, *names: str, within_s: float = CALL_TIMEOU
         else:
             message += ", and the cluster with it"
         raise NoClusterError(f"{message}; `straybit cluster up` starts another") from None
+    if reply.is_still_running:
+        raise StillRunningError(reply.error)
     if reply.error:
         raise BackendError(reply.error)
     return reply.result
