@@ -83,8 +83,7 @@ def audit_data(observer: Observer, *, since: float, budget_s: float) -> None:
     rounds = []
     while True:
         began = clock.now()
-        for session in workload.sessions:
-            session.audit(skip=down)
+        workload.audit(skip=down)
         overdue = [line for store in history.data for line in _overdue(store, down, since)]
         result = ProbeResult(AUDIT_PROBE, began, clock.now(), tuple(overdue))
         rounds.append(ProbeRound(TrialStage.RECOVERY, (result,)))

@@ -52,7 +52,9 @@ def object_store(clients: Mapping[str, S3], bucket: str, *, server_count: int = 
     by_node = {
         node: ObjectClient(s3, bucket, server_count=server_count) for node, s3 in clients.items()
     }
-    return DataStore("S3", by_node, reads_singly=True, has_own_probe=True)
+    return DataStore(
+        "S3", by_node, reads_singly=True, has_rotation=server_count > 1, has_own_probe=True
+    )
 
 
 def body_of(key: str) -> bytes:

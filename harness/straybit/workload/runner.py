@@ -3,14 +3,18 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Collection, Sequence
+from contextlib import closing
 from functools import partial
+from typing import TypeVar
 
 from straybit.workload.operations import StoreHistory
 from straybit.workload.pacer import Pacer
 from straybit.workload.session import StoreSession, WorkloadClock
 from straybit.workload.stores import DataStore
 from straybit.workload.values import prefix_of, searchable_run
+
+T = TypeVar("T")
 
 WRITE_INTERVAL_S = 0.2
 WRITES_PER_READ = 3
@@ -55,7 +59,7 @@ class Workload:
 
     def seed(self, timeout_s: float) -> tuple[str, ...]:
         """Store some data before the fault, and return what is wrong."""
-        return tuple(filter(None, (session.seed(timeout_s) for session in self.sessions)))
+        return tuple(filter(None, self._on_each(lambda session: session.seed(timeout_s))))
 
     def mark_new_writes(self) -> str:
         """Return a text with which every value begins from now on, and no earlier one."""
@@ -66,8 +70,11 @@ class Workload:
 
     def write_everywhere(self) -> None:
         """Write once through each node, and wait for the results."""
-        for session in self.sessions:
-            session.write_everywhere()
+        self._on_each(StoreSession.write_everywhere)
+
+    def audit(self, *, skip: Collection[str]) -> None:
+        """Read all acknowledged writes through every node that is not in `skip`."""
+        self._on_each(lambda session: session.audit(skip=skip))
 
     def write_unless_waiting(self) -> None:
         """Call `write_everywhere`, unless that could take a fault."""
@@ -86,6 +93,13 @@ class Workload:
         pacer, self._pacer = self._pacer, None
         if pacer is not None:
             pacer.close()
+
+    def _on_each(self, work: Callable[[StoreSession], T]) -> list[T]:
+        """Work on all stores at once, unless one's requests could upset another's rotation."""
+        if len(self.sessions) <= 1 or any(session.store.has_rotation for session in self.sessions):
+            return list(map(work, self.sessions))
+        with closing(self._clock.workers(len(self.sessions), "straybit-workload")) as workers:
+            return workers.each(work, self.sessions)
 
     def _pace(self, session: StoreSession, pacer: Pacer) -> None:
         """Keep one write and one read going through each node.

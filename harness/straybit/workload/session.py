@@ -105,7 +105,7 @@ class StoreSession:
 
     def _read_all(self, nodes: Sequence[str]) -> list[DataRead]:
         read = partial(self._read, tuple(self._acknowledged))
-        if self.store.reads_singly:  # concurrent requests would upset a balancer's rotation
+        if self.store.has_rotation:
             return list(map(read, nodes))
         return self._on_each(read, nodes)
 

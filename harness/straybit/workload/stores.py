@@ -35,6 +35,8 @@ class DataStore:
     only_written: frozenset[str] = frozenset()
     reads_singly: bool = False
     """Whether each key takes a request, which can fail by itself."""
+    has_rotation: bool = False
+    """Whether reads in a row must meet servers that take turns, so that none may overlap."""
     has_own_probe: bool = False
     """Whether a trial probes the store's health anyway."""
     new_run: Callable[[], int] = lambda: secrets.randbits(32)

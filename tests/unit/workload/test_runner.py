@@ -1,0 +1,37 @@
+"""Which of the workload's reads may overlap."""
+
+import threading
+from unittest.mock import Mock
+
+from straybit.backends.clock import LIVE
+from straybit.workload.object_client import body_of, object_store
+from straybit.workload.runner import Workload
+from straybit.workload.s3_clients import Reply
+
+
+def audit(on_read, *, server_count):
+    """Return the last reads through two endpoints of each of two stores."""
+
+    def get(bucket, key):
+        on_read()
+        return Reply(True, body=body_of(key))
+
+    clients = dict.fromkeys("ab", Mock(put=lambda *_: Reply(True), get=get))
+    stores = [object_store(clients, bucket, server_count=server_count) for bucket in ("eu", "us")]
+    workload = Workload(stores, LIVE)
+    workload.write_everywhere()
+    workload.audit(skip=())
+    return [read for history in workload.histories for read in history.audit.values()]
+
+
+def test_all_endpoints_are_read_at_once():
+    """An audit takes only as long as its slowest endpoint."""
+    reads = audit(threading.Barrier(4, timeout=10).wait, server_count=1)
+    assert [read.is_complete for read in reads] == [True] * 4
+
+
+def test_servers_that_take_turns_get_one_read_at_a_time():
+    """Otherwise the reads of one object could miss a server."""
+    threads = set()
+    audit(lambda: threads.add(threading.current_thread()), server_count=3)
+    assert threads == {threading.current_thread()}
