@@ -1,20 +1,103 @@
-"""The spots in one kind of message where a flip leaves it well-formed; pure."""
+"""Where one kind of message can be flipped, and which bits to try there; pure.
+
+A *field* is any part that the wire names. A *spot* is a value whose flip leaves it well-formed.
+"""
 
 from __future__ import annotations
 
+import random
 import re
 from collections import defaultdict
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
+from itertools import zip_longest
+
+import msgspec
 
 from straybit.capture.messages import CapturedMessage
 from straybit_faults.about import drop_namesakes
-from straybit_faults.values import Leaf, values_in
-from straybit_faults.wire import Field, FieldClass
+from straybit_faults.values import Leaf, plausible_bits, values_in
+from straybit_faults.wire import Field, FieldClass, Form
 from straybit_faults.wires import find_wire
 
 JUMP_BITS = 6
 """A flip this far above the highest bit of a counter makes a number that it would not reach."""
+MAX_LENGTH_BITS = 12
+"""Number of low bits that may be flipped in a length field.
+
+Higher bits could make a server allocate a huge buffer.
+"""
+MAX_OPEN_BYTES = 64
+"""Number of leading bytes that may be flipped in a field of unknown length."""
+
+
+def sized_fields(fields: Iterable[Field], size: int) -> list[Field]:
+    """Return the non-empty fields of a message of `size` bytes. An open one extends to its end."""
+    sized = []
+    for field in fields:
+        length = size - field.at if field.length is None else field.length
+        if length > 0:
+            sized.append(msgspec.structs.replace(field, length=length))
+    return sized
+
+
+def leaf_fields(message: CapturedMessage) -> Iterator[Field]:
+    """Yield the non-empty leaf fields. An open one gets `MAX_OPEN_BYTES`, the same in every run."""
+    for field, following in zip_longest(message.fields, message.fields[1:]):
+        length = MAX_OPEN_BYTES if field.length is None else field.length
+        contains_others = following is not None and following.at == field.at
+        if length and not contains_others:
+            yield msgspec.structs.replace(field, length=length)
+
+
+def common_fields(layouts: Sequence[Iterable[Field]]) -> list[Field]:
+    """Return the fields that most of these messages have, each with its smallest size."""
+    occurrences: dict[str, list[Field]] = defaultdict(list)
+    for layout in layouts:
+        for field in layout:
+            occurrences[field.name].append(field)
+    return [
+        min(fields, key=lambda field: field.length or 0)
+        for fields in occurrences.values()
+        if 2 * len(fields) > len(layouts)
+    ]
+
+
+def nonzero_fields(samples: Iterable[CapturedMessage]) -> set[str]:
+    """Return the names of the fields that are not always zero."""
+    names = set()
+    for sample in samples:
+        for field in sample.fields:
+            value = sample.data[field.at :][: field.length]
+            if any(value):
+                names.add(field.name)
+    return names
+
+
+def order_bits(field: Field, rng: random.Random) -> list[int]:
+    """Return the bits of a field in the order in which they are tried.
+
+    For a number, start with a high bit, which changes the value a lot.
+    Then try a low bit, which leaves the value nearly right.
+    """
+    size = 7 if field.form is Form.VARINT else 8 * (field.length or 0)
+    if field.is_number:
+        if field.cls is FieldClass.LENGTH:
+            size = min(size, MAX_LENGTH_BITS)
+        first = rng.choice(range(size * 2 // 3 + 1, size))
+        second = rng.choice(range(2))
+    else:
+        first = rng.choice(range(3))  # the first character stays plausible
+        second = rng.choice(range(size // 2, size))
+    rest = rng.sample(range(size), size)
+    return list(dict.fromkeys([first, second, *rest]))
+
+
+def plausible_flips(message: CapturedMessage) -> Iterator[tuple[str, int]]:
+    """Yield a field and one of its bits for each value that a flip can leave plausible."""
+    for value in values_in(message.wire, message):
+        if bits := list(plausible_bits(message, value)):
+            yield value.field, bits[len(bits) // 2]
 
 
 @dataclass(frozen=True)

@@ -22,7 +22,8 @@ from straybit.backends.processes.fork_server import ForkServer
 from straybit.backends.processes.host import STALL_S, ProcessHost
 from straybit.backends.signals import STOP_SIGNALS
 from straybit.backends.stalls import HostWatch
-from straybit.capture.messages import CapturedMessage, TrafficReader
+from straybit.capture.listener import Listener
+from straybit.capture.messages import CapturedMessage
 from straybit.experiment.trials import TrialDriver
 from straybit.journal.records import Trial
 from straybit.outcome import Outcome
@@ -146,8 +147,7 @@ def record_traffic(config: SystemConfig) -> tuple[CapturedMessage, ...]:
             for _ in range(3):
                 system.drive("")
 
-        reader = TrafficReader(host.links.wires())
-        return reader.read(host.proxy.traffic().passages, since=began).messages
+        return tuple(Listener(host.proxy, host.links.wires()).take(since=began))
 
 
 def system_driver(config: SystemConfig) -> TrialDriver[Replicated]:

@@ -8,24 +8,17 @@ from __future__ import annotations
 
 import random
 import re
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Sequence
 from fnmatch import fnmatchcase
-from itertools import zip_longest
 
 import msgspec
 
 from straybit.capture.messages import CapturedMessage
+from straybit.capture.spots import common_fields, leaf_fields, nonzero_fields, order_bits
 from straybit_faults.flip import FieldAim, Flip
 from straybit_faults.identity import matches
-from straybit_faults.wire import Field, FieldClass, Form
+from straybit_faults.wire import FieldClass
 
-MAX_LENGTH_BITS = 12
-"""Number of low bits that may be flipped in a length field.
-
-Higher bits could make a server allocate a huge buffer.
-"""
-MAX_OPEN_BYTES = 64
-"""Number of leading bytes that may be flipped in a field of unknown length."""
 _SKIPPED_FIELDS = re.compile(r"gossip[2-9]\.|.*\.unused$")
 """Fields that repeat an earlier one, and padding."""
 
@@ -74,11 +67,12 @@ def plan_flips(
         aim = aim_of(prototype)
         samples = [sample for sample in captured if _is_aimed_at(aim, sample)]
         unlisted = [sample for sample in unlisted if not _is_aimed_at(aim, sample)]
-        fields = _common_fields(samples)
+        common = common_fields([leaf_fields(sample) for sample in samples])
+        fields = [field for field in common if not _SKIPPED_FIELDS.match(field.name)]
         if not fields:
             missing.append(name_message(prototype))
 
-        nonzero = _nonzero_fields(samples)
+        nonzero = nonzero_fields(samples)
         for field in fields:
             count = (bits + 1) // 2
             if field.name in nonzero and field.name not in fully_planned:
@@ -88,7 +82,7 @@ def plan_flips(
                 addresses.append(field.name)
                 continue
             rng = random.Random(f"{seed}/{message}/{field.name}")
-            for bit in _order_bits(field, rng)[:count]:
+            for bit in order_bits(field, rng)[:count]:
                 flips.append(Flip.parse(f"2/{message}/0/{field.name}/{bit}"))
 
     return FieldPlan(
@@ -174,55 +168,3 @@ def _name_kind(message: CapturedMessage) -> str:
     if first_word == message.kind:
         return message.kind
     return f"{message.kind} {first_word}"
-
-
-def _nonzero_fields(samples: Iterable[CapturedMessage]) -> set[str]:
-    """Return the names of the fields that are not always zero."""
-    names = set()
-    for sample in samples:
-        for field in sample.fields:
-            value = sample.data[field.at :][: field.length]
-            if any(value):
-                names.add(field.name)
-    return names
-
-
-def _common_fields(samples: Sequence[CapturedMessage]) -> list[Field]:
-    """Return the fields that most samples have, each with its smallest size."""
-    occurrences: dict[str, list[Field]] = {}
-    for sample in samples:
-        for field in _flippable_fields(sample):
-            occurrences.setdefault(field.name, []).append(field)
-    return [
-        min(fields, key=lambda field: field.length or 0)
-        for fields in occurrences.values()
-        if 2 * len(fields) > len(samples)
-    ]
-
-
-def _flippable_fields(message: CapturedMessage) -> Iterator[Field]:
-    """Yield the non-empty leaf fields. A field of unknown length gets `MAX_OPEN_BYTES`."""
-    for field, following in zip_longest(message.fields, message.fields[1:]):
-        length = MAX_OPEN_BYTES if field.length is None else field.length
-        contains_others = following is not None and following.at == field.at
-        if length and not contains_others and not _SKIPPED_FIELDS.match(field.name):
-            yield msgspec.structs.replace(field, length=length)
-
-
-def _order_bits(field: Field, rng: random.Random) -> list[int]:
-    """Return the bits of a field in the order in which they are tried.
-
-    For a number, start with a high bit, which changes the value a lot.
-    Then try a low bit, which leaves the value nearly right.
-    """
-    size = 7 if field.form is Form.VARINT else 8 * (field.length or 0)
-    if field.is_number:
-        if field.cls is FieldClass.LENGTH:
-            size = min(size, MAX_LENGTH_BITS)
-        first = rng.choice(range(size * 2 // 3 + 1, size))
-        second = rng.choice(range(2))
-    else:
-        first = rng.choice(range(3))  # the first character stays plausible
-        second = rng.choice(range(size // 2, size))
-    rest = rng.sample(range(size), size)
-    return list(dict.fromkeys([first, second, *rest]))

@@ -13,18 +13,20 @@ from typing import NamedTuple
 
 from straybit.backends.processes.fork_server import ForkServer
 from straybit.capture.change import changed_value
-from straybit.capture.messages import CapturedMessage, TrafficReader
+from straybit.capture.listener import listen
+from straybit.capture.messages import CapturedMessage
+from straybit.capture.spots import plausible_flips
 from straybit.experiment.loop import run_experiment
 from straybit.experiment.model import Probe
 from straybit.experiment.trials import PlannedTrial, TrialDriver, retry_invalid
 from straybit.journal.records import Trial
 from straybit.outcome import Outcome
-from straybit.target import System, Target
+from straybit.target import Target
 from straybit.targets.start import start_target
 from straybit.trial.errors import TargetError
 from straybit.trial.target_view import TargetView
 from straybit_faults.flip import FieldAim, Flip, Link
-from straybit_faults.values import about_wire, plausible_bits, values_in
+from straybit_faults.values import about_wire
 from straybit_faults.wire import Direction
 
 MAX_CHANGES_PER_DIRECTION = 3
@@ -51,8 +53,10 @@ def find_unreported(target: Target, fork_server: ForkServer) -> Iterator[str]:
     start_system = partial(start_target, target, fork_server=fork_server)
     messages: list[CapturedMessage] = []
     with start_system() as system:
-        for link in system.backend.links.wires():
-            messages += _capture_messages(system, link)
+        for link, wire in system.backend.links.wires().items():
+            with listen(system.backend.proxy, {link: wire}) as listener:
+                TargetView(system).drive(link)
+                messages += listener.take()
 
     driver = TrialDriver(supply_system=start_system)
     for direction in (Direction.DOWN, Direction.UP):
@@ -91,16 +95,6 @@ def _describe_unreported(change: _Change, trial: Trial) -> str:
     return f"{change.description}, and the target reported nothing: {advice}"
 
 
-def _capture_messages(system: System, link: str) -> tuple[CapturedMessage, ...]:
-    """Return the requests and replies of one call of `drive`, on new connections of `link`."""
-    proxy = system.backend.proxy
-    with proxy.observe(link):
-        proxy.cut(link)
-        TargetView(system).drive(link)
-        events = [event for event in proxy.traffic().passages if event.proxy == link]
-    return TrafficReader(system.backend.links.wires()).read(events).messages
-
-
 def _find_changes(messages: Iterable[CapturedMessage]) -> Iterator[_Change]:
     """Yield the changes of all messages that do not set up a connection."""
     ordinals = Counter[tuple[str, str]]()
@@ -119,12 +113,8 @@ def _find_changes_in_message(message: CapturedMessage, ordinal: int) -> Iterator
     if message.direction is Direction.DOWN:
         name = f"the reply to {name}"
 
-    for value in values_in(message.wire, message):
-        bits = list(plausible_bits(message, value))
-        if not bits:
-            continue
-        bit = bits[len(bits) // 2]
-        if change := changed_value(message, value.field, bit):
-            aim = FieldAim(message.kind, ordinal, value.field, (bit,))
+    for field, bit in plausible_flips(message):
+        if change := changed_value(message, field, bit):
+            aim = FieldAim(message.kind, ordinal, field, (bit,))
             flip = Flip(Link.parse(message.link), message.direction, aim)
             yield _Change(flip, f"{name} was changed from {change.before!r} to {change.after!r}")
