@@ -39,7 +39,7 @@ MAX_DIGITS = 20
 """Maximum length of a number in a flip id; every 64-bit number fits."""
 
 _NAME = re.compile(r"[A-Za-z0-9._-]+")
-_END = re.compile(r"[A-Za-z0-9._-]+(#[0-9]+(\.\.[0-9]+)?)?")
+_END = re.compile(r"[A-Za-z0-9._-]+(#[0-9]+(\.\.(udp)?[0-9]+)?)?")
 """One end of a link: a name, or a replica such as `node#2`."""
 _IDENTITY = re.compile(r"[A-Za-z0-9._~:/+@-]+")
 _DATA = re.compile(r"duplicate|swap|stale|truncate:[0-9]+|drop_header:[A-Za-z0-9._~@-]+")

@@ -19,7 +19,7 @@ from straybit.backends import BackendError
 from straybit.campaign.executors import Lanes
 from straybit.campaign.map import Map
 from straybit.campaign.space import Plan
-from straybit.campaign.spec import TrialSpec
+from straybit.campaign.spec import DamagedSystemError, TrialSpec
 from straybit.campaign.stop import Stop
 from straybit.campaign.store import Store, baseline_record, journal_paths
 from straybit.campaign.worker import Records
@@ -70,6 +70,7 @@ def conduct(
 ) -> Tally:
     """Run the trials that have no result yet, until all are done or `stop` applies.
 
+    The session also stops if a flip has left damage that cannot be removed.
     Finished trials are saved even if an exception is raised, and a later call continues after them.
     `baseline` is the map that the campaign is judged against from now on.
     Raises ExecutorError, BackendError and OSError.
@@ -101,7 +102,10 @@ def conduct(
             progress(tally)
 
         until_stopped = takewhile(lambda _: not tally.stopped, pending)
-        lanes.run(store.backend, until_stopped, on_result=record)
+        try:
+            lanes.run(store.backend, until_stopped, on_result=record)
+        except DamagedSystemError as error:
+            tally = msgspec.structs.replace(tally, stopped=str(error))
     return tally
 
 

@@ -11,11 +11,11 @@ from collections.abc import Iterable, Sequence
 
 import msgspec
 
-from straybit.campaign.space import MessageField, Plan, RecordedField
+from straybit.campaign.space import MessageField, Plan, RecordedField, flipped_bit
 from straybit.journal.records import Trial, TrialKind
 from straybit.outcome import DANGEROUS, Outcome
 from straybit.stats import interval
-from straybit_faults.flip import FieldAim, Flip
+from straybit_faults.flip import Flip
 
 SCHEMA = 1
 
@@ -203,11 +203,9 @@ def _cell(trial: Trial) -> tuple[str, BitCell]:
 
     Raises TypeError if the flip does not target a field.
     """
-    aim = Flip.parse(trial.flips[0]).aim
-    if not isinstance(aim, FieldAim):
-        raise TypeError(f"{trial.flips[0]} names no field")
-    return aim.field, BitCell(
-        bit=aim.bits[0],
+    field, bit = flipped_bit(Flip.parse(trial.flips[0]))
+    return field, BitCell(
+        bit=bit,
         outcome=trial.outcome,
         trial=trial.id,
         by=trial.detected_by,

@@ -12,9 +12,10 @@ from random import Random
 import msgspec
 
 from straybit.campaign.spec import MessageSelector, Setup, TrialSpec, trial_id_prefix
+from straybit.capture.spots import sized_fields
 from straybit.stats import sample_size
 from straybit_faults import wire
-from straybit_faults.flip import FieldAim, Flip, Link
+from straybit_faults.flip import Aim, FieldAim, Flip, Link, ToxicAim
 from straybit_faults.wire import GUARD_CLASSES, FieldClass
 
 FLIPS_PER_CONTROL = 10
@@ -66,12 +67,14 @@ class RecordedMessage(msgspec.Struct, frozen=True, kw_only=True):
     """A message as recorded: link, length and fields, in order.
 
     `crc` is the CRC32C of the whole message.
+    Flips pass over the messages of its kind that have fewer than `min_size` bytes.
     """
 
     aimed: MessageSelector
     length: int
     fields: tuple[RecordedField, ...]
     crc: str = ""
+    min_size: int = 0
 
 
 class Margin(msgspec.Struct, frozen=True):
@@ -110,7 +113,7 @@ class Plan(msgspec.Struct, frozen=True, kw_only=True):
 def describe_message(
     aimed: MessageSelector, message: wire.Message, frame: bytes, crc: str = ""
 ) -> RecordedMessage:
-    """Return the record of `message`, parsed from `frame`. Fields without a length are omitted."""
+    """Return the record of `message`, parsed from `frame`. Empty fields are omitted."""
     fields = tuple(
         RecordedField(
             name=field.name,
@@ -120,8 +123,8 @@ def describe_message(
             number=field.number,
             value=frame[field.at : field.at + field.length].hex(),
         )
-        for field in message.fields
-        if field.length
+        for field in sized_fields(message.fields, len(frame))
+        if field.length is not None
     )
     return RecordedMessage(aimed=aimed, length=len(frame), fields=fields, crc=crc)
 
@@ -210,6 +213,8 @@ def allocate(sizes: dict[str, int], wanted: int) -> dict[str, int]:
 
 
 def _select_fields(message: RecordedMessage, names: Sequence[str]) -> tuple[RecordedField, ...]:
+    if not message.fields:
+        raise ValueError(f"message {message.aimed} has no field that could be flipped")
     if not names:
         return message.fields
     for name in sorted(names):
@@ -247,7 +252,7 @@ def _plan(
     flips: list[Flip] = []
     for number, (name, bit) in enumerate(order):
         is_repaired = repair and name not in checksums
-        aim = FieldAim(selector.kind, selector.ordinal, name, (bit,), is_repaired)
+        aim = _aim_at(message, name, bit, repair=is_repaired)
         flip = Flip(Link.parse(selector.link), selector.direction, aim)
         if number % FLIPS_PER_CONTROL == 0:
             flips.append(msgspec.structs.replace(flip, control=True))
@@ -262,3 +267,28 @@ def _plan(
         drawn={field.name: drawn[field.name] for field in fields},
         repair=repair,
     )
+
+
+def _aim_at(message: RecordedMessage, field: str, bit: int, *, repair: bool) -> Aim:
+    selector = message.aimed
+    if not message.min_size:
+        return FieldAim(selector.kind, selector.ordinal, field, (bit,), repair, selector.identity)
+    attributes = {"message": selector.kind, "field": field, "bit": str(bit)}
+    optional = {
+        "identity": selector.identity,
+        "min_size": message.min_size,
+        "ordinal": selector.ordinal,
+        "repair": repair,
+    }
+    attributes |= {name: str(value) for name, value in optional.items() if value}
+    return ToxicAim("bitflip", tuple(sorted(attributes.items())))
+
+
+def flipped_bit(flip: Flip) -> tuple[str, int]:
+    """Return the field and the bit of a plan's flip. Raises TypeError if it names no field."""
+    if isinstance(flip.aim, FieldAim):
+        return flip.aim.field, flip.aim.bits[0]
+    attributes = dict(flip.aim.attributes) if isinstance(flip.aim, ToxicAim) else {}
+    if "field" not in attributes:
+        raise TypeError(f"{flip} names no field")
+    return attributes["field"], int(attributes["bit"])

@@ -3,12 +3,21 @@
 from __future__ import annotations
 
 import hashlib
+import re
 from collections.abc import Iterable
 
 import msgspec
 
+from straybit.backends import BackendError
 from straybit_faults.flip import Flip, Link
+from straybit_faults.identity import decode_identity, encode_identity
 from straybit_faults.wire import Direction
+
+_MESSAGE = re.compile(r"(?P<kind>[^/=]+)(=(?P<identity>.+?))?(/(?P<ordinal>[0-9]+))?")
+
+
+class DamagedSystemError(BackendError):
+    """The system keeps the damage of an earlier flip, so no other flip can be judged."""
 
 
 class NeverCameError(ValueError):
@@ -20,6 +29,7 @@ class Setup(msgspec.Struct, frozen=True, kw_only=True):
 
     `rounds` is the number of gossip rounds after the flip.
     If `aftershock` is true and no effect was seen, the trial also looks for latent damage.
+    `provoke` is the event of each trial on a compose file, as `EVENT[:NODE]`.
     """
 
     nodes: int = 3
@@ -28,6 +38,7 @@ class Setup(msgspec.Struct, frozen=True, kw_only=True):
     rounds: int = 2
     aftershock: bool = True
     target: str = ""
+    provoke: str = ""
 
 
 class TrialSpec(msgspec.Struct, frozen=True, kw_only=True):
@@ -46,30 +57,39 @@ class TrialSpec(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class MessageSelector(msgspec.Struct, frozen=True):
-    """The message to flip: number `ordinal` of its kind, counted from when the flip is armed."""
+    """The message to flip: number `ordinal` of its kind, counted from when the flip is armed.
+
+    With an `identity`, such as `PUT *`, only matching messages count.
+    """
 
     link: str
     direction: Direction
     kind: str
     ordinal: int = 0
+    identity: str | None = None
 
     def __str__(self) -> str:
-        return f"{self.link}/{self.direction}/{self.kind}/{self.ordinal}"
+        named = "" if self.identity is None else f"={encode_identity(self.identity)}"
+        return f"{self.link}/{self.direction}/{self.kind}{named}/{self.ordinal}"
 
     @classmethod
     def parse(cls, text: str) -> MessageSelector:
-        """Parse `LINK/[up|down/]KIND[/ORDINAL]`. Raises ValueError, or FlipIdError for the link."""
+        """Parse `LINK/[up|down/]KIND[=IDENTITY][/ORDINAL]`, with an identity as in a flip id.
+
+        Raises ValueError, or FlipIdError for the link.
+        """
         link, *rest = text.split("/")
         Link.parse(link)
         direction = Direction.UP
         if rest and rest[0] in {"up", "down"}:
             direction = Direction(rest.pop(0))
-        ordinal = rest[1] if len(rest) == 2 else "0"
-        if not rest or len(rest) > 2 or not (ordinal.isascii() and ordinal.isdigit()):
+        parts = _MESSAGE.fullmatch("/".join(rest))
+        if parts is None:
             raise ValueError(
                 f"{text!r} is not a message: use LINK/KIND, such as gossip-1:gossip-2/state"
             )
-        return cls(link, direction, rest[0], int(ordinal))
+        identity = parts["identity"] and decode_identity(parts["identity"])
+        return cls(link, direction, parts["kind"], int(parts["ordinal"] or 0), identity)
 
 
 def describe_unseen(selector: MessageSelector, seen: Iterable[str]) -> str:
@@ -83,7 +103,8 @@ def describe_unseen(selector: MessageSelector, seen: Iterable[str]) -> str:
 def trial_id_prefix(setup: Setup, flips: Iterable[str]) -> str:
     """Return six hex digits that identify a setup and a plan. Trial ids start with them."""
     members = msgspec.to_builtins(setup)
-    if not setup.target:
-        del members["target"]  # keep the ids stable for campaigns saved without this key
+    for key in ("target", "provoke"):
+        if not members[key]:
+            del members[key]  # keep the ids stable for campaigns saved without this key
     text = "\n".join([msgspec.json.encode(members).decode(), *flips])
     return hashlib.blake2b(text.encode(), digest_size=3).hexdigest()

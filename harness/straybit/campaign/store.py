@@ -13,7 +13,7 @@ import google_crc32c
 import msgspec
 
 from straybit.campaign.map import Map
-from straybit.campaign.space import Plan
+from straybit.campaign.space import Plan, flipped_bit
 from straybit.campaign.spec import TrialSpec
 from straybit.compat.campaigns import records_of
 from straybit.disk import DiskFull
@@ -21,7 +21,6 @@ from straybit.journal.file import intact_records
 from straybit.journal.head import describe_run
 from straybit.journal.records import Campaign, Detail, JournalRecord, RunStarted, Trial, TrialKind
 from straybit.outcome import Outcome
-from straybit_faults.flip import FieldAim
 
 DATABASE = "campaign.sqlite"
 _TABLE = """
@@ -78,8 +77,8 @@ class Store:
 
     def pending_fields(self) -> list[str]:
         """Return the names of the fields in which trials have no result yet."""
-        aims = (spec.parsed()[0].aim for spec in self.pending())
-        return sorted({aim.field for aim in aims if isinstance(aim, FieldAim)})
+        bits = (flipped_bit(spec.parsed()[0]) for spec in self.pending())
+        return sorted({field for field, _ in bits})
 
     def describe_session(self, folder: Path, command: str) -> RunStarted:
         """Return the first record of the journal of a session that starts now."""

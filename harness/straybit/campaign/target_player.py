@@ -1,18 +1,19 @@
-"""Campaigns on a target: record the message to flip, and run trials on a running system."""
+"""Campaigns on a target: run trials on a running system, and find the cause of each effect."""
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
-from contextlib import closing, nullcontext
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import closing, contextmanager, nullcontext
+from functools import partial
 
-import google_crc32c
 import msgspec
 
 from straybit.backends import BackendError
 from straybit.backends.processes.fork_server import LazyForkServer
-from straybit.campaign.space import RecordedMessage, describe_message
-from straybit.campaign.spec import MessageSelector, NeverCameError, TrialSpec, describe_unseen
-from straybit.capture.messages import CapturedMessage, TrafficReader
+from straybit.campaign.spec import (
+    DamagedSystemError,
+    TrialSpec,
+)
 from straybit.experiment.confirm import happens_again
 from straybit.experiment.loop import run_attempts
 from straybit.experiment.model import Attempts, Probe
@@ -21,19 +22,21 @@ from straybit.journal.records import Trial as Record
 from straybit.journal.records import TrialKind
 from straybit.outcome import DANGEROUS, Outcome
 from straybit.target import System
+from straybit.targets.command_trials import open_trial
+from straybit.targets.compose.system import ComposeSystem
 from straybit.targets.pool import Pool
-from straybit.targets.start import CLEAN, PROGRAMS, find_target, start_reusable
+from straybit.targets.start import CLEAN, PROGRAMS, ReusableSystem, find_target, start_reusable
 from straybit.trial.errors import TargetError
-from straybit.trial.flips import check_link
+from straybit.trial.instruments import InstrumentedSystem
 from straybit.trial.trials import replay_command
 from straybit_faults.client import ProxyError
-from straybit_faults.flip import Link
-from straybit_faults.wire import Message
 
 HARMLESS = Outcome.MASKED
 """The outcome of a flip that had no visible effect, but may have one later."""
 MAX_TRIALS_PER_SYSTEM = 10
 """Kept low, because a delayed effect may force all trials on a system to be repeated."""
+PROVOKED_BUDGETS = {"recovered": 15.0}
+"""Nodes need longer to recover from a restart or a reconnect than from a flip."""
 
 
 class PlayedTrial(msgspec.Struct, frozen=True):
@@ -59,18 +62,26 @@ class TargetPlayer:
     def system(self, name: str, seed: int) -> System:
         """Return the running system of the target called `name`.
 
-        Raises TargetError and BackendError.
+        Raises DamagedSystemError, TargetError and BackendError.
         """
         key = (name, seed)
         if len(self._played) >= MAX_TRIALS_PER_SYSTEM:
             self._pool.forget(key)
-        reusable = self._pool.get(
-            key, lambda: start_reusable(find_target(name), name=name, seed=seed, forks=self._forks)
-        )
+        reusable = self._pool.get(key, partial(self._start, name, seed))
         if reusable.system is not self._system:
             self._system = reusable.system
             self._played = []
+        if isinstance(reusable.system, InstrumentedSystem) and reusable.system.tainted_baseline:
+            raise DamagedSystemError(reusable.system.tainted_baseline)
         return reusable.system
+
+    @contextmanager
+    def _start(self, name: str, seed: int) -> Iterator[ReusableSystem]:
+        with start_reusable(find_target(name), name=name, seed=seed, forks=self._forks) as reusable:
+            yield reusable
+            # Damage may show only after its trial, and the user's containers will keep it.
+            if self._played and isinstance(reusable.system, InstrumentedSystem):
+                reusable.system.remember_damage()
 
     def play(self, spec: TrialSpec, *, watch_s: float = 0.0) -> Record:
         """Run a trial once, and watch the system for `watch_s` more seconds.
@@ -81,10 +92,17 @@ class TargetPlayer:
         system = self.system(setup.target, setup.seed)
         flips = spec.parsed()
         began = system.backend.clock.now()
-        budgets = dict(system.trial_budgets)
-        replay = replay_command(system, flips, budgets, aftershock=setup.aftershock)
+        budgets = PROVOKED_BUDGETS if setup.provoke else system.trial_budgets
+        replay = replay_command(
+            system, flips, budgets, aftershock=setup.aftershock, provoke=setup.provoke
+        )
         planned = PlannedTrial(spec.id, flips, replay=replay, watch_s=watch_s)
-        driver = TrialDriver(supply_system=lambda: nullcontext(system), aftershock=setup.aftershock)
+        driver = TrialDriver(
+            supply_system=lambda: nullcontext(system),
+            open_trial=partial(open_trial, provoke=setup.provoke),
+            budgets=budgets,
+            aftershock=setup.aftershock,
+        )
 
         is_clean = False
         try:
@@ -94,6 +112,10 @@ class TargetPlayer:
             if not is_clean:
                 self._pool.forget((setup.target, setup.seed))
         self._played.append(PlayedTrial(spec, record, began))
+        # A traced value may be only in a node's memory, where `state` and `reset` do not reach.
+        may_hide_damage = setup.provoke and record.outcome in DANGEROUS
+        if may_hide_damage and isinstance(system, ComposeSystem) and system.disks.are_temporary:
+            self._pool.close()
         return record
 
     def attribute(self, spec: TrialSpec) -> tuple[Record, ...]:
@@ -194,39 +216,3 @@ def _find_cause(
 
 def _add_doubt(record: Record, doubt: str) -> Record:
     return msgspec.structs.replace(record, unattributed=(*record.unattributed, doubt))
-
-
-def record_message(system: System, selector: MessageSelector) -> RecordedMessage:
-    """Return the message that `selector` names. This forces its link to reconnect.
-
-    Raises NeverCameError, and FlipIdError for an unknown link.
-    """
-    backend = system.backend
-    link = selector.link
-    reader = TrafficReader({link: check_link(Link.parse(link), backend.links)})
-    by_kind: dict[str, list[CapturedMessage]] = {}
-    next_event = 0
-
-    def drive_and_check() -> bool:
-        nonlocal next_event
-        list(system.drive(link))  # `drive` may be a generator, so consume it
-        events = backend.proxy.traffic(next_event).passages
-        if events:
-            next_event = events[-1].seq + 1
-        capture = reader.read([event for event in events if event.proxy == link])
-        for message in capture.messages:
-            if message.direction is selector.direction:
-                by_kind.setdefault(message.kind, []).append(message)
-        return len(by_kind.get(selector.kind, ())) > selector.ordinal
-
-    with backend.proxy.observe(link):
-        backend.proxy.cut(link)
-        was_seen = backend.clock.wait_until(drive_and_check, 2 * system.sent_within_s)
-    if not was_seen:
-        seen = [f"{kind} ({len(messages)})" for kind, messages in by_kind.items()]
-        raise NeverCameError(describe_unseen(selector, seen))
-
-    captured = by_kind[selector.kind][selector.ordinal]
-    parsed = Message(captured.kind, len(captured.data), captured.fields, captured.identity)
-    crc = f"{google_crc32c.value(captured.data):08x}"
-    return describe_message(selector, parsed, captured.data, crc)

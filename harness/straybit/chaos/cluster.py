@@ -391,6 +391,7 @@ def with_workload(cluster: Cluster, clients: Clients | None = None) -> Iterator[
         by_node = clients(cluster) if callable(clients) else clients
         own_stores.append(users_store(by_node, workloads.clock))
         cluster._admit(own_stores[0])
+        workloads.is_replayable = False
     workloads.stores = lambda: [*cluster._stores(), *own_stores]
     try:
         yield

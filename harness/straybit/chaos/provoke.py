@@ -54,11 +54,7 @@ class Provoke:
 
     def bind(self, site: FaultSite) -> Fault:
         """See FaultDescription."""
-        events = get_args(ProvokedEvent)
-        if self.event not in events:
-            raise FlipIdError(f"{self!r}: {suggest_alternatives(self.event, events, 'there are')}")
-        if bool(self.node) != (self.event == "restart"):
-            raise FlipIdError(f"{self!r}: name a node for a restart, and only for that")
+        check_event(self)
         if not isinstance(site.network, Reconnectable):
             raise UnsupportedError("Provoke is for the nodes of a compose file")
         if self.event == "traffic":
@@ -75,6 +71,16 @@ class Provoke:
             end=lambda: machines.start(self.node, wait=False),
             lasts_s=AWAY_S,
         )
+
+
+def check_event(provoke: Provoke) -> None:
+    """Raise FlipIdError for an event that no cluster can have."""
+    events = get_args(ProvokedEvent)
+    if provoke.event not in events:
+        suggestion = suggest_alternatives(provoke.event, events, "there are")
+        raise FlipIdError(f"{provoke!r}: {suggestion}")
+    if bool(provoke.node) != (provoke.event == "restart"):
+        raise FlipIdError(f"{provoke!r}: name a node for a restart, and only for that")
 
 
 class _Provocation(Fault):

@@ -14,7 +14,8 @@ from straybit.campaign.executors import Dask, InlineLane, Lanes, ProcessLanes
 from straybit.campaign.reference.player import Player
 from straybit.campaign.spec import Setup, TrialSpec
 from straybit.campaign.store import DATABASE, StoreError, read_campaign
-from straybit.cli._options import option, seed_option, together
+from straybit.cli._errors import one_line
+from straybit.cli._options import bad_parameter, option, seed_option, together
 from straybit.cli._runs import record_run
 from straybit.cli._settings import defences_option
 from straybit.journal.file import Journal
@@ -22,7 +23,10 @@ from straybit.journal.records import Trial, Verdict
 from straybit.journal.result import RunResult
 from straybit.outcome import Outcome, in_words
 from straybit.quoting import gate
+from straybit.targets.command_trials import parse_event
+from straybit.targets.compose.target import Compose
 from straybit.targets.reference.backends import BACKENDS
+from straybit.targets.start import find_target
 from straybit.trial.flips import check_flip
 from straybit_nodes.topology import Topology
 
@@ -85,6 +89,22 @@ backend_option = option(
     default="sim",
     help="Where the reference cluster runs.",
 )
+provoke_option = option(
+    "--provoke",
+    metavar="EVENT[:NODE]",
+    help="Make the nodes of a compose file send the message: traffic, reconnect or restart:NODE.",
+)
+
+
+def check_provoke(provoke: str | None, target: str) -> None:
+    """Raise click.UsageError if `--provoke` is malformed, or does not apply to the target."""
+    if provoke is None:
+        return
+    with bad_parameter("--provoke"):
+        parse_event(provoke)
+    with one_line():
+        if target == "reference" or not isinstance(find_target(target), Compose):
+            raise ValueError("--provoke is for the nodes of a compose file; leave it out")
 
 
 def open_executor(lanes: int, scheduler: str | None = None) -> Lanes:

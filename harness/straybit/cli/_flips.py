@@ -26,13 +26,13 @@ from straybit.outcome import DANGEROUS, Outcome
 from straybit.report.facts import OWN_DEFENCES
 from straybit.report.write import write_reports
 from straybit.target import System
+from straybit.targets.command_trials import open_trial
 from straybit.targets.compose.target import Compose
 from straybit.targets.reference.backends import ClusterBackend, open_backend
 from straybit.targets.reference.settings import Settings, describe_cluster, describe_defences
 from straybit.targets.reference.system import ClusterSystem
 from straybit.targets.start import find_target, start_target
 from straybit.trial.errors import TargetError
-from straybit.trial.trial import Trial
 from straybit.trial.trials import target_command
 from straybit_faults.flip import Flip
 
@@ -43,6 +43,7 @@ class ReplayOptions:
 
     settings: Settings
     aftershock: bool
+    provoke: str = ""
     time_limit: TimeLimit
     out: Path | None
     screen: Screen
@@ -93,7 +94,12 @@ def replay_on_target(flips: Sequence[Flip], name: str, options: ReplayOptions) -
     settings = options.settings
     folder = options.make_folder()
     replay = target_command(
-        name, flips, settings.seed, settings.budgets, aftershock=options.aftershock
+        name,
+        flips,
+        settings.seed,
+        settings.budgets,
+        aftershock=options.aftershock,
+        provoke=options.provoke,
     )
     return _run_trial(
         flips,
@@ -195,16 +201,17 @@ def _run_trial(
         show_phase("starting the system")
         with start_system as system:
             show_phase("trial")
-            trial = Trial(
+            opened = open_trial(
                 system,
                 *flips,
+                provoke=options.provoke,
                 budgets=budgets,
                 aftershock=options.aftershock,
                 start=journal.start,
                 replay=replay,
                 raises=False,
             )
-            with journal.phase("trial"):
+            with opened as trial, journal.phase("trial"):
                 record = trial.play()
             journal.write(record)
             if record.outcome is not Outcome.INVALID:

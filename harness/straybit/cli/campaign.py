@@ -16,18 +16,20 @@ from straybit.campaign.diff import check_comparable, map_file, read_map
 from straybit.campaign.files import ALL_FILES, write_files
 from straybit.campaign.map import Map
 from straybit.campaign.map_words import map_text
+from straybit.campaign.record import record_message as record_on_target
 from straybit.campaign.reference.record import record_message
 from straybit.campaign.space import Margin, Plan, RecordedMessage, census, sample
 from straybit.campaign.spec import MessageSelector, Setup
 from straybit.campaign.stop import Stop, read_stop
 from straybit.campaign.store import Store, StoreError, journal_paths, read_campaign
 from straybit.campaign.target_player import TargetPlayer
-from straybit.campaign.target_player import record_message as record_on_target
 from straybit.cli._campaigns import (
     backend_option,
+    check_provoke,
     lanes_option,
     open_executor,
     print_reasons,
+    provoke_option,
     stepped_options,
 )
 from straybit.cli._errors import one_line
@@ -83,6 +85,7 @@ from straybit.targets.start import find_target
     help="Flip only this field; can be repeated.",
 )
 @option("--repair", is_flag=True, help="Correct the message's checksum after each flip.")
+@provoke_option
 @backend_option
 @stepped_options
 @lanes_option
@@ -118,6 +121,7 @@ def command(
     confidence: float,
     fields: tuple[str, ...],
     repair: bool,
+    provoke: str | None,
     backend: str,
     setup: Setup,
     lanes: int,
@@ -150,12 +154,18 @@ def command(
                 baseline_map = store.baseline
         else:
             selector = _choose_message(census_of, sample_of)
+            check_provoke(provoke, target)
             if target == "reference":
                 message = record_message(selector, setup)
             else:
                 backend = "process"
                 setup = Setup(
-                    nodes=0, rounds=0, aftershock=setup.aftershock, seed=setup.seed, target=target
+                    nodes=0,
+                    rounds=0,
+                    aftershock=setup.aftershock,
+                    seed=setup.seed,
+                    target=target,
+                    provoke=provoke or "",
                 )
                 message = _record_target_message(
                     selector, setup, is_parallel=lanes > 1 or bool(scheduler)
@@ -212,7 +222,7 @@ def _record_target_message(
     if is_parallel and isinstance(find_target(setup.target), Compose):
         raise ValueError("a compose application runs only once; leave out --lanes and --scheduler")
     with closing(TargetPlayer()) as player:
-        return record_on_target(player.system(setup.target, setup.seed), selector)
+        return record_on_target(player.system(setup.target, setup.seed), selector, setup.provoke)
 
 
 def _make_folder(out: Path | None, plan: Plan) -> Path:

@@ -12,7 +12,7 @@ import msgspec
 
 from straybit.backends.signals import TimeLimit
 from straybit.campaign.spec import Setup
-from straybit.cli._campaigns import is_campaign_trial
+from straybit.cli._campaigns import check_provoke, is_campaign_trial, provoke_option
 from straybit.cli._findings import (
     NotFoundError,
     StoredFinding,
@@ -58,6 +58,7 @@ _RUN_OPTIONS = (*_CLUSTER_OPTIONS, "seed", "backend", "budgets")
     callback=own_target,
     help="Your compose file or system [default: the reference cluster].",
 )
+@provoke_option
 @scenario_option
 @option(
     "--stepped",
@@ -96,6 +97,7 @@ def command(
     ids: tuple[str, ...],
     run_folder: Path | None,
     target: str | None,
+    provoke: str | None,
     stepped: bool,
     rounds: int,
     aftershock: bool,
@@ -115,6 +117,7 @@ def command(
     Flip ids of the reference cluster or of a --target are injected together, in one trial,
     with the options below.
     """
+    check_provoke(provoke, target or "reference")
     if target:
         _refuse_cluster_options(settings)
     elif gossip_only is not None and not stepped:
@@ -123,6 +126,7 @@ def command(
     options = ReplayOptions(
         settings=settings,
         aftershock=aftershock,
+        provoke=provoke or "",
         time_limit=TimeLimit(time_s),
         out=out,
         screen=Screen(as_json=as_json),

@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
-from contextlib import AbstractContextManager
+from contextlib import AbstractContextManager, nullcontext
 from dataclasses import dataclass
-from typing import Generic, TypeVar
+from typing import Any, Generic, TypeVar
 
 import msgspec
 
@@ -39,6 +39,10 @@ class PlannedTrial:
     watch_s: float = 0.0
 
 
+def _open_plain_trial(system: System, *flips: Flip, **options: Any) -> nullcontext[Trial]:  # noqa: ANN401 - as for Trial
+    return nullcontext(Trial(system, *flips, **options))
+
+
 @dataclass(frozen=True, kw_only=True)
 class TrialDriver(Generic[S]):
     """Runs each trial on the system that `supply_system` starts, or keeps running.
@@ -47,6 +51,8 @@ class TrialDriver(Generic[S]):
     """
 
     supply_system: Callable[[], AbstractContextManager[S]]
+    open_trial: Callable[..., AbstractContextManager[Trial]] = _open_plain_trial
+    """Takes the arguments of `Trial`, and provides one that has not begun."""
     budgets: Mapping[str, float] | None = None
     """The budgets of each trial; by default, those of the system."""
     aftershock: bool = False
@@ -65,7 +71,7 @@ class TrialDriver(Generic[S]):
 
     def _run_trial(self, system: S, planned: PlannedTrial) -> Record:
         budgets = system.trial_budgets if self.budgets is None else self.budgets
-        trial = Trial(
+        with self.open_trial(
             system,
             *planned.flips,
             id=planned.id,
@@ -73,8 +79,8 @@ class TrialDriver(Generic[S]):
             replay=planned.replay,
             aftershock=self.aftershock,
             raises=False,
-        )
-        record = trial.play(watch_s=planned.watch_s)
+        ) as trial:
+            record = trial.play(watch_s=planned.watch_s)
         if self.explain is None:
             return record
         return msgspec.structs.replace(record, why=self.explain(record, system))

@@ -299,8 +299,6 @@ class Observer:
         earlier.damage += (*findings.clients.stored, *findings.clients.after_aftershock)
         damaged = filter(describe_damage, findings.clients.reread)
         self.subject.requests.forget(answer.about for answer in damaged)
-        if findings.has_lost_writes and not findings.spread.all_damage:
-            history.replay = ""  # only a test has a workload
         if findings.is_sticky:
             self._system.remember_damage()
         if not history.traits.is_shared and not findings.detection.detections:

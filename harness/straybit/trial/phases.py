@@ -452,7 +452,11 @@ class Phases:
         if self._tracer is not None:
             self._observer.fetch_receipts()
             self.history.sent_on = tuple(self._tracer.find_sent_on(self.history.receipts))
-        self.record = make_record(self._observer.end())
+        findings = self._observer.end()
+        needs_workload = findings.has_lost_writes and not findings.spread.all_damage
+        if needs_workload and not (self._workloads and self._workloads.is_replayable):
+            self.history.replay = ""
+        self.record = make_record(findings)
         self._cleanup.close()
         return self.record
 

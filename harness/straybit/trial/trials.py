@@ -5,6 +5,8 @@ from __future__ import annotations
 import shlex
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import KW_ONLY, dataclass, field
+from functools import partial
+from typing import Any
 
 from straybit.journal.records import Recovery
 from straybit.target import System
@@ -34,6 +36,8 @@ class Trials:
     id: str = ""
     budgets: dict[str, float] | None = None
     on_trial: Callable[[str], None] = lambda _: None
+    options: Mapping[str, Any] = field(default_factory=dict)
+    """Arguments of `Trial` with which a command replaces those of a test."""
     made: tuple[Trial, ...] = ()
     """Every trial, in order. A trial that was ended by an exception has no record."""
     unnamed: dict[Trial, TrialFailed] | None = None
@@ -66,12 +70,16 @@ class Trials:
         """
         require_flips(flips)
         system = on or self.system
+        has_replayable_workload = workloads is not None and workloads.is_replayable
         if other_faults or tracer:
             replay = ""  # these have no id, so only the whole test repeats them
+        elif any(flip.aim == AT_WRITE for flip in flips) and not has_replayable_workload:
+            replay = ""
         else:
             replay = replay_command(system, flips, self.budgets or {}, aftershock=aftershock)
         self.on_trial(replay)
-        trial = Trial(
+        make_trial = partial(
+            Trial,
             system,
             *flips,
             id=f"t{len(self.made) + 1}",
@@ -85,6 +93,7 @@ class Trials:
             tracer=tracer,
             asserts_recovery=False,
         )
+        trial = make_trial(**self.options)
         self.made += (trial,)
         return trial
 
@@ -107,14 +116,19 @@ class Trials:
 
 
 def replay_command(
-    system: System, flips: Sequence[Flip], budgets: Mapping[str, float], *, aftershock: bool = False
+    system: System,
+    flips: Sequence[Flip],
+    budgets: Mapping[str, float],
+    *,
+    aftershock: bool = False,
+    provoke: str = "",
 ) -> str:
     """Return the command that replays these flips, or an empty string if there is none."""
-    if any(flip.aim == AT_WRITE for flip in flips):
-        return ""  # only a test has a workload
     if system.found_as:
         seed = getattr(system.backend, "seed", 0)
-        return target_command(system.found_as, flips, seed, budgets, aftershock=aftershock)
+        return target_command(
+            system.found_as, flips, seed, budgets, aftershock=aftershock, provoke=provoke
+        )
     command = system.replay_command(flips, budgets)
     if command and aftershock:
         command += " --aftershock"
@@ -122,10 +136,18 @@ def replay_command(
 
 
 def target_command(
-    name: str, flips: Iterable[Flip], seed: int, budgets: Mapping[str, float], *, aftershock: bool
+    name: str,
+    flips: Iterable[Flip],
+    seed: int,
+    budgets: Mapping[str, float],
+    *,
+    aftershock: bool,
+    provoke: str = "",
 ) -> str:
     """Return the command that replays these flips on the target `name`."""
     words = ["straybit", "replay", *map(str, flips), "--target", name]
+    if provoke:
+        words += ["--provoke", provoke]
     if aftershock:
         words.append("--aftershock")
     return shlex.join([*words, *replay_options("", seed, budgets)])

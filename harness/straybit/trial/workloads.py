@@ -35,6 +35,8 @@ class Workloads:
         self._slow_motion = slow_motion
         self.stores: Callable[[], Sequence[DataStore]] = tuple
         self.current: Workload | None = None
+        self.is_replayable = False
+        """Whether `straybit replay` runs the same workload."""
         self._reservation = threading.Lock()
         log.without_workload = self._paused
 

@@ -51,8 +51,7 @@ class WriteFlip(LinkFault):
             return False
         if workload is None:
             raise UnsupportedError(
-                "write=True needs the workload of a test: "
-                "add `s3`, or `write` and `read`, to x-straybit, and run the flip with pytest"
+                "write=True needs a workload: add `s3`, or `write` and `read`, to x-straybit"
             )
         if not self._is_armed:
             self._arm({**self._toxic.attributes, "text": workload.mark_new_writes()})

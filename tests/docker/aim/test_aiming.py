@@ -124,7 +124,7 @@ def test_a_flip_follows_a_write(cluster):
         with cluster.trial(BitFlip("peers:peers", write=True)) as trial:
             trial.expect_outcome("SILENT")
     assert [port_of(cluster, receipt) for receipt in trial.record.receipts] == [7003]
-    assert not trial.record.replay  # `straybit replay` has no workload
+    assert trial.record.replay.startswith("straybit replay")
 
 
 @pytest.mark.long

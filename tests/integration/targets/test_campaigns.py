@@ -12,9 +12,10 @@ import psutil
 import pytest
 
 from straybit import BitFlip
+from straybit.campaign.record import record_message
 from straybit.campaign.reference.player import Player
 from straybit.campaign.spec import MessageSelector, Setup, TrialSpec
-from straybit.campaign.target_player import TargetPlayer, record_message
+from straybit.campaign.target_player import TargetPlayer
 from straybit.cli import main
 from straybit.targets.start import find_target, start_reusable
 
@@ -76,6 +77,20 @@ def test_a_message_that_never_comes(straybit, tmp_path):
     )
     assert ended.exit_code == 2
     assert "was not seen. Messages seen on that link, in that direction: command" in ended.output
+
+
+@pytest.mark.parametrize(
+    "words",
+    [
+        ("campaign", "price:PRICE", "--census", "client:server/command"),
+        ("replay", "1/gossip-1:gossip-2/up/state/0/version/1"),
+    ],
+)
+def test_only_a_compose_file_can_be_provoked(straybit, words):
+    """Any other target would ignore the event."""
+    ended = straybit(*words, "--provoke", "traffic")
+    assert ended.exit_code == 2
+    assert "--provoke is for the nodes of a compose file" in ended.output
 
 
 def test_a_recording_begins_with_new_connections_and_leaves_no_toxic(start_target):

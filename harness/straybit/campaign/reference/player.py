@@ -9,7 +9,7 @@ from itertools import count
 from pathlib import Path
 
 from straybit.backends import BackendError
-from straybit.campaign.spec import Setup, TrialSpec
+from straybit.campaign.spec import DamagedSystemError, Setup, TrialSpec
 from straybit.campaign.target_player import TargetPlayer
 from straybit.experiment.confirm import all_until_valid
 from straybit.experiment.loop import run_attempts
@@ -65,6 +65,7 @@ class Player:
         On a target, a flip may have a delayed effect.
         The result then also includes a corrected record of the earlier trial that caused it.
         Raises FlipIdError, and BackendError for a backend that does not exist or cannot start.
+        Raises DamagedSystemError if a target keeps the damage of an earlier trial.
         """
         if spec.setup.target:
             attempts = play_until_valid(spec, lambda _: self._on_targets.play(spec))
@@ -148,6 +149,8 @@ class _NumberedAttempts:
     def run(self, probe: Probe[TrialSpec], /) -> Record:
         try:
             return self._play(next(self._numbers))
+        except DamagedSystemError:
+            raise  # no later attempt could be valid
         except (BackendError, ControlError, ProxyError, TargetError, OSError) as error:
             spec = probe.fault
             why = f"the host failed: {error}"

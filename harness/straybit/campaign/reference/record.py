@@ -20,6 +20,8 @@ def record_message(selector: MessageSelector, setup: Setup) -> RecordedMessage:
 
     Raises NeverCameError if the message is not sent, and FlipIdError for an unknown link.
     """
+    if selector.identity is not None:
+        raise NeverCameError("on the reference cluster, select a message by its kind and ordinal")
     flip = Flip(Link.parse(selector.link), selector.direction, OffsetAim(0, 0, 0))
     check_link(flip.link, Topology.gossip_only(setup.nodes))
     members = CoreMembers(setup.nodes, defences=setup.defences, seed=setup.seed)

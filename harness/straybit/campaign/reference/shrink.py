@@ -16,6 +16,7 @@ from straybit.campaign.spec import TrialSpec
 from straybit.journal.records import Trial
 from straybit.outcome import DANGEROUS, Outcome
 from straybit.quoting import gate
+from straybit.targets.command_trials import parse_event
 from straybit.targets.reference.settings import format_defences
 from straybit_faults.flip import FieldAim, Flip, Link
 
@@ -168,8 +169,12 @@ def format_test(shrunk: ShrinkResult) -> str:
     docstring = f'    """It ended {trial.outcome.label}: {_shorten(gate.quote(trial.why))}"""\n'
     if setup.target:
         flips = "".join(f'        Flip.parse("{flip}"),\n' for flip in spec.flips)
+        imports = "Flip"
+        if setup.provoke:
+            imports += ", Provoke"
+            flips += f"        {parse_event(setup.provoke)!r},\n        trace=True,\n"
         return (
-            "from straybit import Flip\n\n\n"
+            f"from straybit import {imports}\n\n\n"
             f"{signature}(cluster):  # pytest --straybit-target={setup.target}\n{docstring}"
             f"    with cluster.trial(\n{flips}    ):\n"
             "        pass\n"

@@ -48,6 +48,7 @@ class ComposeCluster(TargetCluster):
             groups=host.node_names.all_groups(),
             endpoints=host.s3_endpoints,
         )
+        self._workloads.is_replayable = True
         system.data.has_workload = lambda: self._workloads.current is not None
 
     def leader(self) -> str:

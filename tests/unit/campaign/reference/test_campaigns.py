@@ -10,10 +10,11 @@ import pytest
 
 from straybit import stepped
 from straybit.backends import BackendError
+from straybit.campaign.record import record_message
 from straybit.campaign.reference.player import Player, is_served, play_steps
 from straybit.campaign.reference.record import record_message as record_gossip
 from straybit.campaign.spec import MessageSelector, NeverCameError, Setup, TrialSpec
-from straybit.campaign.target_player import PlayedTrial, attribute_effect, record_message
+from straybit.campaign.target_player import PlayedTrial, attribute_effect
 from straybit.journal.records import Trial, TrialKind
 from straybit.outcome import Outcome
 from straybit.target import Answer, System
