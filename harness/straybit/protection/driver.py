@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
@@ -28,7 +29,7 @@ from straybit.trial.trial import Trial
 from straybit.workload.values import MARKER
 from straybit_faults.flip import FlipIdError
 
-STEP_S = 0.3
+STEP_S = 0.2
 SPREAD_S = 1.5
 """How long the last flip of a round gets to show its effect."""
 
@@ -76,7 +77,7 @@ class RoundDriver:
             before=before,
             after=self._read_holdings() if history.receipts else before,
             objections=[
-                *self._logged_objections(began),
+                *(logged for logged in self._logged_objections(began) if logged.at >= history.start),
                 *objections.in_replies(messages),
                 *_objections_of_clients(history),
             ],
@@ -97,9 +98,7 @@ class RoundDriver:
         with trial.phases():
             trial.begin(require_steady=True)
             self._supply.has_had_flips |= bool(faults)
-            while not history.faults[-1].receipts and not self._has_crashed(history):
-                trial.wait_delivered(STEP_S)
-            trial.wait_delivered(round.patience_s)
+            self._await_messages(trial, round.patience_s)
             trial.revert()
             last_at = max((receipt.sent or 0.0 for receipt in history.receipts), default=0.0)
             LIVE.pause(max(0.0, last_at + SPREAD_S - LIVE.now()))
@@ -107,6 +106,17 @@ class RoundDriver:
             trial.recover(budget="detected" if is_decided else "recovered")
             trial.finish()
         return history
+
+    def _await_messages(self, trial: Trial, patience_s: float) -> None:
+        """Send traffic until the event is over, and then for as long as a flip may wait."""
+        history = trial.history
+        deadline = math.inf
+        while not trial.wait_delivered(0.0):
+            if history.faults[-1].receipts:
+                deadline = min(deadline, LIVE.now() + patience_s)
+            if LIVE.now() >= deadline or self._has_crashed(history):
+                return
+            LIVE.pause(STEP_S)
 
     def _has_crashed(self, history: TrialHistory) -> bool:
         return any(exit.t >= history.start for exit in self._host.exits())

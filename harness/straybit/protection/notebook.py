@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from straybit.protection.model import TRAFFIC
 from collections import Counter
 from collections.abc import Sequence
 from dataclasses import dataclass, field
@@ -9,7 +10,7 @@ from dataclasses import dataclass, field
 from straybit.capture.messages import CapturedMessage, is_setup
 from straybit.chaos.bit_rot import BitRot
 from straybit.chaos.provoke import Provoke
-from straybit.protection.model import Attempt, ClusterOutline, Content, Ending, RoundResult
+from straybit.protection.model import Attempt, ClusterOutline, Content, Ending, Round, RoundResult
 from straybit.protection.places import MessagePlace, Place
 from straybit.protection.shots import has_text
 from straybit.workload.values import MARKER
@@ -63,8 +64,7 @@ class Notebook:
     def __init__(self, outline: ClusterOutline, *, is_pristine: bool = True) -> None:
         self.outline = outline
         self.places: dict[Place, PlaceNotes] = {}
-        self.usual: set[str] = set()
-        """The kinds of objections that came without any flip."""
+        self._usual: dict[Provoke, set[str]] = {}
         self.harmful_events: dict[Provoke, str] = {}
         """The events that did harm without any flip."""
         self.has_overflowed = False
@@ -76,12 +76,12 @@ class Notebook:
         round = result.round
         seen = result.observation
         if round.event is not None and not round.shots:
-            self.usual.update(objection.kind for objection in seen.objections)
+            self._usual[round.event] = {objection.kind for objection in seen.objections}
             if result.harm:
                 self.harmful_events[round.event] = result.harm
         for place, messages in seen.messages.items():
-            if round.event is not None:
-                self._add_messages(place, messages, round.event)
+            if ordinary := [message for message in messages if not _is_reaction(message, round)]:
+                self._add_messages(place, ordinary, round)
         for file, rot in seen.files.items():
             if notes := self._notes_for(file):
                 notes.rot = notes.rot or rot
@@ -92,6 +92,12 @@ class Notebook:
         self.is_spoiled = result.spoils_cluster
         self.is_pristine |= seen.is_new_cluster
         self.is_pristine &= not any(map(self._may_act_later, result.attempts))
+
+    def usual_during(self, event: Provoke | None) -> set[str]:
+        """Return the kinds of objections that came without any flip, with events such as this."""
+        if event == TRAFFIC:
+            return self._usual.get(TRAFFIC, set())
+        return set().union(*self._usual.values())
 
     def _may_act_later(self, attempt: Attempt) -> bool:
         """Return False for a flip that was rejected, or that only its own trial can read."""
@@ -106,11 +112,14 @@ class Notebook:
         return self.places.setdefault(place, PlaceNotes(place))
 
     def _add_messages(
-        self, place: MessagePlace, messages: Sequence[CapturedMessage], event: Provoke
+        self, place: MessagePlace, messages: Sequence[CapturedMessage], round: Round
     ) -> None:
-        if (notes := self._notes_for(place)) is None:
+        if (notes := self._notes_for(place)) is None or round.event is None:
             return
-        notes.sightings[event] += len(messages)
+        if not round.shots:
+            notes.sightings[round.event] += len(messages)
+        elif not notes.sightings:  # it may be rare, or only follow a flip
+            notes.sightings[round.event] = 1
         if all(map(is_setup, messages)) and not notes.samples:
             notes.why_skipped = "it only sets up a connection, and may hold credentials"
             return
@@ -118,6 +127,10 @@ class Notebook:
         candidates = [*notes.samples, *(one for one in messages if not is_setup(one))]
         notes.samples = _choose_samples(candidates, self.outline.words)
         notes.has_workload_data |= any(has_text(sample, MARKER) for sample in notes.samples)
+
+
+def _is_reaction(message: CapturedMessage, round: Round) -> bool:
+    return bool(round.shots and (message.error or message.protocol.error(message)))
 
 
 def _choose_samples(

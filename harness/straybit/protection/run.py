@@ -113,7 +113,8 @@ class MapRun:
     def _judge(self, probe: Probe[Round]) -> Attempts[Round, RoundObservation, None]:
         """Put the result into the notebook, so that the loop does not keep all messages."""
         observation = yield probe
-        self._record(judge_round(probe.fault, observation, self._notebook.usual))
+        usual = self._notebook.usual_during(probe.fault.event)
+        self._record(judge_round(probe.fault, observation, usual))
 
     def _record(self, result: RoundResult) -> None:
         self._notebook.add(result)
@@ -158,7 +159,7 @@ class MapRun:
         settings = self._settings
         doubts = list(self._doubts)
         if self._why_stopped:
-            doubts.append(f"the map is incomplete: {self._why_stopped}")
+            doubts.append(f"{self._why_stopped}, so there may be more places")
         if self._notebook.has_overflowed:
             doubts.append(f"there are more than {MAX_PLACES} places, and the others were left out")
         if settings.only and not rows:

@@ -100,7 +100,7 @@ def _judge_rejections(
 ) -> tuple[PlaceVerdict, str]:
     judged = notes.judged
     rejection = _common_rejection(judged)
-    if rejection is None or rejection.kind in notebook.usual:
+    if rejection is None:
         return PlaceVerdict.NO_CHECK_SEEN, _describe_unrejected(judged)
 
     rejected = f'{len(judged)} of {len(judged)} rejected: "{main_phrase(rejection.text)}"'

@@ -271,8 +271,12 @@ class Observer:
         """Update everything that the system only has to be asked for."""
         history = self.history
         self.fetch_receipts()
+        missed = [fault for fault, period in self._periods.items() if not period.receipts]
+        # Explaining a flip is slow, and only the first reason is reported.
+        later_flips = [fault for fault in missed if fault.links][1:]
         for fault, period in self._periods.items():
-            period.why_missed = "" if period.receipts else fault.explain_miss()
+            needs_reason = fault in missed and fault not in later_flips
+            period.why_missed = fault.explain_miss() if needs_reason else ""
         self.fetch_reads()
         self.fetch_notices()
         self.fetch_conditions()

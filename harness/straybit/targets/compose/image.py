@@ -118,7 +118,8 @@ def _dependency_files() -> dict[str, bytes]:
 def _proxy_files(first_steps: str) -> dict[str, bytes]:
     dockerfile = first_steps + PROXY_STEPS + wire_checks()
     content = {"Dockerfile": dockerfile.encode()}
-    for path, data in (metadata_files() | package_files("straybit_faults") | wire_files()).items():
+    packages = package_files("straybit_faults") | package_files("straybit_nodes")  # for its wire
+    for path, data in (metadata_files() | packages | wire_files()).items():
         content[f"straybit/{path}"] = data
     return content
 
