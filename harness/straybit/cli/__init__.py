@@ -24,7 +24,7 @@ COMMANDS = {
     "list": "list the names that other commands take",
     "replay": "repeat a finding of any run, by its trial id or its flip id",
     "campaign": "flip every bit of a message, and draw a map of the dangerous ones",
-    "check": "flip bits in the traffic of a system or a command, and see who notices",
+    "check": "find what has no checksum: in a compose file, a system or a command",
     "follow": "find out where a value could change without anybody noticing",
     "disrupt": "find out whether a request can take effect twice, or get lost",
     "links": "list which service of a compose application calls which",

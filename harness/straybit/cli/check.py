@@ -97,7 +97,11 @@ def _parse_pattern(text: str) -> re.Pattern[str]:
     help="How long COMMAND may take with a flip. The default depends on how long it usually takes.",
 )
 @seed_option
-@click.option("--repeat", metavar="FLIP", help="Repeat only this flip from the report.")
+@click.option(
+    "--repeat",
+    metavar="FLIP",
+    help="Repeat only this flip from the report, or this place of a map.",
+)
 @click.option(
     "--fail-under",
     type=Percentage(bare_fraction="percent"),
@@ -128,7 +132,7 @@ def _parse_pattern(text: str) -> re.Pattern[str]:
     help="Folder for the report.",
 )
 @json_option
-@click.argument("words", nargs=-1, required=True, metavar="SYSTEM | -- COMMAND...")
+@click.argument("words", nargs=-1, required=True, metavar="FILE.yaml | SYSTEM | -- COMMAND...")
 @or_system
 def command(
     to: str | None,
@@ -149,7 +153,15 @@ def command(
     as_json: bool,
     words: tuple[str, ...],
 ) -> None:
-    """Repeat COMMAND, flipping one bit of its network traffic each time.
+    """Find out which messages and files have no checksum.
+
+    With a compose file, map the messages between its nodes and the files in their volumes.
+    That takes --time, --baseline, --repeat, --control, --seed, --out and --json.
+
+    \b
+    straybit check compose.yaml
+
+    With COMMAND, repeat it, and flip one bit of its network traffic each time.
 
     \b
     straybit check --to 127.0.0.1:5432 -- psql -h {host} -p {port} -c 'TABLE account'

@@ -63,7 +63,6 @@ class RoundDriver:
     def _run(self, round: Round) -> RoundObservation:
         """Raise InvalidTrial if the cluster does not work before the round."""
         before = self._read_holdings() if round.shots else Holdings()
-        began = self._host.services.clock.unix_now()
         try:
             history = self._flip_file(round) if round.event is None else self._flip(round, before)
         except (FlipIdError, UnsupportedError) as refusal:
@@ -77,7 +76,7 @@ class RoundDriver:
             before=before,
             after=self._read_holdings() if history.receipts else before,
             objections=[
-                *(logged for logged in self._logged_objections(began) if logged.at >= history.start),
+                *self._logged_objections(since=history.start),
                 *objections.in_replies(messages),
                 *_objections_of_clients(history),
             ],
@@ -103,8 +102,7 @@ class RoundDriver:
             last_at = max((receipt.sent or 0.0 for receipt in history.receipts), default=0.0)
             LIVE.pause(max(0.0, last_at + SPREAD_S - LIVE.now()))
             is_decided = self._has_crashed(history) or self._has_stored_wrong_value(trial, before)
-            trial.recover(budget="detected" if is_decided else "recovered")
-            trial.finish()
+            _finish(trial, is_decided=is_decided)
         return history
 
     def _await_messages(self, trial: Trial, patience_s: float) -> None:
@@ -132,9 +130,8 @@ class RoundDriver:
             trial.begin(require_steady=True)
             trial.settle()
             trial.revert()
-            is_decided = TrialFindings(trial.history).rot_harm
-            trial.recover(budget="detected" if is_decided else "recovered")
-            trial.finish()
+            is_decided = bool(TrialFindings(trial.history).rot_harm)
+            _finish(trial, is_decided=is_decided)
         return trial.history
 
     # -- what the trial's history lacks ------------------------------------------------------------
@@ -151,8 +148,9 @@ class RoundDriver:
                 outputs[name] = services.shell(name, command, key=key)
         return outputs
 
-    def _logged_objections(self, after: float) -> Iterator[Objection]:
+    def _logged_objections(self, *, since: float) -> Iterator[Objection]:
         services = self._host.services
+        after = services.clock.unix_now() - (LIVE.now() - since)
         for name in services.names:
             for at, line in services.whole_log(name, after=after):
                 objection = objections.in_log_line(
@@ -187,6 +185,14 @@ class RoundDriver:
                     rot = BitRot(node, path=pattern, value=None if word == MARKER else word)
                     faults.setdefault(FilePlace(self._supply.roles.of(node), pattern), rot)
         return faults
+
+
+def _finish(trial: Trial, *, is_decided: bool) -> None:
+    """End a trial. After proven harm, do not wait long for a recovery that will not come."""
+    if is_decided:
+        trial.budgets["recovered"] = SPREAD_S
+    trial.recover()
+    trial.finish()
 
 
 def _objections_of_clients(history: TrialHistory) -> Iterator[Objection]:

@@ -61,20 +61,22 @@ def conclude(rows: Sequence[PlaceRow], baseline: Baseline) -> Iterator[Expectati
         if baseline.get(row.name) is PlaceVerdict.PROTECTED:
             is_met = row.verdict is PlaceVerdict.PROTECTED
             yield Expectation(text=f"{row.name} is still protected", met=is_met, detail=row.why)
-    new = [row for row in tried if row.name not in baseline]
+    new = [row for row in tried if baseline.get(row.name) is not PlaceVerdict.UNPROTECTED]
     holes = [row.name for row in new if row.verdict is PlaceVerdict.UNPROTECTED]
-    text = f"no {'new ' if baseline else ''}place was found unprotected"
+    text = "no place is unprotected"
+    if baseline:
+        text += ", except for those of the baseline"
     yield Expectation(text=text, met=not holes, detail="; ".join(holes))
 
     if not tried:
         yield Error(what="no place was tried")
-    accepted = {name for name in baseline if baseline[name] is not PlaceVerdict.PROTECTED}
+    accepted = {name for name in baseline if baseline[name] is PlaceVerdict.UNPROTECTED}
     if undecided := [row for row in rows if row.is_open and row.name not in accepted]:
         first = undecided[0]
         yield Error(
-            what=f"{len(undecided)} places are undecided, such as {first.name}: {first.why}"
+            what=f"{len(undecided)} of {len(rows)} undecided, such as {first.name}: {first.why}"
         )
-    protected = baseline.keys() - accepted
+    protected = {name for name in baseline if baseline[name] is PlaceVerdict.PROTECTED}
     unchecked = protected - {row.name for row in tried}
     if 2 * len(unchecked) > len(protected):
         yield Error(

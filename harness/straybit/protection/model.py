@@ -54,6 +54,8 @@ class Shot:
     spot: str
     fault: Flip | BitRot
     content: Content = Content.FIELD
+    is_rare: bool = False
+    """Whether most messages lack its field, so that no round waits for it."""
 
 
 @dataclass(frozen=True, kw_only=True)

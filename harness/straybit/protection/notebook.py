@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from straybit.protection.model import TRAFFIC
 from collections import Counter
 from collections.abc import Sequence
 from dataclasses import dataclass, field
@@ -10,7 +9,15 @@ from dataclasses import dataclass, field
 from straybit.capture.messages import CapturedMessage, is_setup
 from straybit.chaos.bit_rot import BitRot
 from straybit.chaos.provoke import Provoke
-from straybit.protection.model import Attempt, ClusterOutline, Content, Ending, Round, RoundResult
+from straybit.protection.model import (
+    TRAFFIC,
+    Attempt,
+    ClusterOutline,
+    Content,
+    Ending,
+    Round,
+    RoundResult,
+)
 from straybit.protection.places import MessagePlace, Place
 from straybit.protection.shots import has_text
 from straybit.workload.values import MARKER
@@ -67,6 +74,7 @@ class Notebook:
         self._usual: dict[Provoke, set[str]] = {}
         self.harmful_events: dict[Provoke, str] = {}
         """The events that did harm without any flip."""
+        self._suspects: list[tuple[str, set[Place]]] = []
         self.has_overflowed = False
         self.is_pristine = is_pristine
         self.is_spoiled = False
@@ -80,7 +88,7 @@ class Notebook:
             if result.harm:
                 self.harmful_events[round.event] = result.harm
         for place, messages in seen.messages.items():
-            if ordinary := [message for message in messages if not _is_reaction(message, round)]:
+            if ordinary := [message for message in messages if not _is_error(message)]:
                 self._add_messages(place, ordinary, round)
         for file, rot in seen.files.items():
             if notes := self._notes_for(file):
@@ -89,9 +97,20 @@ class Notebook:
             own = [attempt for attempt in result.attempts if attempt.shot.place == tried]
             self.places[tried].rounds.append(own)
 
+        if suspects := [one for one in result.attempts if one.trouble and one.why]:
+            self._suspects.append((suspects[0].trouble, {one.shot.place for one in suspects}))
         self.is_spoiled = result.spoils_cluster
         self.is_pristine |= seen.is_new_cluster
         self.is_pristine &= not any(map(self._may_act_later, result.attempts))
+
+    def unexplained_harm(self) -> list[str]:
+        """Return the harm that none of its suspects has done again."""
+        guilty = {
+            place
+            for place, notes in self.places.items()
+            if any(attempt.proof or attempt.trouble for attempt in notes.judged)
+        }
+        return [harm for harm, suspects in self._suspects if suspects.isdisjoint(guilty)]
 
     def usual_during(self, event: Provoke | None) -> set[str]:
         """Return the kinds of objections that came without any flip, with events such as this."""
@@ -129,8 +148,8 @@ class Notebook:
         notes.has_workload_data |= any(has_text(sample, MARKER) for sample in notes.samples)
 
 
-def _is_reaction(message: CapturedMessage, round: Round) -> bool:
-    return bool(round.shots and (message.error or message.protocol.error(message)))
+def _is_error(message: CapturedMessage) -> bool:
+    return bool(message.error or message.protocol.error(message))
 
 
 def _choose_samples(

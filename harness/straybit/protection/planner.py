@@ -15,7 +15,7 @@ from straybit.protection.model import RECONNECT, TRAFFIC, Attempt, Content, Endi
 from straybit.protection.notebook import Notebook, PlaceNotes
 from straybit.protection.places import MessagePlace, name_of
 from straybit.protection.shots import propose_shots
-from straybit.protection.verdicts import MIN_FLIPS, may_be_protected
+from straybit.protection.verdicts import has_enough_flips, may_be_protected
 from straybit_faults.flip import FieldAim, Flip
 
 SHOTS_PER_ROUND = 4
@@ -72,7 +72,8 @@ class RoundPlanner:
             lambda wish: wish.notes.has_workload_data and not wish.last_round
         )
         for event in self._events[1:]:
-            yield self._round(event)
+            if not self._has_found_named_place():
+                yield self._round(event)
         yield from self._try_places(lambda _: True)
 
     def selected(self) -> list[PlaceNotes]:
@@ -83,6 +84,10 @@ class RoundPlanner:
             if self._only == name_of(place) or fnmatchcase(name_of(place), self._only)
         ]
 
+    def _has_found_named_place(self) -> bool:
+        named = [notes for notes in self.selected() if name_of(notes.place) == self._only]
+        return any(notes.rot or notes.sightings.total() > 1 for notes in named)
+
     def _try_places(self, is_due: Callable[[_Wish], bool]) -> Iterator[Round]:
         while wishes := [wish for wish in self._wishes() if is_due(wish)]:
             yield self._combine(sorted(wishes, key=self._priority))
@@ -90,8 +95,8 @@ class RoundPlanner:
     def _priority(self, wish: _Wish) -> tuple[object, ...]:
         # Without new clusters, the flips that should do no damage must come first.
         is_later = wish.expects_rejection == self._outline.can_renew
-        cost = self._events.index(wish.event) if wish.event else 1
-        return len(wish.notes.rounds), cost, is_later, name_of(wish.notes.place)
+        is_slow = wish.event != TRAFFIC
+        return len(wish.notes.rounds) + is_slow, not is_slow, is_later, name_of(wish.notes.place)
 
     def _round(self, event: Provoke | None) -> Round:
         return Round(
@@ -153,8 +158,14 @@ class RoundPlanner:
         new_spots = [shot for shot in shots if not judged[shot.spot]]
         if not may_be_protected(notes.judged):
             fruitful_rounds = sum(not _all_missed(attempts) for attempts in notes.rounds)
-            return new_spots if fruitful_rounds < MAX_TRIES else []
-        return new_spots or (shots if judged.total() < MIN_FLIPS else [])
+            # The data may have been in a copy that nobody needed.
+            data = [shot for shot in shots if shot.content is Content.ARBITRARY]
+            return (new_spots or data) if fruitful_rounds < MAX_TRIES else []
+        if not notes.judged and not notes.shows_checksum:
+            return shots
+        if all(shot.is_rare for shot in new_spots) and has_enough_flips(notes):
+            return []
+        return sorted(shots, key=lambda shot: (shot.is_rare, judged[shot.spot]))
 
     def _propose(self, notes: PlaceNotes) -> list[Shot]:
         place = notes.place

@@ -160,6 +160,8 @@ class MapRun:
         doubts = list(self._doubts)
         if self._why_stopped:
             doubts.append(f"{self._why_stopped}, so there may be more places")
+        for harm in self._notebook.unexplained_harm()[:1]:
+            doubts.append(f"some flip did harm, and it is not known which: {harm}")
         if self._notebook.has_overflowed:
             doubts.append(f"there are more than {MAX_PLACES} places, and the others were left out")
         if settings.only and not rows:

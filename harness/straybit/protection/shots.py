@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import re
+from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import replace
 
 from straybit.capture.messages import CapturedMessage
 from straybit.capture.spots import Spot, bare_name, find_spots
@@ -18,6 +20,7 @@ MAX_SPOTS = 12
 """How many different fields of one kind of message are tried."""
 MAX_WORDS = 3
 MAX_BURST_BYTES = 1_024
+RECENT_PIECES = 20
 
 _ADDRESS = re.compile(rb"\d+\.\d+\.\d+\.\d+|\w:\d{2,5}\b|://|::|\w\.[a-z]{2,}\b")
 """Text that may say where to connect: an IP address, a host with a port, a URL or a domain."""
@@ -45,13 +48,22 @@ def propose_shots(
         return shots if shots or not is_enclosed else [_at_any_byte(place, samples)]
 
     by_name: dict[str, Spot] = {}
+    counts = Counter[str]()
     for spot in find_spots(samples):
+        if spot.latest.field.cls is FieldClass.ADDRESS and spot.latest.leaf is None:
+            continue  # its receiver would fail to connect, which says nothing about a checksum
         name = bare_name(spot.latest.path)
+        counts[name] += len(spot.samples)
         is_more_frequent = name not in by_name or len(spot.samples) > len(by_name[name].samples)
         if is_more_frequent and (is_enclosed or not _is_address(spot)):
             by_name[name] = spot
     names = sorted(by_name, key=lambda name: _rank(by_name[name], outline.words))
-    return [_at_spot(place, name, by_name[name], fired[name]) for name in names[:MAX_SPOTS]]
+    shots = []
+    for name in names[:MAX_SPOTS]:
+        shot = _at_spot(place, name, by_name[name], fired[name])
+        is_rare = 3 * counts[name] < 2 * len(samples) and shot.content is Content.FIELD
+        shots.append(replace(shot, is_rare=is_rare))
+    return shots
 
 
 def _is_address(spot: Spot) -> bool:
@@ -71,9 +83,8 @@ def _rank(spot: Spot, words: Sequence[str]) -> int:
     criteria = [
         _has_workload_data(spot),
         leaf is not None and leaf.text in words,
-        leaf is None and not _is_address(spot) and spot.jump_bit() > 0,
+        leaf is None and spot.jump_bit() > 0,
         leaf is not None and leaf.type == "text",
-        not _is_address(spot),
         True,
     ]
     return criteria.index(True)
@@ -83,8 +94,7 @@ def _at_spot(place: MessagePlace, name: str, spot: Spot, choice: int) -> Shot:
     sample = spot.latest
     aim: Aim
     if sample.leaf is None:
-        bit = 0 if _is_address(spot) else spot.jump_bit()
-        aim = FieldAim(place.kind, 0, sample.path, (bit,), identity=place.identity)
+        aim = FieldAim(place.kind, 0, sample.path, (spot.jump_bit(),), identity=place.identity)
     else:
         aim = _bitflip(message=place.kind, identity=place.identity, path=sample.path, choice=choice)
     is_arbitrary = _has_workload_data(spot) or place.kind in sample.message.protocol.opaque
@@ -107,8 +117,8 @@ def _at_words(
 
 def _at_any_byte(place: MessagePlace, samples: Sequence[CapturedMessage]) -> Shot:
     """Aim at a large piece, because heartbeats are usually smaller than data."""
-    largest = max(len(message.data) for message in samples)
-    aim = _bitflip(burst=min(max(1, largest // 2), MAX_BURST_BYTES), bit=0)
+    sizes = sorted(len(message.data) for message in samples[-RECENT_PIECES:])
+    aim = _bitflip(burst=min(max(1, sizes[len(sizes) * 3 // 4]), MAX_BURST_BYTES), bit=0)
     return _shot(place, "unknown bytes", aim, Content.UNKNOWN)
 
 

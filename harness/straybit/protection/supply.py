@@ -20,7 +20,7 @@ from straybit.targets.compose.target import Compose, start_compose
 from straybit.trial.errors import TargetError
 from straybit.trial.trials import Trials
 
-BUDGETS = {"detected": 1.0, "recovered": 15.0}
+BUDGETS = {"detected": 5.0, "recovered": 15.0}
 HOW_TO_RENEW = (
     "Remove the containers and their volumes, so that straybit can make its own, "
     "or add `may_restore` to x-straybit."

@@ -48,6 +48,15 @@ def may_be_protected(judged: Sequence[Attempt]) -> bool:
     return not judged or _common_rejection(judged) is not None
 
 
+def has_enough_flips(notes: PlaceNotes) -> bool:
+    """Return whether a rejection is no coincidence. Unless it names a check, one round may be."""
+    judged = notes.judged
+    if len(judged) < MIN_FLIPS or (rejection := _common_rejection(judged)) is None:
+        return False
+    rounds = [one for one in notes.rounds if any(attempt in judged for attempt in one)]
+    return rejection.names_check or len(rounds) > 1
+
+
 def _common_rejection(judged: Sequence[Attempt]) -> Objection | None:
     kinds = [{rejection.kind for rejection in attempt.rejections} for attempt in judged]
     common = [one for one in judged[0].rejections if all(one.kind in others for others in kinds)]
@@ -104,7 +113,7 @@ def _judge_rejections(
         return PlaceVerdict.NO_CHECK_SEEN, _describe_unrejected(judged)
 
     rejected = f'{len(judged)} of {len(judged)} rejected: "{main_phrase(rejection.text)}"'
-    if len(judged) < MIN_FLIPS or not notes.is_finished:
+    if not has_enough_flips(notes) or not notes.is_finished:
         why = _why_no_more(notes, notebook, why_stopped)
         return PlaceVerdict.NOT_TRIED, f"{rejected}; that is too few, and {why}"
     fields = {attempt.shot.spot for attempt in judged if attempt.shot.content is Content.FIELD}

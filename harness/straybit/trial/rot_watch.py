@@ -51,13 +51,15 @@ class RotWatch:
         return bool(keeps_refusing or not findings.latest.problems)
 
     def settle(self) -> None:
-        """Wait for evidence that the damage was read, and give wrong data time to spread."""
+        """Read until the node has dealt with the damage, and give wrong data time to spread."""
 
         def is_decided(findings: RotFindings) -> bool:
             if findings.wrong:
                 self._find_copies()
                 return bool(findings.rot.copies)
-            return findings.was_met or findings.rot.is_control
+            # A node may read the page at its start, and take part in reads only later.
+            is_handled = findings.detections or findings.repaired_at is not None
+            return bool(is_handled or findings.rot.is_control)
 
         self.wait_until(is_decided, self._history.budgets["detected"])
 

@@ -91,6 +91,8 @@ for stored in FILE.read_bytes().splitlines(keepends=True):
     ids.append(unseal(stored, "file") or sys.exit(1))
 publish()
 for node in ("node-1", "node-2", "node-3"):
-    threading.Thread(target=send_ids, args=["127.0.0.1" if node == NAME else node], daemon=True).start()
+    threading.Thread(
+        target=send_ids, args=["127.0.0.1" if node == NAME else node], daemon=True
+    ).start()
 threading.Thread(target=receive_ids, daemon=True).start()
 pass_price()
