@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import re
 
 import msgspec
@@ -26,7 +27,9 @@ def pytest_source(finding: Attempt, roles: Roles) -> str:
     faults = [shot.fault for shot in (finding.shot, *finding.accomplices)]
     if len(faults) == 1:
         faults = [_for_first_message(faults[0])]
-    calls = [as_source(fault) if isinstance(fault, Flip) else repr(fault) for fault in faults]
+    calls = [
+        as_source(fault) if isinstance(fault, Flip) else _rot_as_source(fault) for fault in faults
+    ]
     if finding.event is not None:
         calls.append(repr(finding.event))
     names = sorted({call.partition("(")[0] for call in calls})
@@ -42,6 +45,12 @@ def pytest_source(finding: Attempt, roles: Roles) -> str:
     lines.append(f"    with cluster.trial(*faults{trace}) as trial:")
     lines.append(f"        trial.watch({WATCH_S})")
     return "\n".join(lines)
+
+
+def _rot_as_source(rot: BitRot) -> str:
+    options = {"path": rot.path, "value": rot.value, "bit": rot.bit}
+    given = [f"{name}={json.dumps(value)}" for name, value in options.items() if value is not None]
+    return f'BitRot("{rot.host}", {", ".join(given)})'
 
 
 def _for_first_message(fault: Flip | BitRot) -> Flip | BitRot:

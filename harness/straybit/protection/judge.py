@@ -142,7 +142,8 @@ def _traces(
         for reading in history.states:
             holders.update(one.service for one in reading.wrong if wrong.is_in_text(one.value))
         if holders:
-            yield f"{', '.join(sorted(holders))} stored {wrong}"
+            nodes = min(holders) if len(holders) == 1 else f"{len(holders)} nodes"
+            yield f"{nodes} stored {wrong}"
     yield from (str(sent) for sent in history.sent_on if sent.receipt == hit.receipt.seq)
 
 

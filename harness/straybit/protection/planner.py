@@ -184,7 +184,7 @@ class RoundPlanner:
         for wish in wishes:
             if all(_get_along(wish, other) for other in chosen):
                 chosen.append(wish)
-                shots += self._fire(wish)
+                shots += self._fire(_without_counters_of(shots, wish))
         round = self._round(chosen[0].event)
         needs_new = any(attempt.needs_new_cluster for attempt in chosen[0].last_round)
         has_missed = any(
@@ -222,12 +222,16 @@ def _get_along(wish: _Wish, other: _Wish) -> bool:
     """Return whether the evidence of two places could be told apart in one round."""
     if wish.event != other.event or wish.goes_alone or other.goes_alone:
         return False
-    if wish.notes.place in other.notes.rivals or wish.expects_rejection != other.expects_rejection:
-        return False
-    # Of two wrong values of one counter, the larger would hide the smaller.
-    best = wish.shots[0]
-    is_same_counter = _is_at_field(best) and any(shot.spot == best.spot for shot in other.shots)
-    return wish.expects_rejection or not is_same_counter
+    is_rival = wish.notes.place in other.notes.rivals
+    return not is_rival and wish.expects_rejection == other.expects_rejection
+
+
+def _without_counters_of(taken: Sequence[Shot], wish: _Wish) -> _Wish:
+    """Flip each counter only once in a round, since the larger value would hide the smaller."""
+    if wish.expects_rejection:
+        return wish
+    counters = {shot.spot for shot in taken if _is_at_field(shot)}
+    return replace(wish, shots=[shot for shot in wish.shots if shot.spot not in counters])
 
 
 def _all_missed(attempts: Sequence[Attempt]) -> bool:

@@ -82,8 +82,8 @@ def _rank(spot: Spot, words: Sequence[str]) -> int:
     leaf = spot.latest.leaf
     criteria = [
         _has_workload_data(spot),
+        leaf is None and len(spot.latest.content) > 1 and spot.jump_bit() > 0,
         leaf is not None and leaf.text in words,
-        leaf is None and spot.jump_bit() > 0,
         leaf is not None and leaf.type == "text",
         True,
     ]

@@ -70,6 +70,8 @@ def make_row(notes: PlaceNotes, notebook: Notebook, *, file: str, why_stopped: s
     trouble = _describe_trouble(notes)
     if finding is not None:
         verdict, why = PlaceVerdict.UNPROTECTED, finding.proof
+        if others := [attempt for attempt in notes.judged if attempt.proof not in ("", why)]:
+            why += f"; also after a flip in {_spots_of(others)}"
     elif trouble:
         verdict, why = PlaceVerdict.NO_CHECK_SEEN, trouble
     elif notes.judged:
@@ -146,5 +148,5 @@ def _why_no_more(notes: PlaceNotes, notebook: Notebook, why_stopped: str) -> str
     if notes.sightings.keys() <= notebook.harmful_events.keys():
         return "it only came with an event that does harm without any flip"
     if notebook.outline.enclosed.issuperset(notes.place.roles):
-        return "it has no data to flip"
-    return "it has no known data, and addresses are only flipped on internal networks"
+        return "straybit sees no data in it"
+    return "straybit sees no data in it, and flips other bytes only on internal networks"
