@@ -17,6 +17,7 @@ from straybit.trial.checkers.damage import receivers_of
 from straybit.trial.checkers.delivery import find_read_times, is_in_proxy, needs_reading
 from straybit.trial.checkers.findings import TrialFindings
 from straybit.trial.checkers.uploads import unjudged_uploads
+from straybit.trial.checkers.validity import host_problems
 from straybit.trial.fault import Fault, FaultLog
 from straybit.trial.history import (
     ClientOperation,
@@ -261,8 +262,8 @@ class Observer:
         self.fetch_side_faults()
         self.fetch_exits()
         self.fetch_load()
-        proxy_clock = self._backend.proxy.clock
-        history.clock_jump = history.clock_jump or proxy_clock.explain_jump(self._clock_offset)
+        if not host_problems(history):  # otherwise the proxy may be out of reach
+            history.clock_jump = self._backend.proxy.clock.explain_jump(self._clock_offset)
         services = receivers_of(history).union(history.compared)
         services.update(exit.service for exit in history.exits)
         history.servers = {service: self._backend.server(service) for service in sorted(services)}

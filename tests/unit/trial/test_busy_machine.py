@@ -5,8 +5,9 @@ import time
 import pytest
 
 from straybit import InvalidTrial, TrialFailed
-from straybit.target import Answer
+from straybit.target import Answer, Exit
 from straybit.trial.errors import Retry
+from straybit_faults.client import ProxySilentError
 from straybit_faults.clock import ClockReading
 
 from . import test_own_system as own
@@ -125,6 +126,22 @@ def test_a_jump_of_the_engines_clock_voids_even_a_pass(cluster):
     with pytest.raises(InvalidTrial, match="clock jumped by") as invalid, trial(cluster) as one:
         offsets.append(490)
     assert (invalid.value.retry, one.record.host) == (Retry.AGAIN, True)
+
+
+def test_a_trial_that_lost_its_engine_is_recorded_without_the_engines_clock(cluster):
+    """The proxy can no longer tell its time, and the record says why."""
+    exits = []
+
+    def read_clock():
+        if exits:
+            raise ProxySilentError("no answer")
+        return ClockReading(time.monotonic() + 500, time.time())
+
+    cluster.exits = lambda: tuple(exits)
+    cluster.proxy.clock.follow(read_clock)
+    with pytest.raises(InvalidTrial), trial(cluster) as one:
+        exits.append(Exit(cluster.clock.now(), "engine", -1, "the tunnel has ended"))
+    assert "the tunnel has ended" in one.record.why
 
 
 @pytest.mark.parametrize("offset_s", [-100, 100])
