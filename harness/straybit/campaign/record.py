@@ -13,11 +13,12 @@ import google_crc32c
 
 from straybit.campaign.space import RecordedMessage, describe_message
 from straybit.campaign.spec import MessageSelector, NeverCameError, describe_unseen
-from straybit.campaign.typical import describe_typical
+from straybit.campaign.typical import describe_typical, describe_uncertainty
 from straybit.capture.listener import listen
 from straybit.capture.messages import CapturedMessage
 from straybit.capture.spots import identity_pattern
 from straybit.target import System
+from straybit.targets.announce import announce
 from straybit.targets.command_trials import open_trial
 from straybit.targets.compose.node_names import ALL_LINKS
 from straybit.targets.compose.system import ComposeSystem
@@ -46,7 +47,10 @@ def record_message(system: System, selector: MessageSelector, provoke: str = "")
     links = [selector.link]
     if isinstance(system, ComposeSystem):
         if _needs_tracer(system, selector, provoke):
-            return describe_typical(selector, _record_nodes(system, selector, provoke))
+            messages = _record_nodes(system, selector, provoke)
+            typical = describe_typical(selector, messages)
+            announce(describe_uncertainty(typical, messages))
+            return typical
         links = system.backend.links.survey().real_links(selector.link)
 
     view = TargetView(system)

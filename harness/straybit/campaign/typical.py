@@ -42,6 +42,17 @@ def describe_typical(
     return msgspec.structs.replace(recorded, min_size=(max(others) + smallest + 1) // 2)
 
 
+def describe_uncertainty(typical: RecordedMessage, messages: Sequence[CapturedMessage]) -> str:
+    """Return a warning if flips may hit messages of different sizes, or an empty string."""
+    sizes = {len(message.data) for message in messages if len(message.data) >= typical.min_size}
+    if len(sizes) < 2:
+        return ""
+    return (
+        f"The messages of {typical.aimed} have {min(sizes)} to {max(sizes)} bytes. "
+        "Each flip hits the next one, so the same bit may have another outcome in another run."
+    )
+
+
 def _with_data(messages: Sequence[CapturedMessage]) -> Sequence[CapturedMessage]:
     if of_workload := [message for message in messages if MARKER.encode() in message.data]:
         return of_workload

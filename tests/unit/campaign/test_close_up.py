@@ -5,7 +5,7 @@ import pytest
 from straybit.campaign.record import is_on_link
 from straybit.campaign.space import census, describe_message, flipped_bit
 from straybit.campaign.spec import MessageSelector, Setup, trial_id_prefix
-from straybit.campaign.typical import describe_typical
+from straybit.campaign.typical import describe_typical, describe_uncertainty
 from straybit.capture.messages import CapturedMessage
 from straybit.targets.command_trials import parse_event
 from straybit.targets.compose.node_names import NodeNames
@@ -97,6 +97,14 @@ def test_a_recording_selects_the_links_that_a_flip_would(link, expected):
     links = NodeNames(["a", "b", "c"], {"peers": ["a", "b"]}).link_set(selector.link)
     selected = {name for name in messages if is_on_link(messages[name], selector, links, ports)}
     assert selected == expected
+
+
+def test_the_user_is_told_if_flips_can_hit_different_messages():
+    """Heartbeats do not count, because flips pass over them."""
+    alike = [captured(b"hi"), captured(b"sbdata01")]
+    typical = describe_typical(DATA, alike)
+    assert not describe_uncertainty(typical, alike)
+    assert "have 8 to 50 bytes" in describe_uncertainty(typical, [*alike, captured(bytes(50))])
 
 
 def test_the_event_tells_the_trials_of_two_campaigns_apart():
