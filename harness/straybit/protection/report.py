@@ -39,8 +39,11 @@ class ProtectionMap(msgspec.Struct, frozen=True, kw_only=True):
     def headline(self) -> str:
         """The number of places with each verdict."""
         counts = Counter(row.verdict for row in self.rows)
-        parts = [f"{counts[verdict]} {verdict}" for verdict in PlaceVerdict if counts[verdict]]
-        return f"Kinds of message and file: {', '.join(parts) or 'none were found'}."
+        if not counts:
+            return "No kind of message or file was found."
+        words = {PlaceVerdict.NO_CHECK_SEEN: "with no check seen"}
+        parts = [f"{counts[one]} {words.get(one, one)}" for one in PlaceVerdict if counts[one]]
+        return f"Kinds of message and file: {', '.join(parts)}."
 
 
 def as_table(rows: Sequence[PlaceRow]) -> Table:
