@@ -49,9 +49,19 @@ class PlaceNotes:
         return [attempt for attempts in self.rounds for attempt in attempts]
 
     @property
+    def last_round(self) -> list[Attempt]:
+        """The attempts of its latest round, if any."""
+        return self.rounds[-1] if self.rounds else []
+
+    @property
     def judged(self) -> list[Attempt]:
-        """The attempts that count."""
-        return [attempt for attempt in self.attempts if attempt.ending is Ending.JUDGED]
+        """The attempts that count.
+
+        Other replicas may serve all reads of a damaged file, so silence counts only by itself.
+        """
+        judged = [attempt for attempt in self.attempts if attempt.ending is Ending.JUDGED]
+        with_effect = [one for one in judged if one.proof or one.trouble or one.rejections]
+        return with_effect if with_effect and self.rot is not None else judged
 
     @property
     def rivals(self) -> set[Place]:

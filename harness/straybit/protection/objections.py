@@ -76,7 +76,10 @@ def match_objections(arrivals: Sequence[Arrival], objections: Iterable[Objection
     for arrival in arrivals:
         for kind, objection in arrival.rejections.items():
             for other in _possible_causes(objection, arrivals):
-                if kind not in other.rejections and abs(other.at - arrival.at) < CROWDED_S:
+                has_its_own = (
+                    kind in other.rejections if objection.names_check else other.rejections
+                )
+                if not has_its_own and abs(other.at - arrival.at) < CROWDED_S:
                     arrival.rivals.add(other)
                     other.rivals.add(arrival)
 

@@ -15,7 +15,7 @@ from straybit.protection.model import RECONNECT, TRAFFIC, Attempt, Content, Endi
 from straybit.protection.notebook import Notebook, PlaceNotes
 from straybit.protection.places import MessagePlace, name_of
 from straybit.protection.shots import propose_shots
-from straybit.protection.verdicts import has_enough_flips, may_be_protected
+from straybit.protection.verdicts import MIN_FLIPS, has_enough_flips, may_be_protected
 from straybit_faults.flip import FieldAim, Flip
 
 SHOTS_PER_ROUND = 4
@@ -37,14 +37,10 @@ class _Wish:
     shots: Sequence[Shot]
 
     @property
-    def last_round(self) -> Sequence[Attempt]:
-        return self.notes.rounds[-1] if self.notes.rounds else ()
-
-    @property
     def goes_alone(self) -> bool:
         """Whether its harm would not name its flip."""
         is_nameless = any(shot.content is not Content.FIELD for shot in self.shots)
-        return is_nameless or any(attempt.trouble for attempt in self.last_round)
+        return is_nameless or any(attempt.trouble for attempt in self.notes.last_round)
 
     @property
     def expects_rejection(self) -> bool:
@@ -69,7 +65,7 @@ class RoundPlanner:
         """Yield all rounds. Flips in the workload's data come early, and damage nothing else."""
         yield self._round(TRAFFIC)
         yield from self._try_places(
-            lambda wish: wish.notes.has_workload_data and not wish.last_round
+            lambda wish: wish.notes.has_workload_data and not wish.notes.last_round
         )
         for event in self._events[1:]:
             if not self._has_found_named_place():
@@ -111,17 +107,19 @@ class RoundPlanner:
         for notes in self.selected():
             wish = self._wish_of(notes)
             notes.is_finished = wish is None
-            if wish is not None:
+            if wish is not None and len(notes.rounds) >= MAX_ROUNDS:
+                notes.why_skipped = f"{MAX_ROUNDS} trials were not enough"
+            elif wish is not None:
                 yield wish
 
     def _wish_of(self, notes: PlaceNotes) -> _Wish | None:
         is_proven = any(attempt.proof for attempt in notes.judged)
-        if is_proven or notes.why_skipped or len(notes.rounds) >= MAX_ROUNDS:
+        if is_proven or not (notes.samples or notes.rot):
             return None
         event = self._choose_event(notes)
         if event is None and notes.rot is None:
             return None
-        suspects = [one for one in (notes.rounds or [[]])[-1] if one.trouble and one.why]
+        suspects = [one for one in notes.last_round if one.trouble and one.why]
         if any(one.needs_new_cluster for one in suspects) and not self._outline.can_renew:
             return None
         if suspects:
@@ -130,7 +128,8 @@ class RoundPlanner:
         else:
             shots = self._choose_shots(notes, event)
         is_one_message = isinstance(notes.place, MessagePlace) and not notes.place.is_unknown
-        limit = SHOTS_PER_ROUND if is_one_message and notes.place not in notes.rivals else 1
+        have_collided = any(notes.place in attempt.rivals for attempt in notes.last_round)
+        limit = SHOTS_PER_ROUND if is_one_message and not have_collided else 1
         return _Wish(notes, event, shots[:limit]) if shots else None
 
     def _choose_event(self, notes: PlaceNotes) -> Provoke | None:
@@ -160,7 +159,8 @@ class RoundPlanner:
             fruitful_rounds = sum(not _all_missed(attempts) for attempts in notes.rounds)
             # The data may have been in a copy that nobody needed.
             data = [shot for shot in shots if shot.content is Content.ARBITRARY]
-            return (new_spots or data) if fruitful_rounds < MAX_TRIES else []
+            limit = MAX_TRIES if notes.rot is None else MIN_FLIPS
+            return (new_spots or data) if fruitful_rounds < limit else []
         if not notes.judged and not notes.shows_checksum:
             return shots
         if all(shot.is_rare for shot in new_spots) and has_enough_flips(notes):
@@ -186,9 +186,9 @@ class RoundPlanner:
                 chosen.append(wish)
                 shots += self._fire(_without_counters_of(shots, wish))
         round = self._round(chosen[0].event)
-        needs_new = any(attempt.needs_new_cluster for attempt in chosen[0].last_round)
+        needs_new = any(attempt.needs_new_cluster for attempt in chosen[0].notes.last_round)
         has_missed = any(
-            wish.last_round and _all_missed(wish.last_round) and not wish.notes.judged
+            wish.notes.last_round and _all_missed(wish.notes.last_round) and not wish.notes.judged
             for wish in chosen
         )
         return replace(

@@ -125,6 +125,8 @@ def _judge_rejections(
         return PlaceVerdict.NO_CHECK_SEEN, f"{rejected}; {doubt}"
     if isinstance(notes.place, MessagePlace) and notes.place.is_unknown:
         rejected += f"; the flips were in {_spots_of(judged)}"
+    if notes.rot is not None and (unserved := len(notes.attempts) - len(judged)):
+        rejected += f"; {unserved} more had no effect"
     return PlaceVerdict.PROTECTED, rejected
 
 

@@ -131,11 +131,12 @@ def test_garage_protects_its_blocks_but_not_its_metadata(check):
 
 @pytest.mark.proof
 def test_removing_a_checksum_of_the_model_changes_exactly_its_rows(check):
-    """Gossip loses its protection with its CRC, and storage keeps its own."""
+    """Of the links of storage nodes, only that to gossip loses its protection with the CRC."""
     image = images()["STRAYBIT_IMAGE"]
+    words = ["model.yaml", "--repeat=storage*TCP*"]
     storage = "content-checksum read-verify"
-    before = check("model.yaml", STRAYBIT_IMAGE=image, DEFENCES=f"{storage} gossip-crc")
-    after = check("model.yaml", STRAYBIT_IMAGE=image, DEFENCES=storage)
+    before = check(*words, STRAYBIT_IMAGE=image, DEFENCES=f"{storage} gossip-crc")
+    after = check(*words, STRAYBIT_IMAGE=image, DEFENCES=storage)
     protected = places(before, "protected")
     gossip = {name for name in protected if "TCP 8001" in name}
     assert set() < gossip < protected
