@@ -63,7 +63,7 @@ def run_pasted(row, target="compose.yaml"):
     words = [sys.executable, "-m", "pytest", "test_pasted.py", f"--straybit-target={target}"]
     output = subprocess.run(words, capture_output=True, text=True, check=False).stdout
     assert "1 failed" in output
-    assert "TrialFailed" in output
+    assert "If this outcome is expected" in output
     return output
 
 
