@@ -11,7 +11,7 @@ from straybit.capture.messages import CapturedMessage
 from straybit.protection.model import Objection
 from straybit.quoting import gate
 from straybit.quoting.complaints import SERVICE_LOGS, failed_checks_in
-from straybit.targets.compose.check_advice import without_colours
+from straybit.targets.compose.check_advice import phrases_in, without_colours
 from straybit.targets.compose.traffic import sender_and_receiver
 
 REACTION_S = 2.0
@@ -32,7 +32,8 @@ def in_log_line(
     if named:
         return Objection(node=node, at=at, kind=named[0], text=gate.mask(line), names_check=True)
     any_service = "|".join(map(re.escape, services))
-    kind = SERVICE_LOGS.kind_of(re.sub(rf"\b(?:{any_service})\b", "", line))
+    # Single words and numbers may be quoted from the message.
+    kind = "|".join(phrases_in(re.sub(rf"\b(?:{any_service})\b", "", line)))
     return Objection(node=node, at=at, kind=kind, text=gate.mask(line))
 
 

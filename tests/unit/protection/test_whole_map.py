@@ -153,9 +153,10 @@ def test_a_control_finds_nothing():
         (Cluster({"ping": {name: f"invalid {name}" for name in FIELDS}}), "no check seen"),
         (Cluster({"ping": "invalid owner"}, names=("owner",)), "no check seen"),
         (Cluster({"ping": "bad checksum"}, names=("owner",)), "protected"),
+        (Cluster({"ping": {name: f'frame refused: "{name}"' for name in FIELDS}}), "protected"),
         (Cluster({"ping": ""}, noise="warning: the disk is slow"), "no check seen"),
     ],
-    ids=["logs-only", "gap", "silent-gap", "rules", "one-rule", "one-field", "noise"],
+    ids=["logs-only", "gap", "silent-gap", "rules", "one-rule", "one-field", "quoted", "noise"],
 )
 def test_only_a_checksum_is_protection(cluster, verdict):
     """A check that is ignored or partial, a rule, and a steady warning are no protection."""

@@ -7,7 +7,7 @@ import re
 from collections.abc import Sequence
 
 from straybit.quoting import gate
-from straybit.quoting.complaints import SERVICE_LOGS, mentions_damage, names_a_check
+from straybit.quoting.complaints import SERVICE_LOGS, Complaint, mentions_damage, names_a_check
 
 MAX_LINES_SHOWN = 8
 MAX_LINE_LENGTH = 300
@@ -24,10 +24,10 @@ A colon ends a phrase, because the same error may be reported from several place
 
 def describe_new_lines(check: str, node: str, before: Sequence[str], after: Sequence[str]) -> str:
     """Show what a node has logged after a flip and not `before`, and a pattern for it."""
-    known = set(map(_phrases_in, before))
+    known = set(map(phrases_in, before))
     new_lines = []
     for line in filter(str.strip, after):
-        if (phrases := _phrases_in(line)) not in known:
+        if (phrases := phrases_in(line)) not in known:
             known.add(phrases)
             new_lines.append(line)
     if not new_lines:
@@ -38,7 +38,7 @@ def describe_new_lines(check: str, node: str, before: Sequence[str], after: Sequ
     advice = [f"{node} got the message, and then logged:"]
     advice += [f"  {without_colours(line).strip()[:MAX_LINE_LENGTH]}" for line in shown]
     earlier = "\n".join(before)
-    if unique := [phrase for phrase in _phrases_in(shown[0]) if phrase not in earlier]:
+    if unique := [phrase for phrase in phrases_in(shown[0]) if phrase not in earlier]:
         pattern = max(unique, key=_weight)
         advice.append("If the first line is the rejection, put this under `checks` in x-straybit:")
         advice.append(f"  {check}: {json.dumps(pattern)}")
@@ -54,14 +54,17 @@ def main_phrase(line: str) -> str:
     """Return the words of a log line that say best what went wrong. A short line stays whole."""
     if len(line) <= MAX_WHOLE_LENGTH:
         return line
-    return max(_phrases_in(line), key=_weight, default=line)[:MAX_LINE_LENGTH]
+    phrase = max(phrases_in(line), key=_weight, default="")
+    if mentions_damage(phrase) or SERVICE_LOGS.detect(phrase):
+        return phrase[:MAX_LINE_LENGTH]
+    return Complaint("", line).brief
 
 
 def _weight(phrase: str) -> tuple[bool, bool, int]:
     return names_a_check(phrase), mentions_damage(phrase), len(phrase)
 
 
-def _phrases_in(line: str) -> tuple[str, ...]:
+def phrases_in(line: str) -> tuple[str, ...]:
     """Return the phrases of a line, or else its single words."""
     plain = _COLOUR.sub("|", line)
     return tuple(_PHRASE.findall(plain) or re.findall(r"\b[A-Za-z_]+\b", plain))

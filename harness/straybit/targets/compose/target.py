@@ -6,7 +6,7 @@ import os
 import re
 import shlex
 from collections.abc import Callable, Iterable, Iterator, Mapping
-from contextlib import closing, contextmanager, suppress
+from contextlib import ExitStack, closing, contextmanager, suppress
 from functools import partial
 from pathlib import Path
 
@@ -85,7 +85,7 @@ def start_compose(
                 system.learn()
                 return system
 
-            with _own_bucket(host):
+            with _own_bucket(host) as removal:
                 system = session.repeat_if_excused(learn)
                 if target.traffic is None:
                     system.found_as = os.path.relpath(file)
@@ -93,6 +93,8 @@ def start_compose(
                     system.checks = ()  # the function can report any name
                 session.proxies.check_outside()
                 system.disks = session.disks
+                if not session.disks.may_keep_data():
+                    removal.pop_all()  # deleting each object is slow
                 try:
                     yield system
                 finally:
@@ -100,18 +102,20 @@ def start_compose(
 
 
 @contextmanager
-def _own_bucket(host: ComposeHost) -> Iterator[None]:
-    """Add the application's S3 endpoints to `host`, and remove straybit's bucket afterwards."""
-    with closing(host.s3_endpoints) as endpoints:
+def _own_bucket(host: ComposeHost) -> Iterator[ExitStack]:
+    """Add the application's S3 endpoints to `host`. The stack removes straybit's bucket."""
+    with closing(host.s3_endpoints) as endpoints, ExitStack() as removal:
         for endpoint in find_endpoints(host.services):
             endpoints.add(endpoint)
-        try:
-            yield
-        finally:
-            if endpoints.by_service and host.away():  # the last test has left a service down
-                with suppress(BackendError, ProxyError):
-                    host.services.revive()
-            announce(endpoints.remove_bucket())
+        removal.callback(_remove_bucket, host)
+        yield removal
+
+
+def _remove_bucket(host: ComposeHost) -> None:
+    if host.s3_endpoints.by_service and host.away():  # the last test has left a service down
+        with suppress(BackendError, ProxyError):
+            host.services.revive()
+    announce(host.s3_endpoints.remove_bucket())
 
 
 def _as_test(target: Compose, hints: Hints) -> RunTest:

@@ -52,6 +52,18 @@ class ClusterDisks:
         """Whether straybit has created all containers and volumes, and removes them at the end."""
         return self._created.are_temporary
 
+    def may_keep_data(self) -> bool:
+        """Return whether anything that the nodes store can outlive this run."""
+        services = self._services
+        if not self.are_temporary or services.hints.may_damage:
+            return True
+        containers = {name: services.inspect(name) for name in services.names}
+        try:
+            volumes.refuse_foreign_mounts(self._application, containers)
+        except VolumeRefusedError:
+            return True
+        return False
+
     def nodes(self) -> dict[str, NodeMounts]:
         """Return the mounts of each container that can write to a volume."""
         services = self._services
