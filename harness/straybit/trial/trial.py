@@ -134,6 +134,14 @@ class Trial(Phases):
                 if self._options.aftershock:
                     self.aftershock()
                 self.finish()
+                self._add_later_harm(error)
+
+    def _add_later_harm(self, error: TrialFailed) -> None:
+        """Put harm that showed after a failed expectation into the second line of its message."""
+        harm = next(describe_harm(self._findings()), "")
+        if harm not in str(error):
+            first_line, *others = str(error).splitlines()
+            error.args = ("\n".join([first_line, f"The fault also did harm: {harm}", *others]),)
 
     def play(self, *, watch_s: float = 0.0) -> records.Trial:
         """Run the whole trial and return its record.

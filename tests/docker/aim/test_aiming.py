@@ -98,7 +98,7 @@ def test_a_toxic_covers_a_group_and_leaves_nothing_behind(cluster):
         proxy.add_toxic("peers:peers", "latency", {"latency": 1})
         assert cluster.renew()
     with cluster.toxic("latency", "peers:peers..7002", latency=1) as listed:
-        assert sorted(toxic[2] for toxic in listed) == ["downstream"] * 2 + ["upstream"] * 2
+        assert sorted(toxic[2] for toxic in listed) == ["upstream"] * 2
     assert cluster.backend.doubts() == ()
 
 
@@ -116,6 +116,14 @@ def test_an_unknown_rejection_is_shown_with_its_pattern(cluster):
         trial.expect_detected(by="crc", within_s=20)
     with pytest.raises((TrialFailed, InvalidTrial), match='unknown: "bad checksum from a peer"'):
         trial.expect_detected(by="unknown", within_s=0.2)
+
+
+def test_a_missing_rejection_also_names_the_harm(cluster):
+    """The lost write shows only after the expectation has failed."""
+    message = "The fault also did harm: 1 of .* missing .* the first is sbdata"
+    with switched_on(cluster, "careless"), pytest.raises(TrialFailed, match=message):
+        with cluster.trial(BitFlip("peers:peers", write=True)) as trial:
+            trial.expect_detected(by="crc", within_s=0.5)
 
 
 def test_a_flip_follows_a_write(cluster):

@@ -3,8 +3,11 @@
 import pytest
 from suite_samples import RED_SUITE, write_suite
 
+from straybit.journal.records import Trial
 from straybit.report.suite.lanes import MAX_SLOTS, WriteCounts, check_data
 from straybit.trial.checkers.availability import time_to_available
+from straybit.trial.checkers.containment import describe_escapes
+from straybit.trial.checkers.findings import TrialFindings
 from straybit.trial.checkers.ledger import check_ledger, describe_data
 from straybit.trial.history import FaultPeriod, TrialHistory
 from straybit.workload.operations import DataRead, DataWrite, StoreHistory, WriteResult
@@ -49,6 +52,16 @@ def test_each_replica_or_one_shard_must_show_a_write(replicas, a, b, lost, unver
 def test_only_an_acknowledged_write_can_be_lost(sign):
     """The others were not promised."""
     assert not check_ledger(history_of(sign, a=MISSING).data[0]).has_wrong_data
+
+
+@pytest.mark.parametrize(("b", "has_escaped"), [({}, False), (MISSING, True)])
+def test_a_loss_on_another_node_is_not_contained(b, has_escaped):
+    """That also holds without a `state`, when all services count as one application."""
+    history = history_of(replicas=("a", "b"), a=MISSING, b=b)
+    history.application_replicas = ()
+    history.faults[0].services = ("a",)
+    escapes = describe_escapes(Trial(id="t1", outcome="SILENT"), TrialFindings(history))
+    assert any(escapes) is has_escaped
 
 
 def test_writes_that_nobody_read_are_not_called_intact():

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from straybit.journal import records
-from straybit.trial.checkers.damage import damage_handed_on
+from straybit.trial.checkers.damage import damage_handed_on, is_receiver
 from straybit.trial.checkers.findings import TrialFindings
 
 
@@ -20,7 +20,8 @@ def describe_escapes(record: records.Trial, findings: TrialFindings) -> Iterator
     for harm in findings.rot_harm:
         yield f"the damage reached a client: {harm}"
     for ledger in findings.ledgers:
-        is_local = ledger.wrong_nodes and all(map(findings.spread.is_receiver, ledger.wrong_nodes))
+        nodes = ledger.wrong_nodes
+        is_local = nodes and all(is_receiver(findings.history, node) for node in nodes)
         if ledger.has_wrong_data and not is_local:
             yield f"the damage did not stay with its receiver: {findings.data_problems[0]}"
 

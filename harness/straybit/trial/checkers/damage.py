@@ -58,9 +58,14 @@ def damage_handed_on(history: TrialHistory, spread: Spread) -> list[Damage]:
     """
     if history.application_replicas != ():
         return []
-    servers = {_server_of(history, receiver) for receiver in receivers_of(history)}
     damages = sorted(spread.all_damage)
-    return [damage for damage in damages if _server_of(history, damage.service) not in servers]
+    return [damage for damage in damages if not is_receiver(history, damage.service)]
+
+
+def is_receiver(history: TrialHistory, service: str) -> bool:
+    """Return whether a fault hit this very server, even if `Spread` counts all services as one."""
+    servers = {_server_of(history, receiver) for receiver in receivers_of(history)}
+    return _server_of(history, service) in servers
 
 
 def _server_of(history: TrialHistory, service: str) -> str:

@@ -15,6 +15,7 @@ import msgspec
 from straybit.trial.durations import format_duration
 from straybit.trial.history import TrialHistory
 from straybit.workload.operations import DataRead, DataWrite, StoreHistory
+from straybit.workload.values import value_of
 
 
 class LedgerFindings(msgspec.Struct, frozen=True, kw_only=True):
@@ -141,7 +142,8 @@ def _describe_origin(writes: Iterable[DataWrite], fault_at: float) -> str:
     first = _describe_moment(in_order[0].ended - fault_at)
     last = _describe_moment(in_order[-1].ended - fault_at)
     when = first if first == last else f"from {first.removesuffix(' after')} to {last}"
-    return f"written through {nodes}, {when} the fault began"
+    example = value_of(in_order[0].key).decode()
+    return f"written through {nodes}, {when} the fault began; the first is {example}"
 
 
 def _describe_moment(seconds: float) -> str:
