@@ -39,6 +39,7 @@ class RoundDriver:
 
     def __init__(self, supply: ClusterSupply) -> None:
         self._supply = supply
+        self._has_rot = False
 
     @property
     def _host(self) -> ComposeHost:
@@ -47,8 +48,10 @@ class RoundDriver:
     def run(self, probe: Probe[Round], /) -> RoundObservation:
         """Run a round, on a new cluster if it needs one or the old one does not work any more."""
         round = probe.fault
-        if not round.needs_new_cluster:
-            self._supply.accept_known_damage()
+        if self._has_rot:
+            self._has_rot = False
+            self._supply.undo_bit_rot()
+        if not round.needs_new_cluster and self._supply.accept_known_damage():
             try:
                 return self._run(round)
             except InvalidTrial:
@@ -71,7 +74,7 @@ class RoundDriver:
             return RoundObservation(history=None, refusal=str(refusal).removesuffix("."))
 
         messages = self._host.tracer.messages(since=history.start) if round.event else []
-        seen = RoundObservation(
+        return RoundObservation(
             history=history,
             before=before,
             after=self._read_holdings() if history.receipts else before,
@@ -83,10 +86,6 @@ class RoundDriver:
             messages=self._by_place(messages),
             files={} if round.shots else self._find_files(),
         )
-        findings = TrialFindings(history)
-        if any(rot.repaired_at is None or rot.harm for rot in findings.rots):
-            self._supply.undo_bit_rot()
-        return seen
 
     def _flip(self, round: Round, before: Holdings) -> TrialHistory:
         """Unlike a test, go on without the flips whose messages do not come."""
@@ -130,8 +129,11 @@ class RoundDriver:
             trial.begin(require_steady=True)
             trial.settle()
             trial.revert()
-            is_decided = bool(TrialFindings(trial.history).rot_harm)
-            _finish(trial, is_decided=is_decided)
+            (rot,) = TrialFindings(trial.history).rots
+            is_unreadable = rot.latest.problems and not rot.latest.unhealthy
+            _finish(trial, is_decided=bool(rot.harm or is_unreadable))
+        (rot,) = TrialFindings(trial.history).rots
+        self._has_rot = rot.repaired_at is None or bool(rot.harm)
         return trial.history
 
     # -- what the trial's history lacks ------------------------------------------------------------

@@ -131,6 +131,8 @@ class Attempt:
     trouble: str = ""
     """Harm that proves less: lost data, a hang, or anything that may have another cause."""
     rejections: Sequence[Objection] = ()
+    is_unreadable: bool = False
+    """Whether reads of a damaged file's data fail, although its node works."""
     rivals: frozenset[Place] = frozenset()
     """The places, perhaps its own, whose flips must not be in the same round again."""
     needs_new_cluster: bool = False

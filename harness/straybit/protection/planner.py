@@ -18,14 +18,14 @@ from straybit.protection.shots import propose_shots
 from straybit.protection.verdicts import MIN_FLIPS, has_enough_flips, may_be_protected
 from straybit_faults.flip import FieldAim, Flip
 
-SHOTS_PER_ROUND = 4
+SHOTS_PER_ROUND = 5
 """The limit for one place."""
 MAX_TRIES = 2
 """How often a spot is aimed at in vain, and how many rounds a place without a checksum gets."""
 MAX_ROUNDS = 14
 PATIENCE_S = 0.5
 LONG_PATIENCE_S = 8.0
-"""How long a round waits for its messages, and how long if one of them has not come before."""
+"""How long a round waits for its messages, and how long for a rare one."""
 
 
 @dataclass(frozen=True)
@@ -41,6 +41,12 @@ class _Wish:
         """Whether its harm would not name its flip."""
         is_nameless = any(shot.content is not Content.FIELD for shot in self.shots)
         return is_nameless or any(attempt.trouble for attempt in self.notes.last_round)
+
+    @property
+    def is_overdue(self) -> bool:
+        """Whether its message seems to come only now and then."""
+        notes = self.notes
+        return not notes.judged and bool(notes.rounds or notes.sightings.total() == 1)
 
     @property
     def expects_rejection(self) -> bool:
@@ -91,8 +97,13 @@ class RoundPlanner:
     def _priority(self, wish: _Wish) -> tuple[object, ...]:
         # Without new clusters, the flips that should do no damage must come first.
         is_later = wish.expects_rejection == self._outline.can_renew
-        is_slow = wish.event != TRAFFIC
-        return len(wish.notes.rounds) + is_slow, not is_slow, is_later, name_of(wish.notes.place)
+        cost = {TRAFFIC: 0, None: 2}.get(wish.event, 1)
+        return (
+            len(wish.notes.rounds) + cost,
+            wish.event in (TRAFFIC, None),
+            is_later,
+            name_of(wish.notes.place),
+        )
 
     def _round(self, event: Provoke | None) -> Round:
         return Round(
@@ -139,7 +150,8 @@ class RoundPlanner:
         events = [
             event for event in self._events if notes.sightings[event] and event not in harmful
         ]
-        if not events or failures.total() >= max(MAX_TRIES, len(events)):
+        tries = min(notes.sightings.total(), max(MAX_TRIES, len(events)))
+        if not events or failures.total() >= tries:
             return None
         # A single message may have come by chance.
         return min(events, key=lambda event: (failures[event], notes.sightings[event] == 1))
@@ -156,6 +168,8 @@ class RoundPlanner:
         shots = [shot for shot in self._propose(notes) if in_vain[shot.spot] < MAX_TRIES]
         new_spots = [shot for shot in shots if not judged[shot.spot]]
         if not may_be_protected(notes.judged):
+            if any(attempt.is_unreadable or attempt.trouble for attempt in notes.judged):
+                return []
             fruitful_rounds = sum(not _all_missed(attempts) for attempts in notes.rounds)
             # The data may have been in a copy that nobody needed.
             data = [shot for shot in shots if shot.content is Content.ARBITRARY]
@@ -163,7 +177,10 @@ class RoundPlanner:
             return (new_spots or data) if fruitful_rounds < limit else []
         if not notes.judged and not notes.shows_checksum:
             return shots
-        if all(shot.is_rare for shot in new_spots) and has_enough_flips(notes):
+        aimed_at = {attempt.shot.spot for attempt in notes.attempts}
+        is_slow = event in self._outline.restarts
+        due = [one for one in new_spots if not (one.is_rare or (is_slow and one.spot in aimed_at))]
+        if not due and has_enough_flips(notes):
             return []
         return sorted(shots, key=lambda shot: (shot.is_rare, judged[shot.spot]))
 
@@ -187,14 +204,11 @@ class RoundPlanner:
                 shots += self._fire(_without_counters_of(shots, wish))
         round = self._round(chosen[0].event)
         needs_new = any(attempt.needs_new_cluster for attempt in chosen[0].notes.last_round)
-        has_missed = any(
-            wish.notes.last_round and _all_missed(wish.notes.last_round) and not wish.notes.judged
-            for wish in chosen
-        )
+        is_patient = round.event == TRAFFIC and any(wish.is_overdue for wish in chosen)
         return replace(
             round,
             shots=shots,
-            patience_s=LONG_PATIENCE_S if has_missed else PATIENCE_S,
+            patience_s=LONG_PATIENCE_S if is_patient else PATIENCE_S,
             needs_new_cluster=round.needs_new_cluster
             or (needs_new and not round.is_cluster_pristine),
         )

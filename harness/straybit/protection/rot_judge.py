@@ -34,14 +34,15 @@ def judge_rot(
         crash = f'{rot.node} exited without naming the damage: "{exits[0].words}"'
         return replace(attempt, proof=crash) if is_pristine else attempt.on_used_cluster(crash)
     # A node that has named the damage may refuse to start, or to return the data.
-    if findings.has_wrong_data or (findings.is_harm_proven and not rejections):
-        return replace(attempt, trouble=next(describe_harm(findings), ""))
+    harm = [*describe_harm(findings), *rot.latest.unhealthy]
+    if findings.has_wrong_data or (harm and not rejections):
+        return replace(attempt, trouble=harm[0])
     doubt = "" if exits else rot.rot.why_unchecked
     if not (rejections or rot.was_met):
         doubt = "nothing shows that the damage was read"
     if doubt:
         return replace(attempt, ending=Ending.MISSED, why=doubt)
-    return replace(attempt, rejections=rejections)
+    return replace(attempt, rejections=rejections, is_unreadable=bool(rot.latest.problems))
 
 
 def _describe_wrong_values(rot: RotFindings) -> str:

@@ -66,7 +66,9 @@ class ClusterSupply:
         self.cluster = ComposeCluster(system, Overrides())
         self._running.enter_context(with_workload(self.cluster))
         self._baseline = system.backend.services.baseline_states
-        if not self.is_own:
+        if self.is_own:
+            self._running.callback(self._abandon_volumes)
+        else:
             self._restorable = self._find_restorable()
             self._running.callback(self._roll_back)
             self._save_volumes()
@@ -113,14 +115,18 @@ class ClusterSupply:
         restore_volumes(self.cluster)
         self._save_volumes()
 
-    def accept_known_damage(self) -> None:
-        """Take the present state as the baseline. Its wrong values have all named their flips."""
+    def accept_known_damage(self) -> bool:
+        """Take the present state as the baseline, unless a new cluster is the better choice."""
+        if not any(self.system.state().values()):
+            return True
+        if self.is_own:
+            return False
         services = self.system.backend.services
-        if any(self.system.state().values()):
-            self.system.remember_damage()
-            with suppress(BackendError):  # the next trial will not find the cluster steady
-                state = services.print_state()
-                services.learn_state(state, state)
+        self.system.remember_damage()
+        with suppress(BackendError):  # the next trial will not find the cluster steady
+            state = services.print_state()
+            services.learn_state(state, state)
+        return True
 
     def _find_restorable(self) -> list[str]:
         """Return the containers of `may_restore`, provided that they hold all known data."""
@@ -135,6 +141,10 @@ class ClusterSupply:
         except VolumeRefusedError:
             return []
         return [name for name in services.names if service_of(name) in hints.may_restore]
+
+    def _abandon_volumes(self) -> None:
+        """Spare the restore of volumes that are about to be removed."""
+        self.system.disks.is_damaged = False
 
     def _save_volumes(self) -> None:
         if self._restorable and self.system.disks.nodes():

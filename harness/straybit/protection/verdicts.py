@@ -131,6 +131,8 @@ def _judge_rejections(
 
 
 def _describe_unrejected(judged: Sequence[Attempt]) -> str:
+    if any(attempt.is_unreadable and not attempt.rejections for attempt in judged):
+        return "the data can no longer be read, but no log line names the damage"
     if unrejected := [attempt for attempt in judged if not attempt.rejections]:
         return f"no rejection and no wrong value after a flip in {_spots_of(unrejected)}"
     return f"flips in {_spots_of(judged)} had no rejection in common"
