@@ -54,20 +54,18 @@ class RoundDriver:
         if not round.needs_new_cluster and self._supply.accept_known_damage():
             try:
                 return self._run(round)
-            except InvalidTrial:
-                if not self._supply.has_had_flips:
+            except SpoiledClusterError:
+                if not self._supply.can_renew:
                     raise
         self._supply.renew()
-        try:
-            return replace(self._run(round), is_new_cluster=True)
-        except InvalidTrial as error:
-            raise SpoiledClusterError(str(error).removeprefix("INVALID: ")) from None
+        return replace(self._run(round), is_new_cluster=True)
 
     def _run(self, round: Round) -> RoundObservation:
-        """Raise InvalidTrial if the cluster does not work before the round."""
         before = self._read_holdings() if round.shots else Holdings()
         try:
             history = self._flip_file(round) if round.event is None else self._flip(round, before)
+        except InvalidTrial as error:  # the cluster did not work before the round
+            raise SpoiledClusterError(str(error).removeprefix("INVALID: ")) from None
         except (FlipIdError, UnsupportedError) as refusal:
             if not round.shots:
                 raise
