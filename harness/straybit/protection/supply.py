@@ -93,7 +93,7 @@ class ClusterSupply:
             return "straybit has created this cluster, and removes it at the end."
         if self._restorable:
             return f"To undo that, straybit rolls back and restarts {', '.join(self._restorable)}."
-        return f"Wrong values will stay in your containers. To avoid that: {HOW_TO_RENEW}"
+        return f"Wrong values will stay in your containers. {HOW_TO_RENEW}"
 
     def renew(self) -> None:
         """Get a cluster without damage. Raises SpoiledClusterError if that is impossible."""
@@ -116,7 +116,7 @@ class ClusterSupply:
         self._save_volumes()
 
     def accept_known_damage(self) -> bool:
-        """Take the present state as the baseline, unless a new cluster is the better choice."""
+        """Stop comparing the lines that are wrong now, unless a new cluster is the better choice."""
         if not any(self.system.state().values()):
             return True
         if self.is_own:
@@ -124,8 +124,10 @@ class ClusterSupply:
         services = self.system.backend.services
         self.system.remember_damage()
         with suppress(BackendError):  # the next trial will not find the cluster steady
-            state = services.print_state()
-            services.learn_state(state, state)
+            services.baseline_states = {
+                name: baseline.tolerating(services.read_state(name))
+                for name, baseline in services.baseline_states.items()
+            }
         return True
 
     def _find_restorable(self) -> list[str]:

@@ -8,6 +8,7 @@ from __future__ import annotations
 import re
 from collections import Counter
 from collections.abc import Collection
+from copy import copy
 from itertools import zip_longest
 from typing import NamedTuple
 
@@ -70,6 +71,7 @@ class BaselineLines:
         """The patterns, each with its rank. A line takes the first one that matches."""
         self._varying_columns: dict[str, set[frozenset[str]]] = {}
         """For each fixed text, the sets of columns that its patterns leave out."""
+        self._ignored: frozenset[str] = frozenset()
         if is_reset:
             self._learn_patterns(before, after)
         self.lines = self.count(after)
@@ -98,7 +100,16 @@ class BaselineLines:
 
     def count(self, text: str) -> Counter[str]:
         """Count the lines of another run in the same way."""
-        return Counter(self._general_form(line) for line in _bare_lines(text) if line)
+        lines = (self._general_form(line) for line in _bare_lines(text) if line)
+        return Counter(line for line in lines if line not in self._ignored)
+
+    def tolerating(self, found: Counter[str]) -> BaselineLines:
+        """Return a baseline in which the lines that differ now may come and go."""
+        differing = {*(found - self.lines), *(self.lines - found)}
+        tolerant = copy(self)
+        tolerant._ignored = self._ignored | differing
+        tolerant.lines = Counter(line for line in self.lines.elements() if line not in differing)
+        return tolerant
 
     def _general_form(self, line: str) -> str:
         if not self._patterns:
