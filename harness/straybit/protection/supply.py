@@ -116,7 +116,7 @@ class ClusterSupply:
         self._save_volumes()
 
     def accept_known_damage(self) -> bool:
-        """Stop comparing the lines that are wrong now, unless a new cluster is the better choice."""
+        """Stop comparing the lines that are wrong now, unless a new cluster can be made."""
         if not any(self.system.state().values()):
             return True
         if self.is_own:
