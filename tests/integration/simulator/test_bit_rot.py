@@ -18,7 +18,7 @@ def test_rot_without_a_defence_is_never_harmless(cluster, node):
         control.expect_outcome("MASKED")
     with running.trial(BitRot(node, "box", "price", 0, 3)) as trial:
         trial.expect_outcome("SILENT")
-    assert str(trial.rot_receipts[0]) == f"/box/price of {node} (31 became 39 at offset 0)"
+    assert str(trial.rot_receipts[0]) == f"/box/price of {node} (0x31 became 0x39 at offset 0)"
 
 
 def test_read_verify_detects_and_repairs_rot(cluster):
