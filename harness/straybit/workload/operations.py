@@ -63,6 +63,8 @@ class StoreHistory(msgspec.Struct, kw_only=True):
     """The nodes that showed all writes before the fault, and so must show all later ones."""
     copies: int = 1
     """The smallest number of nodes that showed a write before the fault."""
+    older_writes: list[DataWrite] = []
+    """Acknowledged writes from before this trial that were still there when it began."""
     writes: list[DataWrite] = []
     """In the order of their ends."""
     reads: list[DataRead] = []
@@ -72,5 +74,5 @@ class StoreHistory(msgspec.Struct, kw_only=True):
 
     @property
     def acknowledged(self) -> list[DataWrite]:
-        """The writes that must be there."""
+        """The trial's own writes that must be there."""
         return [write for write in self.writes if write.is_acknowledged]

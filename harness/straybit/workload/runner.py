@@ -59,7 +59,11 @@ class Workload:
 
     def seed(self, timeout_s: float) -> tuple[str, ...]:
         """Store some data before the fault, and return what is wrong."""
-        return tuple(filter(None, self._on_each(lambda session: session.seed(timeout_s))))
+        problems = tuple(filter(None, self._on_each(lambda session: session.seed(timeout_s))))
+        if not problems:
+            for session in self.sessions:
+                session.adopt_oldest_writes()
+        return problems
 
     def mark_new_writes(self) -> str:
         """Return a text with which every value begins from now on, and no earlier one."""

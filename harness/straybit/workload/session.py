@@ -30,8 +30,6 @@ A node that holds three quarters of all data shows all of them once in 100,000 t
 """
 SURVEY_TIMEOUT_S = 15.0
 """How long a store may take to accept those writes, and again to copy them."""
-SHARD_WAIT_S = 2.0
-"""How long to wait for copies if no node has all writes."""
 RETRY_INTERVAL_S = 0.1
 RECENT_KEYS = 2
 """How many of the latest objects a read during a fault asks for."""
@@ -148,21 +146,21 @@ class StoreSession:
     def take_over(self, earlier: StoreHistory, *, without: Collection[DataWrite]) -> None:
         """Begin with the acknowledged writes of an earlier session, instead of new ones."""
         writes = [write for write in earlier.acknowledged if write not in without]
-        self.history = msgspec.structs.replace(earlier, writes=writes, reads=[], audit={})
-        self._acknowledged = [write.key for write in writes]
+        older = [write for write in earlier.older_writes if write not in without]
+        self.history = msgspec.structs.replace(
+            earlier, older_writes=older, writes=writes, reads=[], audit={}
+        )
+        self._acknowledged = [write.key for write in (*older, *writes)]
 
     def survey(self) -> str:
         """Find out which nodes of the store are replicas. Return what is wrong, or ""."""
         if problem := self._write_some(SURVEY_WRITES, SURVEY_TIMEOUT_S):
             return problem
-        began = self._clock.now()
-
-        def is_settled(reads: Sequence[DataRead]) -> bool:
-            if any(read.is_complete for read in reads):
-                return all(read.is_complete for read in reads)  # the others may be catching up
-            return self._count_copies(reads) > 0 and self._clock.now() - began > SHARD_WAIT_S
-
-        reads = self._read_until(is_settled, SURVEY_TIMEOUT_S)
+        # Only time tells a shard from a replica that is still catching up.
+        reads = self._read_until(
+            lambda reads: all(read.is_complete for read in reads), SURVEY_TIMEOUT_S
+        )
+        self.store.oldest_writes = self.history.acknowledged
         count = len(self._acknowledged)
         self.store.replicas = {read.node for read in reads if read.is_complete}
         self.store.shards = {read.node for read in reads if 0 < len(read.missing) < count}
@@ -178,6 +176,25 @@ class StoreSession:
         self.history.readers = tuple(read.node for read in reads if not read.error)
         self.history.copies = self._count_copies(reads)
         return self._why_unseen(reads)
+
+    def adopt_oldest_writes(self) -> None:
+        """Expect the store's oldest writes to survive, too, if they are intact after `seed`.
+
+        If a reset or an earlier fault has erased any, this session's writes take their place.
+        """
+        store = self.store
+        if store.reads_singly or self._readers != store.readers:
+            return
+        keys = [write.key for write in store.oldest_writes]
+        reads = self._on_each(partial(self._read, keys), self.history.readers)
+        complete = {read.node for read in reads if read.is_complete}
+        has_all_copies = self._count_copies(reads) >= self.history.copies
+        is_changed = any(read.changed for read in reads)
+        if has_all_copies and complete.issuperset(self.history.replicas) and not is_changed:
+            self.history.older_writes = store.oldest_writes
+            self._acknowledged = [*keys, *self._acknowledged]
+        else:
+            store.oldest_writes = self.history.acknowledged
 
     def has_kept_data(self) -> bool:
         """Return whether every acknowledged write is still there."""

@@ -7,6 +7,8 @@ from collections.abc import Callable, Collection, Mapping
 from dataclasses import KW_ONLY, dataclass, field
 from typing import Protocol
 
+from straybit.workload.operations import DataWrite
+
 OPERATION_TIMEOUT_S = 10.0
 """Time limit for one write or read by a user's command or client."""
 
@@ -46,6 +48,8 @@ class DataStore:
     """The nodes that are known to get every write."""
     shards: set[str] = field(default_factory=set)
     """The nodes that are known to get only some writes."""
+    oldest_writes: list[DataWrite] = field(default_factory=list)
+    """Some writes from before the current trial, which may have reached other files by now."""
 
     @property
     def writers(self) -> tuple[str, ...]:

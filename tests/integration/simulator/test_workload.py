@@ -1,6 +1,7 @@
 """The workload and its ledger, on a store in memory whose defects each test chooses."""
 
 from contextlib import ExitStack
+from functools import partial
 
 import pytest
 
@@ -42,9 +43,9 @@ class Node:
 
 @pytest.fixture
 def start(cluster):
-    def start(*, is_sharded=False):
+    def start(*, is_sharded=False, kind=Node):
         running = cluster(Topology.gossip_only())
-        nodes = [Node(running.clock) for _ in NODES]
+        nodes = [kind(running.clock) for _ in NODES]
         for node in () if is_sharded else nodes:
             node.peers = nodes
         stack.enter_context(with_workload(running, dict(zip(NODES, nodes, strict=True))))
@@ -66,12 +67,13 @@ def during(running, action, fault=None):
 def test_a_correct_store_passes_and_says_what_was_read(start, is_sharded, fault):
     """The count is that of the store itself, and there are writes from every phase."""
     running, nodes = start(is_sharded=is_sharded)
-    earlier = {key for node in nodes for key in node.data}
     trial = during(running, lambda: None, fault)
     trial.expect_recovered()
-    count = len({key for node in nodes for key in node.data} - earlier)
+    count = len({key for node in nodes for key in node.data})
     history = trial.history
-    assert describe_data(history) == f"{count} acknowledged writes are intact, read through 3 nodes"
+    summary, _, shards = describe_data(history).partition("; not checked as replicas: ")
+    assert summary == f"{count} acknowledged writes are intact, read through 3 nodes"
+    assert shards == (", ".join(NODES) if is_sharded else "")
     period = history.faults[0]
     times = [write.began for write in history.data[0].writes]
     assert {(at >= period.began) + (at >= period.ended) for at in times} == {0, 1, 2}
@@ -83,6 +85,38 @@ def test_one_lost_write_fails_the_trial(start, is_sharded, place):
     running, nodes = start(is_sharded=is_sharded)
     with pytest.raises(TrialFailed, match=rf"1 of \d+ acknowledged writes is missing on {place}:"):
         during(running, nodes[1].data.popitem)
+
+
+def test_a_loss_of_older_data_fails_only_the_trial_that_caused_it(start):
+    """The writes of the next trial are then the oldest."""
+    running, nodes = start()
+    for _ in range(2):
+        during(running, lambda: None)
+        oldest = next(iter(nodes[1].data))
+        with pytest.raises(TrialFailed, match=r"1 of .* missing on gossip-2: .* before the fault"):
+            during(running, partial(nodes[1].data.pop, oldest))
+        nodes[1].data.clear()
+
+
+class SlowReplica(Node):
+    """Shows the writes through its peers only after four seconds."""
+
+    def write(self, key, value):
+        self._clock.pause(self.write_s)
+        for node in self.peers:
+            node.data[key] = value, self._clock.now() + (0 if node is self else 4)
+
+    def read(self, keys):
+        entries = super().read(keys).items()
+        return {key: value for key, (value, due) in entries if due <= self._clock.now()}
+
+
+def test_a_slow_replica_is_no_shard(start):
+    """It must get its peers' writes, although they still have them."""
+    running, nodes = start(kind=SlowReplica)
+    during(running, lambda: None)
+    with pytest.raises(TrialFailed, match="missing on gossip-2"):
+        during(running, nodes[1].data.clear)
 
 
 def test_a_changed_value_is_wrong_although_it_is_put_right(start):

@@ -26,11 +26,13 @@ def check_data(history: TrialHistory, *, zero: float) -> DataCheck:
         lost = {write.key for write in (*ledger.lost, *ledger.changed)}
         if store.audit:
             intact += ledger.acknowledged - len(lost) - len(ledger.unverified)
-        for write in store.writes:
+        began = min((write.began for write in store.writes), default=history.start)
+        for write in (*store.older_writes, *store.writes):
             fate = WriteFate.ACKNOWLEDGED if write.is_acknowledged else WriteFate.FAILED
             if write.key in lost:
                 fate = WriteFate.LOST
-            by_node[write.node].append((write.began - zero, fate))
+            drawn_at = max(write.began, began)  # an older write may precede the test
+            by_node[write.node].append((drawn_at - zero, fate))
     lanes = tuple(_make_lane(node, by_node[node]) for node in sorted(by_node))
     return DataCheck(summary=describe_data(history), intact=intact, lanes=lanes)
 

@@ -63,7 +63,7 @@ def check_ledger(store: StoreHistory) -> LedgerFindings:
     lost |= shown_nowhere - unread
     unverified = shown_nowhere - lost
 
-    writes = store.acknowledged
+    writes = [*store.older_writes, *store.acknowledged]
     return LedgerFindings(
         acknowledged=len(writes),
         lost=tuple(write for write in writes if write.key in lost),
@@ -127,9 +127,15 @@ def describe_data(history: TrialHistory) -> str:
         subject = "write is" if count == 1 else "writes are"
         nodes = _name_nodes(sorted({node for ledger in ledgers for node in ledger.read_through}))
         lines.append(f"{count:,} acknowledged {subject} intact, read through {nodes}")
+        if shards := [node for store in history.data for node in _shards_of(store)]:
+            lines.append(f"not checked as replicas: {', '.join(shards)}")
     for ledger in ledgers:
         lines += [f"{node} was not read: {error}" for node, error in ledger.unreadable.items()]
     return "; ".join(lines)
+
+
+def _shards_of(store: StoreHistory) -> list[str]:
+    return [node for node in store.readers if node not in store.replicas]
 
 
 def _name_nodes(nodes: Sequence[str]) -> str:
