@@ -66,8 +66,8 @@ _REPAIR = (
 )
 _FAULTS = ("BitFlip", "BitRot", "FaultyBalancer", "Isolate", "Kill")
 _DATA_COMMANDS = {
-    "write": "stores the text $$ID, and fails unless that was acknowledged",
-    "read": "prints all these texts, from the node's own copy if it can",
+    "write": "stores $$ID as a value, and fails unless that was acknowledged",
+    "read": "prints all these values, from the node's own copy if it can",
     "leader": "succeeds only in the leader; if there is none, name a node in the tests",
 }
 
@@ -236,7 +236,10 @@ class SuiteDraft:
     def omissions(self) -> Iterator[str]:
         """Yield a sentence for each test that does not fit."""
         if not self._s3:
-            yield "There is no test of MD5: no published port answered like an S3 server."
+            yield (
+                "There is no test of MD5: no published port answered like an S3 server. "
+                "If one is, name it under `s3` in x-straybit, and run init again."
+            )
         if not self._peers:
             yield "There is no test of a CRC: no two nodes of the same kind talked to each other."
         elif self._crc_flip() is None:

@@ -23,7 +23,9 @@ REQUEST_TIMEOUT_S = 10.0
 """The first request through new proxies takes seconds on a busy machine."""
 MAX_REPLY_BYTES = 4_096
 _S3_DOCUMENT = re.compile(rb"<Error[ >].*<Code>|<ListAllMyBucketsResult", re.DOTALL)
-"""The reply of S3 to `GET /` without keys: an error, or the list of buckets."""
+"""The reply of S3 to `GET /` without valid keys: an error, or the list of buckets."""
+_S3_HEADERS = {"Authorization": "AWS straybit:unsigned"}
+"""A server that has several APIs, such as OpenStack Swift, chooses S3 by this header."""
 
 
 def watch_application(application: Application, say: Say) -> SeenApplication:
@@ -58,7 +60,7 @@ def _find_s3_port(services: ComposeServices, service: str, say: Say) -> int | No
         try:
             address = services.published(service, port)
             with closing(http.client.HTTPConnection(*address, REQUEST_TIMEOUT_S)) as connection:
-                connection.request("GET", "/")
+                connection.request("GET", "/", headers=_S3_HEADERS)
                 reply = connection.getresponse()
                 body = reply.read(MAX_REPLY_BYTES)
         except (OSError, http.client.HTTPException, BackendError):
