@@ -3,11 +3,15 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Collection
 
 MARKER = "sbdata"
 """The beginning of every value. Hexadecimal digits follow."""
 _KEY_MARKER = "sbkey"
 """Keys have their own marker, so that a fault can aim at values alone."""
+
+_COUNTING_DIGITS = 5
+"""The values of one run differ only in this many digits at their end."""
 
 _VALUE = re.compile(MARKER + "([0-9a-f]{14})")
 _KEY_OR_VALUE = re.compile(f"(?:{MARKER}|{_KEY_MARKER})([0-9a-f]{{14}})")
@@ -39,6 +43,22 @@ def value_of(key: str) -> bytes:
 def find_values(text: str) -> dict[str, bytes]:
     """Return all values in a text of any format, by key."""
     return {_KEY_MARKER + match[1]: match[0].encode() for match in _VALUE.finditer(text)}
+
+
+def find_changed_values(text: str, keys: Collection[str]) -> dict[str, bytes]:
+    """Return the values of these keys that a text shows with one wrong character, by key.
+
+    A change in the counting digits is not found, because it may give the value of another key.
+    """
+    key_by_value = {value_of(key).decode(): key for key in keys}
+    changed = {}
+    for start in {value[:-_COUNTING_DIGITS] for value in key_by_value}:
+        variants = [rf"{start[:at]}[^{char}\n]{start[at + 1 :]}" for at, char in enumerate(start)]
+        pattern = f"(?:{'|'.join(variants)})([0-9a-f]{{{_COUNTING_DIGITS}}})"
+        for match in re.finditer(pattern, text):
+            if key := key_by_value.get(start + match[1]):
+                changed[key] = match[0].encode(errors="replace")
+    return changed
 
 
 def without_workload(text: str) -> str:

@@ -70,6 +70,16 @@ def test_a_reset_neither_erases_nor_hides_writes(start):
 
 
 @pytest.mark.long
+def test_a_changed_id_beside_the_right_one_fails(start):
+    """That is what a store is left with if it merges its replicas' sets after a flip."""
+    cluster = start(
+        on_start="touch /tmp/ids; tail -n 1 /tmp/ids | tr s r >>/tmp/ids", state="echo price"
+    )
+    with pytest.raises(TrialFailed, match="is changed on node#1"):
+        cluster.trial(Kill("node#1")).play()
+
+
+@pytest.mark.long
 @pytest.mark.parametrize(
     ("commands", "message"),
     [

@@ -11,7 +11,13 @@ from straybit.trial.checkers.findings import TrialFindings
 from straybit.trial.checkers.ledger import check_ledger, describe_data
 from straybit.trial.history import FaultPeriod, TrialHistory
 from straybit.workload.operations import DataRead, DataWrite, StoreHistory, WriteResult
-from straybit.workload.values import find_values, make_key, value_of, without_workload
+from straybit.workload.values import (
+    find_changed_values,
+    find_values,
+    make_key,
+    value_of,
+    without_workload,
+)
 
 MISSING = {"missing": ("k0",)}
 UNREAD = {"unread": ("k0",), "error": "refused"}
@@ -112,3 +118,15 @@ def test_ids_are_found_in_any_format_and_left_out_of_the_state():
     line = f'{{"price": 1, "ids": ["{first}","{second}"]}}'
     assert find_values(line) == values
     assert without_workload(f"price 1\nids/{first}\n{line}") == f"price 1\n{line}"
+
+
+@pytest.mark.parametrize("offset", range(15))
+def test_a_changed_id_is_found_beside_the_right_one(offset):
+    """Other writes of the same run, and those of other runs, are no changes."""
+    key = make_key(0xF00D_CAFE, 7)
+    others = [make_key(0xF00D_CAFE, 6), make_key(0x1234_5678, 7)]
+    intact = b",".join(map(value_of, [key, *others])).decode()
+    changed = bytearray(value_of(key))
+    changed[offset] ^= 1
+    assert find_changed_values(intact, [key]) == {}
+    assert find_changed_values(f"{intact},{changed.decode()}", [key]) == {key: changed}

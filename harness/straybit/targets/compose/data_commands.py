@@ -16,7 +16,7 @@ from straybit.targets.compose.services import ComposeServices
 from straybit.targets.compose.shells import UserCommand
 from straybit.trial.errors import InvalidTrial, UnsupportedError
 from straybit.workload.stores import OPERATION_TIMEOUT_S, DataStore
-from straybit.workload.values import find_values
+from straybit.workload.values import find_changed_values, find_values
 
 ELECTION_TIMEOUT_S = 30.0
 RIVALS_TIMEOUT_S = 3.0
@@ -42,8 +42,9 @@ class CommandClient:
         self._run("write", command if count else f"export ID={value.decode()}\n{command}")
 
     def read(self, keys: Collection[str]) -> dict[str, bytes]:
-        """See Client."""
-        return find_values(self._run("read", self.read_command))
+        """See Client. A changed id counts even if the node has the right one, too."""
+        output = self._run("read", self.read_command)
+        return find_values(output) | find_changed_values(output, keys)
 
     def _run(self, key: str, text: str) -> str:
         began = time.monotonic()
