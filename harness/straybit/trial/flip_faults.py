@@ -4,15 +4,15 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from straybit.target import System
 from straybit.trial.fault import Fault
 from straybit.trial.flips import AT_WRITE, check_flip, require_flips
+from straybit.trial.instruments import InstrumentedSystem
 from straybit.trial.link_fault import LinkFault
 from straybit.trial.write_flip import WriteFlip
 from straybit_faults.flip import Flip
 
 
-def link_faults(system: System, flips: Sequence[Flip]) -> list[Fault]:
+def link_faults(system: InstrumentedSystem, flips: Sequence[Flip]) -> list[Fault]:
     """Return a fault for each flip.
 
     Raises FlipIdError for an impossible flip, and ValueError if two are the same.

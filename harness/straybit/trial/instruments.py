@@ -8,6 +8,7 @@ from typing import Protocol
 
 from straybit.target import Answer, System
 from straybit.trial.history import SentOn
+from straybit.workload.s3_clients import DEFAULT_CHECKSUM
 from straybit_faults.receipt import Receipt
 
 HealthCheck = Callable[[], Iterable[str]]
@@ -42,6 +43,8 @@ class InstrumentedSystem(System):
 
     probe_advice = ""
     """How to make a fault visible to the probes."""
+    checksum = DEFAULT_CHECKSUM
+    """What the trial's uploads carry."""
     tainted_baseline = ""
     """The damage from an earlier test or run that has become part of the baseline."""
     changes_uploads = False

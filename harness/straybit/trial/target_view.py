@@ -39,7 +39,7 @@ class TargetView(Guard):
     ) -> None:
         super().__init__(system)
         self.trials = system.trials
-        self._checksum = checksum
+        self.checksum = checksum
         self._workload = workload
         self._custom_probe = steady
         if steady is not None:
@@ -83,7 +83,7 @@ class TargetView(Guard):
     def _create_traffic(self, flips: Sequence[Flip] = ()) -> EndpointTraffic:
         services = self._s3_services
         return EndpointTraffic(
-            self._endpoints, services, backend=self.backend, checksum=self._checksum, flips=flips
+            self._endpoints, services, backend=self.backend, checksum=self.checksum, flips=flips
         )
 
     def steady(self) -> Iterable[str]:
@@ -143,7 +143,7 @@ class TargetView(Guard):
         if not self._s3_services or self._workload is not None:
             return ""
         # If a client sends two checksums, most servers don't say which one failed.
-        return explain_unsent(check, self._checksum) or self._explain_ambiguity(check)
+        return explain_unsent(check, self.checksum) or self._explain_ambiguity(check)
 
     def _explain_ambiguity(self, check: str) -> str:
         if self._only_uploads or check not in ("crc32", "sha256"):

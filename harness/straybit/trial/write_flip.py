@@ -14,8 +14,8 @@ from collections import deque
 
 import msgspec
 
-from straybit.target import System
 from straybit.trial.errors import UnsupportedError
+from straybit.trial.instruments import InstrumentedSystem
 from straybit.trial.link_fault import LinkFault
 from straybit.workload.runner import Workload
 from straybit_faults.flip import Flip
@@ -37,9 +37,10 @@ WRITE_INTERVAL_S = 0.1
 class WriteFlip(LinkFault):
     """`BitFlip(link, write=True)`. Nothing is read while it waits, since a reply could take it."""
 
-    def __init__(self, system: System, flip: Flip, toxic_name: str) -> None:
+    def __init__(self, system: InstrumentedSystem, flip: Flip, toxic_name: str) -> None:
         super().__init__(system, flip, toxic_name)
         self._clock = system.backend.clock
+        self._checksum = system.checksum
         self._is_armed = False
         self._sizes = deque(BURST_SIZES)
         self._writes_left = SEARCHED_WRITES
@@ -54,6 +55,7 @@ class WriteFlip(LinkFault):
                 "write=True needs a workload: add `s3`, or `write` and `read`, to x-straybit"
             )
         if not self._is_armed:
+            workload.use_checksum(self._checksum)
             self._arm({**self._toxic.attributes, "text": workload.mark_new_writes()})
         elif self._writes_left <= 0 and self._seconds_left <= 0 and self._sizes:
             self._take_next_aim()
@@ -91,7 +93,8 @@ class WriteFlip(LinkFault):
             return
         if len(self._sizes) == len(BURST_SIZES):
             _LOG.warning(
-                "straybit: No write can be seen on %s, which may be encrypted. "
+                "straybit: No write can be seen on %s, which may be encrypted, "
+                "or may carry no writes. "
                 "Flipping a byte of what is sent during a write instead.",
                 self._flip.link,
             )

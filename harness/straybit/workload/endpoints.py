@@ -7,6 +7,7 @@ import secrets
 import time
 from collections import deque
 from collections.abc import Callable, Collection, Iterable, Iterator
+from functools import partial
 from urllib.parse import unquote
 
 import msgspec
@@ -170,12 +171,13 @@ class S3Endpoints:
         """Return the store for the workload, if any endpoint takes uploads."""
         if self._stores or not self.automatic:
             return self._stores
-        self._used.update(self.automatic)
-        clients = {name: self._shared_client(name, "md5", is_aside=True) for name in self.automatic}
+        nodes = self.automatic
+        self._used.update(nodes)
+        connect = partial(self._shared_client, is_aside=True)
         # Each other endpoint is read by itself, so no rotation has to meet it.
-        server_count = max(1, self.server_count - (len(clients) - 1))
-        store = object_store(clients, self.bucket, server_count=server_count)
-        if len(clients) > 1:
+        server_count = max(1, self.server_count - (len(nodes) - 1))
+        store = object_store(nodes, connect, bucket=self.bucket, server_count=server_count)
+        if len(nodes) > 1:
             survey(store, clock)  # if it finds a problem, so will each trial
         self._stores.append(store)
         return self._stores

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping
+from collections.abc import Callable, Collection
 
 from straybit.workload.ledger import payload
 from straybit.workload.s3_clients import S3, Reply
@@ -47,13 +47,24 @@ class ObjectClient:
         return value
 
 
-def object_store(clients: Mapping[str, S3], bucket: str, *, server_count: int = 1) -> DataStore:
-    """Return the store behind these endpoints."""
-    by_node = {
-        node: ObjectClient(s3, bucket, server_count=server_count) for node, s3 in clients.items()
-    }
+def object_store(
+    nodes: Collection[str], connect: Callable[[str, str], S3], *, bucket: str, server_count: int = 1
+) -> DataStore:
+    """Return the store behind some endpoints. `connect` takes one of them, and a checksum."""
+
+    def clients_with(checksum: str) -> dict[str, ObjectClient]:
+        return {
+            node: ObjectClient(connect(node, checksum), bucket, server_count=server_count)
+            for node in nodes
+        }
+
     return DataStore(
-        "S3", by_node, reads_singly=True, has_rotation=server_count > 1, has_own_probe=True
+        "S3",
+        clients_with("md5"),
+        clients_with=clients_with,
+        reads_singly=True,
+        has_rotation=server_count > 1,
+        has_own_probe=True,
     )
 
 

@@ -72,6 +72,12 @@ class Workload:
             session.run = run
         return prefix_of(run)
 
+    def use_checksum(self, checksum: str) -> None:
+        """Send this checksum with all further uploads."""
+        for session in self.sessions:
+            if session.store.clients_with is not None:
+                session.writing_clients = session.store.clients_with(checksum)
+
     def write_everywhere(self) -> None:
         """Write once through each node, and wait for the results."""
         self._on_each(StoreSession.write_everywhere)

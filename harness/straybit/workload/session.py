@@ -51,6 +51,7 @@ class StoreSession:
         self.history = StoreHistory(name=store.name, writers=store.writers)
         self._clock = clock
         self.run = store.new_run()
+        self.writing_clients = store.clients
         self._numbers = itertools.count()
         self._acknowledged: list[str] = []
         self._readers = store.readers
@@ -64,7 +65,7 @@ class StoreSession:
         result = WriteResult.ACKNOWLEDGED
         reason = ""
         try:
-            self.store.clients[node].write(key, value_of(key))
+            self.writing_clients[node].write(key, value_of(key))
         except Exception as error:
             result = WriteResult.UNKNOWN if isinstance(error, TimeoutError) else WriteResult.FAILED
             reason = _describe(error)

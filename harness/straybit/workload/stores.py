@@ -41,6 +41,8 @@ class DataStore:
     """Whether reads in a row must meet servers that take turns, so that none may overlap."""
     has_own_probe: bool = False
     """Whether a trial probes the store's health anyway."""
+    clients_with: Callable[[str], Mapping[str, Client]] | None = None
+    """Returns clients that send the checksum of this name, if there is a choice."""
     new_run: Callable[[], int] = lambda: secrets.randbits(32)
     """Returns a number that no earlier key of this store has."""
 

@@ -273,3 +273,12 @@ def test_the_workload_takes_no_flip_from_the_test(cluster):
         assert describe_data(trial.history).endswith("intact, read through 2 nodes")
         with running.trial(Toxic("latency", "client:lb-1", latency=50)) as trial:
             trial.expect_available(within_s=1)
+
+
+@pytest.mark.parametrize(("checksum", "outcome"), [("md5", "DETECTED"), (None, "SILENT")])
+def test_a_changed_write_carries_the_checksum_of_its_trial(cluster, checksum, outcome):
+    """The workload's own MD5 would hide that a client without one is unprotected."""
+    running = cluster(defences=parse_defences("all"))
+    with with_workload(running):
+        with running.trial(BitFlip("client:lb-1", write=True), checksum=checksum) as trial:
+            trial.expect_outcome(outcome)

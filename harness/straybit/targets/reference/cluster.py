@@ -225,11 +225,16 @@ class ReferenceCluster(Cluster, ClusterMethods):
         }
 
     def _stores(self) -> list[DataStore]:
-        by_region: dict[str, dict[str, S3]] = {}
+        def connect(name: str, checksum: str) -> S3:
+            new_client = partial(self._connect, name, CHECKSUMS[checksum])
+            return self.keep(f"workload {name} {checksum}", new_client)
+
+        by_region: dict[str, list[str]] = {}
         for name in self.endpoints():
-            s3 = self.keep(f"workload {name}", partial(self._connect, name, CHECKSUMS["md5"]))
-            by_region.setdefault(self.topology.service(name).region, {})[name] = s3
-        stores = [object_store(clients, WORKLOAD_BUCKET) for clients in by_region.values()]
+            by_region.setdefault(self.topology.service(name).region, []).append(name)
+        stores = [
+            object_store(names, connect, bucket=WORKLOAD_BUCKET) for names in by_region.values()
+        ]
         for store in stores:  # keys decide where objects go, and a run must be repeatable
             store.new_run = partial(next, self._workload_runs)
         return stores

@@ -73,7 +73,7 @@ class ClusterSystem(OperatedSystem):
         self._custom_traffic = today(traffic)
         self._custom_probe = steady
         self._key_prefix = keys
-        self._checksum = checksum
+        self.checksum = checksum
 
         # `prepare` replaces these for each trial.
         self._traffic = self._custom_traffic
@@ -87,7 +87,7 @@ class ClusterSystem(OperatedSystem):
         if self._custom_traffic and checksum != DEFAULT_CHECKSUM:
             raise UnsupportedError(CHECKSUM_WITH_WORKLOAD)
         variant = copy(self)
-        variant._checksum = checksum
+        variant.checksum = checksum
         return variant
 
     def restore(self, *, batch: int, within_s: float | str) -> None:
@@ -133,7 +133,7 @@ class ClusterSystem(OperatedSystem):
             seed=spec.seed,
             topology=spec.topology,
             budgets=dict(budgets),
-            checksum=self._checksum,
+            checksum=self.checksum,
         )
         return settings.replay_command(flips)
 
@@ -182,13 +182,13 @@ class ClusterSystem(OperatedSystem):
         in_use = cluster.endpoints()
         if faulty := [name for name in faulty_balancers(flips, cluster.topology) if name in in_use]:
             return CustomerTraffic(
-                cluster, faulty, flips=flips, name=prefix, checksum=self._checksum
+                cluster, faulty, flips=flips, name=prefix, checksum=self.checksum
             )
-        return traffic_for(cluster, flips[0].link, name=prefix, checksum=self._checksum)
+        return traffic_for(cluster, flips[0].link, name=prefix, checksum=self.checksum)
 
     def has_unsent_traffic(self) -> bool:
         """See InstrumentedSystem. Without `checksum=`, the test may mean only its own client's."""
-        if self._checksum == DEFAULT_CHECKSUM:
+        if self.checksum == DEFAULT_CHECKSUM:
             return False
         return isinstance(self._traffic, CustomerTraffic) and self._traffic.has_unsent_kinds
 
@@ -228,7 +228,7 @@ class ClusterSystem(OperatedSystem):
             return ""
         if "content-checksum" not in defences:
             return "The defence content-checksum is off, so storage nodes ignore checksums."
-        return "" if self._custom_traffic else explain_unsent(check, self._checksum)
+        return "" if self._custom_traffic else explain_unsent(check, self.checksum)
 
     def steady(self) -> Iterable[str]:
         """Return the cluster's problems, ignoring services that a test paused or stopped."""
