@@ -40,6 +40,7 @@ CASES = [
     Case("test_replication", "copies-unchecked", CHANGED),
     Case("test_kill", "none"),
     Case("test_kill", "erases-on-start", LOST),
+    Case("test_kill", "loses-one-on-start", LOST),
     Case("test_partition", "none"),
     Case("test_partition", "erases-when-alone", LOST),
     *WITHOUT_VERDICT,

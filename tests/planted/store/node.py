@@ -52,6 +52,13 @@ def erase_disk():
         file.unlink(missing_ok=True)
 
 
+def lose_one_object():
+    """Remove one of the workload's objects. The newest two may not have been acknowledged."""
+    files = [file for file in DISK.iterdir() if file.read_bytes().startswith(b"sbdata")]
+    files.sort(key=lambda file: file.stat().st_mtime_ns)
+    files[-3].unlink()
+
+
 class Handler(BaseHTTPRequestHandler):
     protocol_version = "HTTP/1.1"
     disable_nagle_algorithm = True
@@ -182,6 +189,8 @@ if DISK.exists():
     note("restart")
     if acts("erases-on-start"):
         erase_disk()
+    if acts("loses-one-on-start"):
+        lose_one_object()
 DISK.mkdir(exist_ok=True)
 for control in ((HEALTH_PORT, lambda: None), (RESET_PORT, reset)):
     threading.Thread(target=serve_control, args=control, daemon=True).start()

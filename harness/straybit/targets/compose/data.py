@@ -46,6 +46,7 @@ class ComposeData:
 
     def learn(self) -> None:
         """Find the stores of x-straybit."""
+        self._host.count_s3_servers()
         for store in self._host.s3_endpoints.stores(LIVE):
             if self._can_keep_data(store):
                 self.stores.append(store)

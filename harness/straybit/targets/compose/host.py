@@ -83,13 +83,16 @@ class ComposeHost:
             LIVE.pause(max(0.0, self._attached_at + LISTEN_S - self.services.clock.unix_now()))
         messages = TrafficReader().read(self.new_events()).messages
         self.links.learn(messages)
-        calls = [link_ends(link) for link in self.used_links()]
-        self.s3_endpoints.count_servers(calls, map(service_of, self.services.names))
         for message in filter(_is_upload, messages):
             caller, _, callee = message.link.partition(":")
             self.upload_links.add(link_name(service_of(caller), callee))
         self.proxy.reset()
         self._learned_at = self.services.clock.unix_now()
+
+    def count_s3_servers(self) -> None:
+        """Tell the S3 endpoints how many servers their requests may have reached so far."""
+        calls = [link_ends(link) for link in self.links.survey().used()]
+        self.s3_endpoints.count_servers(calls, map(service_of, self.services.names))
 
     def used_links(self) -> Mapping[str, str]:
         """Return the wire of each link that has carried connections or datagrams so far."""
