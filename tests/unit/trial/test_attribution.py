@@ -134,3 +134,11 @@ def test_frames_are_named_by_their_checksum():
     assert notice_of(Observation(10.5, "b", "parse-error", {"crc": 7})) == notice(
         "crc 00000007", by="parse"
     )
+
+
+def test_a_gateways_rejection_covers_every_copy_of_that_upload():
+    """The copies have longer paths. Another object is not covered, however similar its key."""
+    paths = ["/d1/box/cat/1", "/d2/box/cat/1", "/d1/box+parts/cat/1/7", "/d1/box/cat/10"]
+    receipts = [receipt(seq, crc=None, identity=f"PUT {path}") for seq, path in enumerate(paths)]
+    rejection = Notice(by="md5", service="a", at=11, about="/box/cat/1", is_single=True)
+    assert found(receipts, [rejection]) == {0: [rejection], 1: [rejection], 2: [rejection], 3: []}

@@ -43,6 +43,18 @@ def object_of(receipt: Receipt) -> str:
     return path if "uploadId=" in query else target
 
 
+def _is_copy(receipt: Receipt, path: str) -> bool:
+    """Return whether a request has the bucket and the key of the object `path` in its own path.
+
+    A gateway may send such a copy to each replica, and its answer is then about all of them.
+    """
+    bucket, _, key = path.removeprefix("/").partition("/")
+    if not (path.startswith("/") and bucket and key):
+        return False
+    prefix, _, after_bucket = object_of(receipt).partition(f"/{bucket}")
+    return bool(prefix) and f"/{key}/" in f"{after_bucket}/"
+
+
 def receiver_of(receipt: Receipt) -> str:
     """Return the service to which the changed message was sent."""
     caller, _, callee = receipt.proxy.partition(":")
@@ -105,6 +117,8 @@ def _rejected_by(
 ) -> list[Receipt]:
     """Return the receipts of the one message that a rejection is most likely about."""
     earlier = [receipt for receipt in receipts if _was_sent_before(receipt, notice)]
+    if copies := [receipt for receipt in earlier if _is_copy(receipt, notice.about)]:
+        return copies
     received = [receipt for receipt in earlier if is_by_receiver(notice, receipt)]
     candidates = received or earlier
     if not candidates:
