@@ -108,13 +108,28 @@ class Trial(Phases):
             finally:
                 self.revert()
             if error is not None:
-                self._keep_evidence(error)
+                failure = self._failure_behind(error)
+                self._keep_evidence(failure or error)
+                if failure is not None:
+                    raise failure.with_traceback(traceback) from None
                 return
             self.recover()
             if self._options.aftershock:
                 self.aftershock()
             self._check_or_defer(self.finish())
             self._check_workload()
+
+    def _failure_behind(self, error: BaseException) -> TrialFailed | None:
+        """Return the harm that was seen before an expectation ended the block without a verdict.
+
+        The test would otherwise run again, and might then pass.
+        """
+        if not isinstance(error, InvalidTrial) or self._expected or not self._options.raises:
+            return None
+        findings = TrialFindings(self.history)
+        if not (findings.has_wrong_data or findings.crashed) or why_invalid(findings):
+            return None
+        return TrialFailed(self._with_context(next(describe_harm(findings))), self.history.replay)
 
     def _keep_evidence(self, error: BaseException) -> None:
         """Record a trial whose block raised, for the report of its test.

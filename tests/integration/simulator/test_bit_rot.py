@@ -2,7 +2,7 @@
 
 import pytest
 
-from straybit import BitRot
+from straybit import BitRot, InvalidTrial, TrialFailed
 from straybit.chaos.cluster import with_workload
 from straybit_nodes.defences import parse_defences
 
@@ -30,3 +30,13 @@ def test_read_verify_detects_and_repairs_rot(cluster):
         trial.expect_repaired(within_s=30)
     trial.expect_contained()
     trial.expect_outcome("DETECTED")
+
+
+@pytest.mark.parametrize(
+    ("defences", "error"), [("none", TrialFailed), ("read-verify", InvalidTrial)]
+)
+def test_a_missing_verdict_hides_no_wrong_data(cluster, defences, error):
+    """A busy machine may void an expectation, but not a read that was already wrong."""
+    running = cluster(defences=parse_defences(defences))
+    with with_workload(running), pytest.raises(error), running.trial(BitRot("storage-1")):
+        raise InvalidTrial("INVALID: the machine was busy")
