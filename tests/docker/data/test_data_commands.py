@@ -70,12 +70,21 @@ def test_a_reset_neither_erases_nor_hides_writes(start):
 
 
 @pytest.mark.long
-def test_a_changed_id_beside_the_right_one_fails(start):
-    """That is what a store is left with if it merges its replicas' sets after a flip."""
+@pytest.mark.parametrize(
+    ("defect", "message"),
+    [
+        ("tail -n 3 /tmp/ids | tr s r >>/tmp/ids", "changed on node#1"),
+        ("cat /tmp/ids >/tmp/skipped; : >/tmp/ids", "missing on every node"),
+    ],
+)
+def test_printing_an_id_is_not_enough(start, defect, message):
+    """The node also has a changed copy of it, or only names it in a warning."""
     cluster = start(
-        on_start="touch /tmp/ids; tail -n 1 /tmp/ids | tr s r >>/tmp/ids", state="echo price"
+        on_start=f"touch /tmp/ids /tmp/skipped; {defect}",
+        read="cat /tmp/skipped >&2; cat /tmp/ids",
+        state="echo price",
     )
-    with pytest.raises(TrialFailed, match="is changed on node#1"):
+    with pytest.raises(TrialFailed, match=message):
         cluster.trial(Kill("node#1")).play()
 
 
@@ -83,7 +92,7 @@ def test_a_changed_id_beside_the_right_one_fails(start):
 @pytest.mark.parametrize(
     ("commands", "message"),
     [
-        ({"read": "echo nothing"}, "without any fault, no read shows a write"),
+        ({"read": "cat /none"}, "without any fault, no read shows a write .* No such file"),
         ({"state": "wc -l /tmp/ids"}, "the workload changes what `state` prints"),
         (
             {"reset": "rm -rf /tmp/once; : >/tmp/ids", "traffic": "mkdir /tmp/once"},

@@ -43,15 +43,15 @@ class CommandClient:
 
     def read(self, keys: Collection[str]) -> dict[str, bytes]:
         """See Client. A changed id counts even if the node has the right one, too."""
-        output = self._run("read", self.read_command)
+        # A warning may name the very ids that the node has lost.
+        output = self._run("read", self.read_command, hides_warnings=True)
         return find_values(output) | find_changed_values(output, keys)
 
-    def _run(self, key: str, text: str) -> str:
+    def _run(self, key: str, text: str, *, hides_warnings: bool = False) -> str:
+        command = UserCommand(key, text, OPERATION_TIMEOUT_S, hides_warnings)
         began = time.monotonic()
         try:
-            return self.services.shells.run(
-                self.container, UserCommand(key, text, OPERATION_TIMEOUT_S)
-            )
+            return self.services.shells.run(self.container, command)
         except BackendError as error:
             if time.monotonic() - began >= OPERATION_TIMEOUT_S:
                 raise TimeoutError(str(error)) from None

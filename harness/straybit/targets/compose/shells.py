@@ -40,6 +40,12 @@ MAX_QUOTED_LENGTH = 1000
 
 _QUOTED = re.compile(r"""'[^']*'|"[^"$`]*"|\\.""")
 _SHELL_SYNTAX = re.compile(r"[|&;<>()$`\n]")
+_WITHOUT_WARNINGS = r"""
+{ errors=$(sh -c "$1" 2>&1 >&3); } 3>&1 && exit
+status=$?
+printf '%s\n' "$errors"
+exit $status
+"""
 
 
 @dataclass(frozen=True)
@@ -52,11 +58,17 @@ class UserCommand:
     key: str
     text: str | Sequence[str] = field(repr=False)
     timeout_s: float = COMMAND_TIMEOUT_S
+    hides_warnings: bool = False
+    """Whether to drop its standard error if it succeeds. That needs a shell."""
 
     @property
     def words(self) -> Sequence[str]:
         """The program and its arguments, in a container that has a shell."""
-        return ["sh", "-c", self.text] if isinstance(self.text, str) else self.text
+        if not isinstance(self.text, str):
+            return self.text
+        if self.hides_warnings:
+            return ["sh", "-c", _WITHOUT_WARNINGS, "sh", self.text]
+        return ["sh", "-c", self.text]
 
 
 @dataclass
