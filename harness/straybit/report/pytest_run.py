@@ -43,6 +43,7 @@ def describe_test(test: ReportedTest, *, verbose: bool) -> Iterator[str]:
             if test.about.get("defended") == facts.OWN_DEFENCES:
                 lines += _quote_detection(trial)
         lines += map(_describe_alarm, test.alarms)
+    lines += _describe_availability(test)
     lines += map(facts.describe_recovery, (*_expected_recoveries(test), *test.recoveries))
     for check in test.data:
         if not any(f" {line}".endswith(f" {check.summary}") for line in lines):
@@ -50,6 +51,15 @@ def describe_test(test: ReportedTest, *, verbose: bool) -> Iterator[str]:
     if lines:
         yield gate.quote(test.test)
         yield from (f"  {gate.quote(line)}" for line in lines)
+
+
+def _describe_availability(test: ReportedTest) -> Iterator[str]:
+    """Yield a line for each `trial.expect_available` that saw writes succeed."""
+    for span in test.spans:
+        if span.kind is records.SpanKind.AVAILABILITY and span.took_s is not None and span.budget_s:
+            took = facts.seconds(span.took_s)
+            budget = facts.seconds(span.budget_s)
+            yield f"writes kept succeeding from {took} after the fault; the budget is {budget}"
 
 
 def _expected_recoveries(test: ReportedTest) -> Iterator[records.Recovery]:

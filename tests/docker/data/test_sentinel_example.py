@@ -39,8 +39,9 @@ def test_the_writes_of_the_isolated_leader_are_lost(run_example):
 
 
 @pytest.mark.long
-def test_waiting_for_a_replica_loses_nothing(run_example):
-    """The pass says what it has read."""
+def test_waiting_for_a_replica_loses_nothing(run_example, capfd):
+    """The pass says what it has read, and how long the failover took."""
     test = run_example("1")
     assert test["status"] == "passed"
     assert test["data"][0]["summary"].endswith("are intact, read through 3 nodes")
+    assert "writes kept succeeding from" in capfd.readouterr().out
