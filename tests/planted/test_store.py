@@ -36,6 +36,8 @@ CASES = [
     Case("test_md5_at_a_rate", "storage-2-trusts-all", "md5 missed"),
     Case("test_crc32", "none"),
     Case("test_crc32", "gets-stuck", "ServiceUnavailable"),
+    Case("test_own_upload", "none"),
+    Case("test_own_upload", "stores-rejected", CHANGED),
     Case("test_replication", "none"),
     Case("test_replication", "copies-unchecked", CHANGED),
     Case("test_kill", "none"),

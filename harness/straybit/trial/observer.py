@@ -162,8 +162,12 @@ class Observer:
         operations = self.history.operations
         used = [operation.answer.about for operation in operations if operation.is_tests_own]
         yield from self.subject.requests.reread(used)
-        if self.history.changes_uploads:
+        if used or self.history.changes_uploads:
             self.fetch_receipts()
+        receipts = self.history.receipts
+        changes = {(before, after) for receipt in receipts for _, before, after in receipt.bytes}
+        yield from self.subject.requests.find_damaged_uploads(used, changes)
+        if self.history.changes_uploads:
             self.fetch_notices()
             yield from self._system.confirm_absent(unjudged_uploads(TrialFindings(self.history)))
 

@@ -127,7 +127,7 @@ class Trial(Phases):
         if not isinstance(error, InvalidTrial) or self._expected or not self._options.raises:
             return None
         findings = TrialFindings(self.history)
-        if not (findings.has_wrong_data or findings.crashed) or why_invalid(findings):
+        if not (findings.has_wrong_data or findings.crashed) or why_invalid(self._findings()):
             return None
         return TrialFailed(self._with_context(next(describe_harm(findings))), self.history.replay)
 

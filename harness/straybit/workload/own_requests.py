@@ -1,12 +1,14 @@
 """The requests that a test sends with `cluster.s3`, judged by a ledger.
 
 Unlike straybit's keys, a test's may be in use already. So a read is only judged once the test has
-written or deleted the object, or has found it missing.
+written or deleted the object, or has found it missing. Until then, only a body with the very bytes
+that a fault has changed is wrong.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator, Mapping
+import itertools
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from contextlib import closing, contextmanager
 from contextvars import ContextVar
 from dataclasses import dataclass, field
@@ -17,7 +19,7 @@ import msgspec
 from straybit.target import Answer
 from straybit.workload.answers import as_answer, first_failure
 from straybit.workload.checked_client import judge_read, record_write
-from straybit.workload.ledger import Ledger
+from straybit.workload.ledger import Ledger, ReadVerdict
 from straybit.workload.s3_clients import S3, Reply, S3Request
 
 MAX_UNANSWERED = 3
@@ -52,6 +54,16 @@ class _OwnObject:
     ledger: Ledger = field(default_factory=Ledger)
     is_known: bool = False
     written_through: set[str] = field(default_factory=set)
+    failed_body: bytes | None = None
+    """The body of the last upload, if none has succeeded."""
+
+    def is_damaged_upload(self, body: bytes, changes: Collection[tuple[int, int]]) -> bool:
+        """Return whether a body differs from the failed upload by just these changes of bytes."""
+        if self.failed_body is None or len(body) != len(self.failed_body):
+            return False
+        pairs = set(zip(self.failed_body, body, strict=True))
+        differences = {(sent, read) for sent, read in pairs if sent != read}
+        return bool(differences) and differences.issubset(changes)
 
 
 class OwnRequests:
@@ -95,6 +107,27 @@ class OwnRequests:
             with closing(route.connect()) as s3:
                 yield from self._reread_through(route, s3, written)
 
+    def find_damaged_uploads(
+        self, paths: Iterable[str], changes: Collection[tuple[int, int]]
+    ) -> Iterator[Answer]:
+        """Yield each read that shows a failed first upload with a fault's changes.
+
+        A change is a byte before and after the fault.
+        """
+        used = filter(None, map(self._objects.get, sorted(set(paths))))
+        failed = [stored for stored in used if stored.failed_body and not stored.is_known]
+        for route in self.routes.values() if failed and changes else ():
+            with closing(route.connect()) as s3:
+                for stored, _server in itertools.product(failed, range(route.read_count)):
+                    reply = s3.get(stored.bucket, stored.key)
+                    if reply.is_lost:
+                        break
+                    if reply.ok and stored.is_damaged_upload(reply.body, changes):
+                        request = S3Request("GET", stored.bucket, stored.key)
+                        yield _as_answer(
+                            request, reply, ReadVerdict.WRONG, route.link, ignores_error=True
+                        )
+
     def objects(self) -> list[tuple[str, str]]:
         """Return the bucket and the key of each object that the test has used."""
         return [(stored.bucket, stored.key) for stored in tuple(self._objects.values())]
@@ -135,6 +168,7 @@ class OwnRequests:
         reply = record_write(stored.ledger, stored.key, request.body, send)
         if reply.ok:
             stored.is_known = True
+        stored.failed_body = None if stored.is_known else request.body
         return reply
 
     def _read(

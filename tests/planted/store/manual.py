@@ -1,5 +1,7 @@
 """The manual's tests of a store. They know nothing of its defects."""
 
+import uuid
+
 from straybit import BitFlip, FaultyBalancer, Kill
 
 
@@ -20,6 +22,12 @@ def test_md5_at_a_rate(cluster):
 def test_crc32(cluster):
     flip = BitFlip("lb:storage-2", message="request", identity="PUT /*/*", field="body", bit=3)
     expect_rejection(cluster, flip, "crc32")
+
+
+def test_own_upload(cluster):
+    s3 = cluster.s3("lb", checksum="md5")
+    with cluster.trial(BitFlip("test:lb", value="19.99")):
+        s3.put("invoices", uuid.uuid4().hex, b"total: 19.99")
 
 
 def test_replication(cluster):

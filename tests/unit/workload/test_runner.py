@@ -16,8 +16,11 @@ def audit(on_read, *, server_count):
         on_read()
         return Reply(True, body=body_of(key))
 
-    clients = dict.fromkeys("ab", Mock(put=lambda *_: Reply(True), get=get))
-    stores = [object_store(clients, bucket, server_count=server_count) for bucket in ("eu", "us")]
+    s3 = Mock(put=lambda *_: Reply(True), get=get)
+    stores = [
+        object_store("ab", lambda *_: s3, bucket=bucket, server_count=server_count)
+        for bucket in ("eu", "us")
+    ]
     workload = Workload(stores, LIVE)
     workload.write_everywhere()
     workload.audit(skip=())
