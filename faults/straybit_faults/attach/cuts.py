@@ -1,4 +1,4 @@
-"""The rules with which a sidecar drops the packets of a partition.
+"""The rules with which a sidecar drops the packets of a partition, or a share of them.
 
 Theory of operation.
 Packets are cut at both ends, so that a cut holds while one end restarts and has no sidecar.
@@ -6,16 +6,21 @@ The receiver drops them. The sender cannot: its kernel would tell the program, a
 would not back off as it does after a loss. So the sender gives them a multicast source address,
 and the next host discards them silently (RFC 1122, 3.2.1.3; RFC 4291, 2.7).
 
+A cut with a rate below 1 must be given to only one end, or each packet would be at risk twice.
+It draws with `meta random`, because small kernels have neither `numgen` nor netem.
+
 Neighbour discovery passes, like ARP. Without it, senders would get "no route to host".
 """
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
+from typing import NamedTuple
 
 from straybit_faults.attach.nftables import NFT_TABLE, HostSet, NftTable
 
 _INVALID_SOURCE = {"ip": "224.0.0.0", "ip6": "ff02::"}
+_RANDOM_VALUES = 2**32
 
 # The first chain runs before connection tracking, and the second after address translation.
 # Multicast may have receivers that are not cut off, so only receivers drop it.
@@ -33,8 +38,17 @@ add rule {NFT_TABLE} cut_out ip daddr 224.0.0.0/3 return
 add rule {NFT_TABLE} cut_out ip6 daddr ff00::/8 return
 """
 
-Cuts = Mapping[int, tuple[HostSet, HostSet]]
-"""For the number of each cut, the senders and the receivers that this container is cut off from."""
+
+class PacketCut(NamedTuple):
+    """Drops each packet from `senders` or to `receivers` with the probability `rate`."""
+
+    senders: HostSet
+    receivers: HostSet
+    rate: float
+
+
+Cuts = Mapping[int, PacketCut]
+"""The cuts of one container, by number."""
 
 
 class CutRules:
@@ -44,9 +58,9 @@ class CutRules:
         self._table = table
         self._cuts: Cuts = {}
 
-    def put(self, number: int, senders: HostSet, receivers: HostSet) -> None:
-        """Drop packets from `senders` and to `receivers`. An existing cut keeps its count."""
-        self._install({**self._cuts, number: (senders, receivers)})
+    def put(self, number: int, cut: PacketCut) -> None:
+        """Add or replace a cut. An existing cut keeps its count."""
+        self._install({**self._cuts, number: cut})
 
     def count(self, number: int) -> int:
         """Return how many packets a cut has dropped; 0 if there is no such cut."""
@@ -58,7 +72,7 @@ class CutRules:
         """Remove a cut if it exists, and return its final count."""
         if number not in self._cuts:
             return 0
-        self._install({other: ends for other, ends in self._cuts.items() if other != number})
+        self._install({other: cut for other, cut in self._cuts.items() if other != number})
         count = int(self._table.read("counter", f"cut{number}")["packets"])
         self._table.run(f"delete counter {NFT_TABLE} cut{number}")
         return count
@@ -74,17 +88,30 @@ class CutRules:
 
 
 def _commands_for(cuts: Cuts) -> str:
-    """Return the commands that replace all rules. Each cut counts before any of them drops."""
+    """Return the commands that replace all rules.
+
+    Each full cut counts before any of them drops. The others draw from the packets that are left.
+    """
     counting = []
     dropping = []
-    for number, (senders, receivers) in cuts.items():
+    drawing = []
+    for number, cut in cuts.items():
         counting.append(f"add counter {NFT_TABLE} cut{number}")
-        for match in senders.matches("saddr").values():
-            rule = f"add rule {NFT_TABLE} cut_in {match}"
-            counting.append(f"{rule} counter name cut{number}")
-            dropping.append(f"{rule} drop")
-        for family, match in receivers.matches("daddr").items():
-            rule = f"add rule {NFT_TABLE} cut_out {match}"
-            counting.append(f"{rule} counter name cut{number}")
-            dropping.append(f"{rule} {family} saddr set {_INVALID_SOURCE[family]}")
-    return "\n".join([_CHAINS, *counting, *dropping])
+        count = f"counter name cut{number}"
+        for rule, drop in _rules_for(cut):
+            if cut.rate == 1:
+                counting.append(f"{rule} {count}")
+                dropping.append(f"{rule} {drop}")
+            else:
+                threshold = int(cut.rate * _RANDOM_VALUES)
+                drawing.append(f"{rule} meta random <= {threshold} {count} {drop}")
+    return "\n".join([_CHAINS, *counting, *dropping, *drawing])
+
+
+def _rules_for(cut: PacketCut) -> Iterator[tuple[str, str]]:
+    """Yield the beginning of each rule, with the statements that drop its packets."""
+    for match in cut.senders.matches("saddr").values():
+        yield f"add rule {NFT_TABLE} cut_in {match}", "drop"
+    for family, match in cut.receivers.matches("daddr").items():
+        invalidate = f"{family} saddr set {_INVALID_SOURCE[family]} return"
+        yield f"add rule {NFT_TABLE} cut_out {match}", invalidate

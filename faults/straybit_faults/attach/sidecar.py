@@ -20,7 +20,7 @@ from typing import Any
 
 from straybit_faults.attach import sockets
 from straybit_faults.attach.admission import SynGate
-from straybit_faults.attach.cuts import CutRules
+from straybit_faults.attach.cuts import CutRules, PacketCut
 from straybit_faults.attach.diversion import DiversionRules, open_tap
 from straybit_faults.attach.nftables import HostSet, NftTable
 from straybit_faults.attach.packets import HUB_SOCKET, LINGER_S, Packet, receive_packet, send_packet
@@ -165,9 +165,9 @@ class Redirector:
         """Return the service's link-local IPv6 addresses, which the engine does not list."""
         return sockets.link_local_addresses()
 
-    def _do_cut(self, number: int, senders: list[Any], receivers: list[Any]) -> None:
+    def _do_cut(self, number: int, senders: list[Any], receivers: list[Any], rate: float) -> None:
         """Add or replace a cut. `senders` and `receivers` have the fields of `HostSet`."""
-        self.cuts.put(number, HostSet(*senders), HostSet(*receivers))
+        self.cuts.put(number, PacketCut(HostSet(*senders), HostSet(*receivers), rate))
 
     def _do_count_cut(self, number: int) -> int:
         """Return how many packets a cut has dropped here."""

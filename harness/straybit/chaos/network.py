@@ -8,6 +8,7 @@ from typing import Any, Protocol
 
 from straybit.chaos.network_toxics import ListedToxic, network_toxic
 from straybit.target import Links
+from straybit.trial.errors import UnsupportedError
 from straybit.trial.fault import Fault
 from straybit.trial.link_fault import selects_messages
 from straybit_faults.client import STREAMS, ProxyServer, Stream
@@ -24,6 +25,12 @@ class ClusterNetwork(Protocol):
 
     def cut(self, links: Sequence[str]) -> AbstractContextManager[DropCounter]:
         """Let nothing pass on these links during a block."""
+
+    def drop(self, links: Sequence[str], rate: float) -> AbstractContextManager[DropCounter]:
+        """Drop each packet on these links during a block, with a probability below 1.
+
+        Raises FlipIdError before the block if the target has no access to packets.
+        """
 
     def toxic(
         self, kind: str, attributes: Mapping[str, Any], links: Sequence[str], stream: Stream
@@ -84,6 +91,14 @@ class ProxyPerLink:
                     stack.callback(self._server.enable, link)
                     self._server.enable(link, False)
             yield lambda: None
+
+    def drop(self, links: Sequence[str], rate: float) -> AbstractContextManager[DropCounter]:
+        """Raise UnsupportedError, because a proxy is above TCP."""
+        raise UnsupportedError(
+            "only the containers of a compose file can lose packets; this cluster's links are "
+            "proxies, which see none. Use --straybit-target=compose.yaml, "
+            'or imitate the delays with Toxic("latency", LINK, latency=200, jitter=200)'
+        )
 
     def toxic(
         self, kind: str, attributes: Mapping[str, Any], links: Sequence[str], stream: Stream

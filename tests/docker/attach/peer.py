@@ -48,6 +48,11 @@ def send(host, text, port=7000, segment=0):
     inbox.sendto(text.encode("latin-1"), (host if ":" in host else f"::ffff:{host}", port))
 
 
+def send_many(host, count):
+    for number in range(count):
+        send(host, str(number))
+
+
 def ask(host, text):
     with socket.socket(type=socket.SOCK_DGRAM) as sock:
         sock.settimeout(10)

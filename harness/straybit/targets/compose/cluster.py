@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import itertools
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from contextlib import contextmanager
+from contextlib import AbstractContextManager, contextmanager
 from dataclasses import dataclass
 from typing import Any, NoReturn
 
@@ -126,6 +126,9 @@ class _ContainerNetwork:
                 yield count_drops
         except LeakyCutError as error:
             raise InvalidTrial(f"INVALID: {error}") from None
+
+    def drop(self, links: Sequence[str], rate: float) -> AbstractContextManager[DropCounter]:
+        return self.host.cut([link_nodes(link) for link in links], rate=rate)
 
     @contextmanager
     def toxic(

@@ -181,15 +181,17 @@ class ComposeHost:
         """See Host."""
         self.services.restart(self.containers_of(name))
 
-    def cut(self, pairs: Collection[tuple[str, str]]) -> AbstractContextManager[Callable[[], int]]:
-        """Drop all packets from the first to the second service of each pair; see `cut_packets`."""
+    def cut(
+        self, pairs: Collection[tuple[str, str]], *, rate: float = 1.0
+    ) -> AbstractContextManager[Callable[[], int]]:
+        """Drop packets from the first to the second service of each pair; see `cut_packets`."""
         proxies = self.services.proxies
         if not isinstance(proxies, Attachment):
             raise FlipIdError(
-                "a partition needs proxies that are attached to the containers, "
+                "dropping packets needs proxies that are attached to the containers, "
                 "and straybit cannot attach on this engine. See `straybit doctor`."
             )
-        return cut_packets(proxies.sidecars, pairs)
+        return cut_packets(proxies.sidecars, pairs, rate=rate)
 
     def containers_of(self, service: str) -> list[str]:
         """Return the containers of a service or a node. Raises FlipIdError if there are none."""

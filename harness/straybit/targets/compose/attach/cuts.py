@@ -1,4 +1,4 @@
-"""Partitions: drop all packets between some services of an attached application."""
+"""Drop all packets between some services of an attached application, or a share of them."""
 
 from __future__ import annotations
 
@@ -20,23 +20,26 @@ _NUMBERS = itertools.count()
 
 
 @contextmanager
-def cut_packets(sidecars: Sidecars, pairs: Pairs) -> Iterator[Callable[[], int]]:
-    """Drop all packets from the first to the second service of each pair, during the block.
+def cut_packets(
+    sidecars: Sidecars, pairs: Pairs, *, rate: float = 1.0
+) -> Iterator[Callable[[], int]]:
+    """Drop packets from the first to the second service of each pair, during the block.
 
+    `rate` is the probability for each packet.
     `test` stands for every host that is not a service. Cuts may overlap.
     Yields a function that returns the number of dropped packets, also after the block.
     Raises FlipIdError for an unknown service, ProxyError and BackendError.
-    After the block, raises LeakyCutError if a restart may have let packets through.
+    After the block, raises LeakyCutError if a restart may have let packets through a full cut.
     """
     sidecars.update()
     _check_pairs(pairs, sidecars.book.services)
-    cut = _Cut(sidecars, pairs)
+    cut = _Cut(sidecars, pairs, rate)
     with clean_up_on_error(cut.end):
         cut.begin()
         yield cut.count
         sidecars.update()  # the engine may not have reported a start yet
     cut.end()
-    if cut.leak:
+    if cut.leak and rate == 1:
         raise LeakyCutError(f"Packets may have crossed the partition: {cut.leak}.")
 
 
@@ -51,9 +54,10 @@ def _check_pairs(pairs: Pairs, services: Collection[str]) -> None:
 class _Cut:
     """The rules of one cut in all sidecars; see `SidecarFollower`."""
 
-    def __init__(self, sidecars: Sidecars, pairs: Pairs) -> None:
+    def __init__(self, sidecars: Sidecars, pairs: Pairs, rate: float) -> None:
         self._sidecars = sidecars
         self._pairs = tuple(pairs)
+        self._rate = rate
         self._number = next(_NUMBERS)
         self._cut_since: dict[str, float] = {}
         """For each sidecar that has the rules, the Unix time at which it got them."""
@@ -97,15 +101,17 @@ class _Cut:
             if senders or receivers:
                 ends = book.peers(senders), book.peers(receivers)
                 try:
-                    self._sidecars.hub.ask(sidecar.name, "cut", self._number, *ends)
+                    self._sidecars.hub.ask(sidecar.name, "cut", self._number, *ends, self._rate)
                 finally:  # an interrupted call may have added the rules
                     self._cut_since.setdefault(sidecar.name, self._sidecars.hub.clock.unix_now())
         self._owners = dict(book.owners)
 
     def _other_ends(self, service: str) -> tuple[set[str], set[str]]:
-        """Return the senders and the receivers that a service is cut off from."""
+        """Return the senders and the receivers whose packets a service's sidecar drops."""
         senders = {sender for sender, receiver in self._pairs if receiver == service}
         receivers = {receiver for sender, receiver in self._pairs if sender == service}
+        if self._rate < 1:
+            receivers &= {TEST}  # only one end may draw: the receiver, if it has a sidecar
         return senders, receivers
 
     def _explain_leak(self, sidecar: Sidecar) -> str:
