@@ -8,7 +8,7 @@ from textwrap import dedent
 SECTIONS = {
     "The fixture `cluster`": "Cluster Partition",
     "Trials": "Trial TrialFailed InvalidTrial",
-    "Faults on links": "BitFlip FaultyBalancer Toxic Flip",
+    "Faults on links": "BitFlip FaultyBalancer Isolate PacketLoss Toxic Flip",
     "Faults of hosts": "Kill Pause Restart BitRot FullDisk SlowDisk WrongClock",
     "Targets": "Compose target.Target target.Host target.System target.Answer",
     "Scenarios and campaigns": "scenario Run stepped",

@@ -19,6 +19,7 @@ if TYPE_CHECKING:
         SlowDisk,
         WrongClock,
     )
+    from straybit.chaos.packet_loss import PacketLoss
     from straybit.chaos.partition import Isolate, Partition
     from straybit.chaos.provoke import Provoke
     from straybit.outcome import DANGEROUS, Outcome
@@ -45,6 +46,7 @@ __all__ = [
     "Isolate",
     "Kill",
     "Outcome",
+    "PacketLoss",
     "Partition",
     "Pause",
     "Provoke",
@@ -70,6 +72,7 @@ _MODULE_OF = {
     "InvalidTrial": "straybit.trial.errors",
     "Isolate": "straybit.chaos.partition",
     "Outcome": "straybit.outcome",
+    "PacketLoss": "straybit.chaos.packet_loss",
     "Partition": "straybit.chaos.partition",
     "Provoke": "straybit.chaos.provoke",
     "Run": "straybit.scenarios.run",

@@ -102,7 +102,7 @@ class Cluster(ABC):
     ) -> Trial:
         """Return a trial of these faults, for use in a `with` block.
 
-        A fault is a `BitFlip`, a `Toxic`, a `FaultyBalancer`, an `Isolate`,
+        A fault is a `BitFlip`, a `Toxic`, a `FaultyBalancer`, an `Isolate`, a `PacketLoss`,
         or a host fault such as `Kill`.
         `checksum` is what the trial's own S3 clients send with their uploads, as for `s3`.
         With `aftershock`, the trial ends with an ordinary event that reveals latent damage,
