@@ -7,7 +7,7 @@ import sys
 
 import pytest
 
-pytestmark = [pytest.mark.docker, pytest.mark.timeout(300)]
+pytestmark = [pytest.mark.docker, pytest.mark.long, pytest.mark.timeout(300)]
 
 SENT = 2000
 
@@ -48,7 +48,6 @@ def test_the_count_is_what_the_receiver_misses(trio, rate, family):
     assert dropped() == lost == about(rate)
 
 
-@pytest.mark.long
 def test_nothing_else_is_lost(trio):
     """The other direction, other senders and later packets all arrive."""
     with trio.host.cut([("a", "b")], rate=0.9):
@@ -78,7 +77,6 @@ def test_a_full_cut_takes_its_packets_first(trio):
         assert count_lost(trio, "a", "b") == about(0.3)
 
 
-@pytest.mark.long
 def test_the_loss_and_its_count_outlast_restarts(trio):
     """New addresses are no error, because packets may pass anyway."""
     with trio.host.cut([("a", "b")], rate=0.3) as dropped:
@@ -105,7 +103,6 @@ with start_compose(Compose(sys.argv[1], traffic=lambda: None), 0) as system:
 """
 
 
-@pytest.mark.long
 @pytest.mark.parametrize("ending", [signal.SIGTERM, signal.SIGKILL])
 def test_the_loss_ends_with_straybit(trio, ending):
     """No rule is left, and every datagram arrives again."""
