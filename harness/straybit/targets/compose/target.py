@@ -112,7 +112,10 @@ def _own_bucket(host: ComposeHost) -> Iterator[ExitStack]:
 
 
 def _remove_bucket(host: ComposeHost) -> None:
-    if host.s3_endpoints.by_service and host.away():  # the last test has left a service down
+    if not host.s3_endpoints.by_service:
+        return
+    announce(f"Removing the bucket {host.s3_endpoints.bucket}.")
+    if host.away():  # the last test has left a service down
         with suppress(BackendError, ProxyError):
             host.services.revive()
     announce(host.s3_endpoints.remove_bucket())
