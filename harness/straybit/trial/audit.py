@@ -84,8 +84,11 @@ def audit_data(observer: Observer, *, since: float, budget_s: float) -> None:
     while True:
         began = clock.now()
         workload.audit(skip=down)
+        ended = clock.now()
+        if not any(check_ledger(store).has_wrong_data for store in history.data):
+            workload.confirm()
         overdue = [line for store in history.data for line in _overdue(store, down, since)]
-        result = ProbeResult(AUDIT_PROBE, began, clock.now(), tuple(overdue))
+        result = ProbeResult(AUDIT_PROBE, began, ended, tuple(overdue))
         rounds.append(ProbeRound(TrialStage.RECOVERY, (result,)))
         ledgers = list(map(check_ledger, history.data))
         if any(ledger.changed for ledger in ledgers):  # no later read can undo that

@@ -61,7 +61,7 @@ class WriteFlip(LinkFault):
             self._take_next_aim()
         began = self._clock.now()
         before = _count_acknowledged(workload)
-        workload.write_everywhere()
+        workload.write_for_flip()
         self._clock.pause(WRITE_INTERVAL_S)
         self._writes_left -= _count_acknowledged(workload) - before
         self._seconds_left -= self._clock.now() - began

@@ -12,6 +12,8 @@ WRONG = {
     "lost": "was answered as if it were not there",
 }
 """Descriptions of wrong answers that a client accepted, by the ledger's verdict."""
+MIN_READS = 30
+"""How many reads to spend on a few objects, in case a balancer picks its servers at random."""
 
 
 def as_answer(
@@ -36,6 +38,11 @@ def as_answer(
         lost=reply.is_lost or is_unserved,
         link=link,
     )
+
+
+def reads_per_object(server_count: int, object_count: int) -> int:
+    """Return how often to read each of some objects, in order to meet every server."""
+    return max(server_count, MIN_READS // object_count) if server_count > 1 else 1
 
 
 def first_failure(read: Callable[[], Answer], count: int) -> Answer:

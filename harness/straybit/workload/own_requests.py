@@ -17,7 +17,7 @@ from functools import partial
 import msgspec
 
 from straybit.target import Answer
-from straybit.workload.answers import as_answer, first_failure
+from straybit.workload.answers import as_answer, first_failure, reads_per_object
 from straybit.workload.checked_client import judge_read, record_write
 from straybit.workload.ledger import Ledger, ReadVerdict
 from straybit.workload.s3_clients import S3, Reply, S3Request
@@ -117,8 +117,9 @@ class OwnRequests:
         used = filter(None, map(self._objects.get, sorted(set(paths))))
         failed = [stored for stored in used if stored.failed_body and not stored.is_known]
         for route in self.routes.values() if failed and changes else ():
+            count = reads_per_object(route.read_count, len(failed))
             with closing(route.connect()) as s3:
-                for stored, _server in itertools.product(failed, range(route.read_count)):
+                for stored, _ in itertools.product(failed, range(count)):
                     reply = s3.get(stored.bucket, stored.key)
                     if reply.is_lost:
                         break
@@ -146,9 +147,10 @@ class OwnRequests:
             request = S3Request("GET", stored.bucket, stored.key)
             return _as_answer(request, reply, verdict, route.link, ignores_error=True)
 
+        count = reads_per_object(route.read_count, len(objects))
         unanswered = 0
         for stored in objects:
-            answer = first_failure(partial(read, stored), route.read_count)
+            answer = first_failure(partial(read, stored), count)
             if route.link in stored.written_through or answer.wrong or answer.noticed_by:
                 yield answer
             unanswered = unanswered + 1 if answer.lost else 0

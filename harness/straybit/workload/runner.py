@@ -86,6 +86,17 @@ class Workload:
         """Read all acknowledged writes through every node that is not in `skip`."""
         self._on_each(lambda session: session.audit(skip=skip))
 
+    def confirm(self) -> None:
+        """Make sure that the last audit has not passed by luck."""
+        self._on_each(StoreSession.confirm)
+
+    def write_for_flip(self) -> None:
+        """Call `write_everywhere`, and let `confirm` read these writes."""
+        self.write_everywhere()
+        for session in self.sessions:
+            history = session.history
+            session.exposed = history.writes[-len(history.writers) :]
+
     def write_unless_waiting(self) -> None:
         """Call `write_everywhere`, unless that could take a fault."""
         if not self.must_wait():

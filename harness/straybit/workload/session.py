@@ -35,6 +35,10 @@ RECENT_KEYS = 2
 """How many of the latest objects a read during a fault asks for."""
 MAX_FAILURES_IN_A_ROW = 3
 """After this many objects that cannot be read, a read gives up on its node."""
+CONFIRMING_READS = 15
+"""A balancer that picks one of three replicas at random avoids one this often in 0.2% of cases."""
+READS_AFTER_RELAPSE = 100
+"""The same after a confirmation has failed, since each further attempt is another chance."""
 MAX_EXAMPLES = 10
 MAX_ERROR_LENGTH = 200
 
@@ -52,6 +56,9 @@ class StoreSession:
         self._clock = clock
         self.run = store.new_run()
         self.writing_clients = store.clients
+        self.exposed: Sequence[DataWrite] = ()
+        """The writes that a flip has aimed at, even if they failed."""
+        self._confirming_reads = CONFIRMING_READS
         self._numbers = itertools.count()
         self._acknowledged: list[str] = []
         self._readers = store.readers
@@ -92,6 +99,34 @@ class StoreSession:
         for read in self._read_all([node for node in self.store.readers if node not in skip]):
             self._record(read)
             history.audit[read.node] = _keep_losses(history.audit.get(read.node), read)
+
+    def confirm(self) -> None:
+        """Repeat the doubtful parts of a good audit, which may have met good replicas by luck."""
+        nodes = [node for node, read in self.history.audit.items() if not read.error]
+        self._on_each(self._confirm_through, nodes)
+
+    def _confirm_through(self, node: str) -> None:
+        missed = self._missed_by(node)
+        keys = list(dict.fromkeys([*missed, *(write.key for write in self.exposed)]))
+        required = set(self._acknowledged if node in self.history.replicas else ())
+        for _ in range(self._confirming_reads if keys else 0):
+            read = self._read(keys, node)
+            missing = tuple(key for key in read.missing if key in required)
+            if missing or read.changed:
+                self._confirming_reads = READS_AFTER_RELAPSE
+                self._record(msgspec.structs.replace(read, missing=missing))
+            if missing:
+                self.history.audit[node] = msgspec.structs.replace(read, missing=missing, unread=())
+            if missing or read.changed or read.error:
+                return
+
+    def _missed_by(self, node: str) -> list[str]:
+        """Return keys that a replica has lacked; if reads are costly, only the first and last."""
+        if node not in self.history.replicas:
+            return []
+        lacked = {key for read in self.history.reads if read.node == node for key in read.missing}
+        keys = [key for key in self._acknowledged if key in lacked]
+        return [*keys[:1], *keys[-1:]] if self.store.reads_singly else keys
 
     def _record(self, read: DataRead) -> None:
         brief = msgspec.structs.replace(

@@ -10,7 +10,7 @@ from functools import partial
 from typing import Protocol
 
 from straybit.target import Answer
-from straybit.workload.answers import as_answer, first_failure
+from straybit.workload.answers import as_answer, first_failure, reads_per_object
 from straybit.workload.checked_client import LedgerClient
 from straybit.workload.ledger import Ledger, ReadVerdict, payload
 from straybit.workload.s3_clients import S3, Reply
@@ -135,9 +135,11 @@ class Uploads:
     def reread(self) -> Iterator[Answer]:
         """Read every key that was written, through every client."""
         links = list(self._clients)
-        for key in self._ledger.keys():  # noqa: SIM118 - a ledger is no dictionary
+        keys = self._ledger.keys()
+        for key in keys:
+            count = reads_per_object(self._read_count, len(keys))
             for link in tuple(links):
-                answer = first_failure(partial(self._read, key, link), self._read_count)
+                answer = first_failure(partial(self._read, key, link), count)
                 if link in self._own_links or answer.wrong or answer.noticed_by:
                     yield answer
                 elif answer.lost:

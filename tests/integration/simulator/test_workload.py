@@ -1,5 +1,6 @@
 """The workload and its ledger, on a store in memory whose defects each test chooses."""
 
+import random
 from contextlib import ExitStack
 from functools import partial
 
@@ -117,6 +118,24 @@ def test_a_slow_replica_is_no_shard(start):
     during(running, lambda: None)
     with pytest.raises(TrialFailed, match="missing on gossip-2"):
         during(running, nodes[1].data.clear)
+
+
+@pytest.mark.parametrize("seed", range(3))
+def test_a_lucky_read_does_not_withdraw_a_loss(cluster, seed):
+    """A balancer sends each read to a random replica, one of which has lost its data."""
+    running = cluster(Topology.gossip_only())
+    rng = random.Random(seed)
+    balancer = Node(running.clock)
+    balancer.peers = [Node(running.clock) for _ in NODES]
+    balancer.read = lambda keys: rng.choice(balancer.peers).read(keys)
+
+    def lose_data():
+        balancer.peers[0].data.clear()
+        running.clock.pause(5)
+
+    with with_workload(running, {"gossip-2": balancer}):
+        with pytest.raises(TrialFailed, match="missing on gossip-2"):
+            during(running, lose_data)
 
 
 def test_a_changed_value_is_wrong_although_it_is_put_right(start):

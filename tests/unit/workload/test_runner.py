@@ -3,7 +3,10 @@
 import threading
 from unittest.mock import Mock
 
+import pytest
+
 from straybit.backends.clock import LIVE
+from straybit.trial.checkers.ledger import check_ledger, describe_problems
 from straybit.workload.object_client import body_of, object_store
 from straybit.workload.runner import Workload
 from straybit.workload.s3_clients import Reply
@@ -38,3 +41,19 @@ def test_servers_that_take_turns_get_one_read_at_a_time():
     threads = set()
     audit(lambda: threads.add(threading.current_thread()), server_count=3)
     assert threads == {threading.current_thread()}
+
+
+@pytest.mark.parametrize("is_stored", [False, True])
+def test_a_failed_write_may_be_missing_but_not_changed(is_stored):
+    """Only the tenth read meets the replica that has kept it."""
+    replies = [Reply(False, 404)] * 20
+    if is_stored:
+        replies[9] = Reply(True, body=b"other")
+    s3 = Mock(put=lambda *_: Reply(False, 500), get=Mock(side_effect=replies))
+    workload = Workload([object_store("a", lambda *_: s3, bucket="eu")], LIVE)
+    workload.write_for_flip()
+    workload.audit(skip=())
+    workload.confirm()
+    problems = describe_problems(check_ledger(workload.histories[0]), fault_at=0)
+    expected = ["a failed write is stored with another value on a"] if is_stored else []
+    assert [line.partition(":")[0] for line in problems] == expected

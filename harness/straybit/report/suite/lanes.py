@@ -23,7 +23,7 @@ def check_data(history: TrialHistory, *, zero: float) -> DataCheck:
     intact = 0
     for store in history.data:
         ledger = check_ledger(store)
-        lost = {write.key for write in (*ledger.lost, *ledger.changed)}
+        lost = {write.key for write in (*ledger.lost, *ledger.changed) if write.is_acknowledged}
         if store.audit:
             intact += ledger.acknowledged - len(lost) - len(ledger.unverified)
         began = min((write.began for write in store.writes), default=history.start)

@@ -24,6 +24,7 @@ class LedgerFindings(msgspec.Struct, frozen=True, kw_only=True):
     acknowledged: int
     lost: tuple[DataWrite, ...] = ()
     changed: tuple[DataWrite, ...] = ()
+    """This includes failed writes, which may be missing, but must not have another value."""
     wrong_nodes: tuple[str, ...] = ()
     """The replicas that lack a write, and the nodes that returned a changed one."""
     unverified: tuple[DataWrite, ...] = ()
@@ -64,10 +65,11 @@ def check_ledger(store: StoreHistory) -> LedgerFindings:
     unverified = shown_nowhere - lost
 
     writes = [*store.older_writes, *store.acknowledged]
+    attempts = [*store.older_writes, *store.writes]
     return LedgerFindings(
         acknowledged=len(writes),
         lost=tuple(write for write in writes if write.key in lost),
-        changed=tuple(write for write in writes if write.key in changed),
+        changed=tuple(write for write in attempts if write.key in changed),
         wrong_nodes=tuple(sorted(wrong_nodes)),
         unverified=tuple(write for write in writes if write.key in unverified),
         has_fewer_copies=len(audit) - max(not_shown.values(), default=0) < store.copies,
@@ -98,10 +100,14 @@ def describe_problems(ledger: LedgerFindings, fault_at: float) -> list[str]:
     """Return a line for the lost writes, the changed ones, and those that could not be read."""
     nodes = ", ".join(ledger.wrong_nodes) or "every node"
     error = next(iter(ledger.unreadable.values()), "")
+    changed = [write for write in ledger.changed if write.is_acknowledged]
     lines = []
+    if failed := [write for write in ledger.changed if not write.is_acknowledged]:
+        origin = _describe_origin(failed, fault_at)
+        lines.append(f"a failed write is stored with another value on {nodes}: {origin}")
     for writes, fate in (
         (ledger.lost, f"missing on {nodes}"),
-        (ledger.changed, f"changed on {nodes}"),
+        (changed, f"changed on {nodes}"),
         (ledger.unverified, f"unreadable ({error})"),
     ):
         if writes:
