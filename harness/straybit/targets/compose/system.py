@@ -292,7 +292,9 @@ class ComposeSystem(InstrumentedSystem):
 
     def _reset_and_run(self) -> list[Answer]:
         status = self._status
-        has_reset = bool(self._services.hints.reset)
+        # Once a fault has begun, a reset that prepares no traffic could only hide a loss.
+        needs_reset = self._has_traffic or not status.was_disturbed
+        has_reset = needs_reset and bool(self._services.hints.reset)
         is_reset = not has_reset and status.is_settled and not status.was_disturbed
         with self._resetting if has_reset else nullcontext():
             if has_reset and not self.data.forbids_reset and not self._is_damaged():

@@ -104,6 +104,7 @@ def test_a_wrong_value_that_a_service_writes_to_its_database_has_not_spread(shop
     """The outcome is SILENT, although the database did not receive the flipped message itself."""
     backend = FakeCluster()
     backend.services, backend.recognise = shop, Mock()
+    backend.count_s3_servers = Mock()
     backend.s3_endpoints = S3Endpoints()
 
     def send():
@@ -203,3 +204,15 @@ def test_a_later_run_knows_of_the_damage_in_its_baseline(shop, start_run, rows, 
     shop.container_id = "1"
     shop.rows = ["apples"]
     assert not start_run().tainted_baseline
+
+
+def test_without_traffic_no_reset_runs_during_a_fault(shop):
+    """Its writes could wait in a queue, and replace what a node loses when it rejoins."""
+    system = ComposeSystem(Mock(services=shop, s3_endpoints=S3Endpoints()), None)
+    system.learn()
+    shop.reset = Mock()
+    *_, traffic = system.health_probes(is_disrupted=True)
+    traffic.run()
+    system.note_disturbance()
+    traffic.run()
+    shop.reset.assert_called_once()
