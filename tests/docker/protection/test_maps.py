@@ -57,11 +57,14 @@ def add_hint(line):
         file.write(f"  {line}\n")
 
 
-def run_pasted(row, target="compose.yaml"):
-    """Return the output of a row's test, which must fail."""
+def run_pasted(row, target="compose.yaml", *, runs=1):
+    """Return the output of a row's test, which must fail in one of its runs."""
     Path("test_pasted.py").write_text(row["test"])
     words = [sys.executable, "-m", "pytest", "test_pasted.py", f"--straybit-target={target}"]
-    output = subprocess.run(words, capture_output=True, text=True, check=False).stdout
+    for _ in range(runs):
+        output = subprocess.run(words, capture_output=True, text=True, check=False).stdout
+        if "1 passed" not in output:
+            break
     assert "1 failed" in output
     assert "If this outcome is expected" in output
     return output
@@ -116,7 +119,8 @@ def test_serf_protects_its_events_but_not_its_state(check):
     assert "gossip, UDP 7946: user crc" in places(rows, "protected")
     assert not [name for name in places(rows, "protected") if "no-crc" in name]
     push_pull = min(name for name in places(rows, "unprotected") if "push_pull" in name)
-    run_pasted(rows[push_pull], file)
+    # The message is compressed, and the flip may turn one member's name into another's.
+    run_pasted(rows[push_pull], file, runs=3)
 
 
 @pytest.mark.long
