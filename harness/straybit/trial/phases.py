@@ -406,9 +406,9 @@ class Phases:
         history.recovery = msgspec.structs.replace(start, budget=budget)
         self._await_recovery()
 
-    def _await_recovery(self, timeout_s: float | None = None) -> None:
+    def _await_recovery(self, within_s: float | None = None) -> None:
         observer = self._observer
-        Prober(observer).await_recovery(timeout_s)
+        Prober(observer).await_recovery(within_s)
         observer.fetch_away()
         if self.history.away and self.history.last_state(TrialStage.RECOVERY).silent:
             self.look()  # a silent service may have been stopped during the last comparison
@@ -423,7 +423,7 @@ class Phases:
         has_successor = any(history.start >= ended for history in others)
         return not has_successor and not self._log.disruptions_since(ended)
 
-    def _resume(self, *, watch_s: float = 0.0, timeout_s: float | None = None) -> records.Trial:
+    def _resume(self, *, watch_s: float = 0.0, within_s: float | None = None) -> records.Trial:
         """Go on observing a finished trial, wait for its recovery, and judge it again."""
         observer = self._observer
         with self._cleanup:
@@ -435,7 +435,7 @@ class Phases:
             while self._clock.now() < deadline:
                 self._pass_time()
                 Prober(observer).check_recovered()
-            self._await_recovery(timeout_s)
+            self._await_recovery(within_s)
             return self.finish()
 
     def aftershock(self) -> None:

@@ -64,25 +64,28 @@ class Prober:
 
     # -- after it ----------------------------------------------------------------------------------
 
-    def await_recovery(self, timeout_s: float | None = None) -> None:
+    def await_recovery(self, within_s: float | None = None) -> None:
         """Probe until the system is steady and undamaged, or until the time is up; then audit it.
 
-        The default time depends on the budget. A busy machine gets more, in proportion.
+        `within_s` counts from the start of the recovery; the default depends on the budget.
+        A busy machine gets more, in proportion.
         """
         self._observer.stage = TrialStage.RECOVERY
         self._observer.fetch_side_faults()
         start = self._history.recovery
         assert start is not None, "the faults have been removed"
-        budget_s = self._history.budgets[start.budget]
-        if timeout_s is not None:
-            budget_s = self._clock.now() - start.began + timeout_s
-        self._await_steady(timeout_s, due=start.began + budget_s)
+        if within_s is None:
+            budget_s = self._history.budgets[start.budget]
+            timeout_s = self._default_timeout_s() if self._subject.traits.time_scale else 0.0
+            since = self._clock.now()
+        else:
+            budget_s = timeout_s = within_s
+            since = start.began
+        self._await_steady(since, timeout_s, due=start.began + budget_s)
         audit_data(self._observer, since=start.began, budget_s=budget_s)
 
-    def _await_steady(self, timeout_s: float | None, *, due: float) -> None:
+    def _await_steady(self, since: float, timeout_s: float, *, due: float) -> None:
         time_scale = self._subject.traits.time_scale
-        if timeout_s is None:
-            timeout_s = self._default_timeout_s() if time_scale else 0.0
         with suppress(NotSteadyError):  # the history has its problems
             await_steady(
                 self.check_recovered,
@@ -92,7 +95,7 @@ class Prober:
                 every_s=self._every_s,
                 for_s=self._subject.system.steady_s * time_scale,
                 also_at=due + OVERDUE_S,
-                give_up=partial(self._should_give_up, self._clock.now(), timeout_s * time_scale),
+                give_up=partial(self._should_give_up, since, timeout_s * time_scale),
             )
         if self._history.probes[-1].results[-1].name != self._state.name:
             self._observer.read_state()

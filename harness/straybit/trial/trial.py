@@ -412,7 +412,7 @@ class Trial(Phases):
         remaining_s = patience_s(self.history, within_s) - bounds.at_least_s
         may_still_recover = bounds.problems and not findings.lasting_problems and remaining_s > 0
         if may_still_recover and self._is_undisturbed():
-            self._check_or_defer(self._resume(timeout_s=remaining_s))
+            self._check_or_defer(self._resume(within_s=within_s))
         self._check_recovered(within_s)
 
     def _check_recovered(self, within_s: float) -> None:

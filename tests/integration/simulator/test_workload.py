@@ -4,12 +4,14 @@ import random
 from contextlib import ExitStack
 from functools import partial
 
+import msgspec
 import pytest
 
 from straybit import BitFlip, InvalidTrial, Isolate, Kill, Pause, Toxic, TrialFailed
 from straybit.chaos.cluster import with_workload
 from straybit.trial.checkers.ledger import describe_data
 from straybit.trial.errors import TargetError, UnsupportedError
+from straybit.trial.history import MachineLoad
 from straybit.trial.history_file import append_histories, read_histories
 from straybit.trial.record import judge_history
 from straybit_nodes.defences import parse_defences
@@ -187,6 +189,20 @@ def test_catching_up_is_part_of_the_recovery(start):
     trial.expect_recovered(within_s=5)
     with pytest.raises(TrialFailed, match="gossip-1 had not caught up"):
         trial.expect_recovered(within_s=3)
+
+
+def test_load_stretches_a_longer_budget_only_once(start):
+    """With half of the processors, lost data gets twice the time, and not four times."""
+    running, nodes = start()
+    with running.trial(Isolate("gossip-1")) as trial:
+        nodes[1].data.clear()
+        trial.expect_outcome("SILENT")
+    history = trial.history
+    history.traits = msgspec.structs.replace(history.traits, collapses_under_load=False)
+    history.load = MachineLoad(excuse="busy", taken=0.5)
+    with pytest.raises(TrialFailed, match="missing on gossip-2"):
+        trial.expect_recovered(within_s=10)
+    assert 20 <= running.clock.now() - history.reverted < 25
 
 
 def test_a_failed_read_is_named_and_is_no_loss(start):
