@@ -20,8 +20,8 @@ COPY --from=wheels /source/build/wheels/needed /wheels/needed
 RUN python3 -m pip install --no-index --no-deps --root-user-action=ignore --target /opt/straybit /wheels/needed/*.whl
 COPY --from=wheels /source/build/wheels/own /wheels/own
 RUN python3 -m pip install --no-index --no-deps --root-user-action=ignore --target /opt/straybit /wheels/own/*.whl
-# Neither a node nor the proxy imports the harness.
-RUN find /opt/straybit/straybit -name __pycache__ -prune -exec rm -r {} +
+# Neither a node nor the proxy imports the harness, which only a checkout's wheel contains.
+RUN find /opt/straybit -path '/opt/straybit/straybit/*' -name __pycache__ -prune -exec rm -r {} +
 
 FROM ${BASE}
 ENV PYTHONPATH=/opt/straybit PYTHONUNBUFFERED=1 PYTHONDONTWRITEBYTECODE=1
