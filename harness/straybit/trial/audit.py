@@ -91,9 +91,10 @@ def audit_data(observer: Observer, *, since: float, budget_s: float) -> None:
         result = ProbeResult(AUDIT_PROBE, began, ended, tuple(overdue))
         rounds.append(ProbeRound(TrialStage.RECOVERY, (result,)))
         ledgers = list(map(check_ledger, history.data))
-        if any(ledger.changed for ledger in ledgers):  # no later read can undo that
-            return
         is_missing = any(ledger.lost for ledger in ledgers)
+        # No later read can undo a change, but a missing write may still be on its way.
+        if any(ledger.changed for ledger in ledgers) and not is_missing:
+            return
         may_drop = not down and any(ledger.has_fewer_copies for ledger in ledgers)
         if not is_missing and not (has_recovered and (overdue or may_drop)):
             break
@@ -112,7 +113,7 @@ def _overdue(store: StoreHistory, down: set[str], since: float) -> list[str]:
     ledger = check_ledger(store)
     lines = []
     if any(write.ended < since for write in ledger.lost):
-        lines.append(f"{', '.join(ledger.wrong_nodes) or store.name} had not caught up")
+        lines.append(f"{', '.join(ledger.lost_on) or store.name} had not caught up")
     for node, error in ledger.unreadable.items():
         if node in store.readers and node not in down:
             lines.append(f"{node} cannot be read: {error}")

@@ -122,6 +122,17 @@ def test_a_slow_replica_is_no_shard(start):
         during(running, nodes[1].data.clear)
 
 
+def test_a_changed_value_does_not_turn_late_writes_into_losses(start):
+    """The replicas still get their time to catch up."""
+    running, nodes = start(kind=SlowReplica)
+    with running.trial(Isolate("gossip-1")) as trial:
+        trial.watch(1)
+        nodes[1].data[next(iter(nodes[1].data))] = b"other", 0
+        trial.expect_outcome("SILENT")
+    assert "is changed on gossip-2" in describe_data(trial.history)
+    assert "missing" not in describe_data(trial.history)
+
+
 @pytest.mark.parametrize("seed", range(3))
 def test_a_lucky_read_does_not_withdraw_a_loss(cluster, seed):
     """A balancer sends each read to a random replica, one of which has lost its data."""

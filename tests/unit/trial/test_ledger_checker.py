@@ -70,6 +70,13 @@ def test_a_loss_on_another_node_is_not_contained(b, has_escaped):
     assert any(escapes) is has_escaped
 
 
+def test_a_loss_and_a_change_each_name_their_own_node():
+    """Neither node is blamed for the other's damage."""
+    history = history_of(replicas=("a", "b"), a=MISSING, b={"changed": MISSING["missing"]})
+    assert "is missing on a:" in describe_data(history)
+    assert "is changed on b:" in describe_data(history)
+
+
 def test_writes_that_nobody_read_are_not_called_intact():
     """Neither in the line for the terminal nor in the counts."""
     history = history_of("+++")

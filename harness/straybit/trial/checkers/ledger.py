@@ -25,8 +25,10 @@ class LedgerFindings(msgspec.Struct, frozen=True, kw_only=True):
     lost: tuple[DataWrite, ...] = ()
     changed: tuple[DataWrite, ...] = ()
     """This includes failed writes, which may be missing, but must not have another value."""
-    wrong_nodes: tuple[str, ...] = ()
-    """The replicas that lack a write, and the nodes that returned a changed one."""
+    lost_on: tuple[str, ...] = ()
+    """The replicas that lack a write."""
+    changed_on: tuple[str, ...] = ()
+    """The nodes that returned a changed one."""
     unverified: tuple[DataWrite, ...] = ()
     """The writes that no node has shown, and that may be behind a read that failed."""
     has_fewer_copies: bool = False
@@ -34,6 +36,11 @@ class LedgerFindings(msgspec.Struct, frozen=True, kw_only=True):
     read_through: tuple[str, ...] = ()
     unreadable: dict[str, str] = {}
     """The error of each node whose last read failed."""
+
+    @property
+    def wrong_nodes(self) -> list[str]:
+        """The nodes on which a write is missing or changed."""
+        return sorted({*self.lost_on, *self.changed_on})
 
     @property
     def has_wrong_data(self) -> bool:
@@ -46,11 +53,12 @@ def check_ledger(store: StoreHistory) -> LedgerFindings:
     audit = store.audit.values()
     changed: set[str] = set()
     lost: set[str] = set()
-    wrong_nodes = set()
+    changed_on = set()
+    lost_on = set()
     for read in (*store.reads, *audit):
         if read.changed:
             changed.update(read.changed)
-            wrong_nodes.add(read.node)
+            changed_on.add(read.node)
 
     not_shown: Counter[str] = Counter()
     unread: set[str] = set()
@@ -59,7 +67,7 @@ def check_ledger(store: StoreHistory) -> LedgerFindings:
         unread.update(read.unread)
         if read.missing and read.node in store.replicas:
             lost.update(read.missing)
-            wrong_nodes.add(read.node)
+            lost_on.add(read.node)
     shown_nowhere = {key for key, count in not_shown.items() if count == len(audit)}
     lost |= shown_nowhere - unread
     unverified = shown_nowhere - lost
@@ -70,7 +78,8 @@ def check_ledger(store: StoreHistory) -> LedgerFindings:
         acknowledged=len(writes),
         lost=tuple(write for write in writes if write.key in lost),
         changed=tuple(write for write in attempts if write.key in changed),
-        wrong_nodes=tuple(sorted(wrong_nodes)),
+        lost_on=tuple(sorted(lost_on)),
+        changed_on=tuple(sorted(changed_on)),
         unverified=tuple(write for write in writes if write.key in unverified),
         has_fewer_copies=len(audit) - max(not_shown.values(), default=0) < store.copies,
         read_through=tuple(read.node for read in audit if not read.unread),
@@ -98,16 +107,17 @@ def fault_began_at(history: TrialHistory) -> float:
 
 def describe_problems(ledger: LedgerFindings, fault_at: float) -> list[str]:
     """Return a line for the lost writes, the changed ones, and those that could not be read."""
-    nodes = ", ".join(ledger.wrong_nodes) or "every node"
+    lost_on = ", ".join(ledger.lost_on) or "every node"
+    changed_on = ", ".join(ledger.changed_on)
     error = next(iter(ledger.unreadable.values()), "")
     changed = [write for write in ledger.changed if write.is_acknowledged]
     lines = []
     if failed := [write for write in ledger.changed if not write.is_acknowledged]:
         origin = _describe_origin(failed, fault_at)
-        lines.append(f"a failed write is stored with another value on {nodes}: {origin}")
+        lines.append(f"a failed write is stored with another value on {changed_on}: {origin}")
     for writes, fate in (
-        (ledger.lost, f"missing on {nodes}"),
-        (changed, f"changed on {nodes}"),
+        (ledger.lost, f"missing on {lost_on}"),
+        (changed, f"changed on {changed_on}"),
         (ledger.unverified, f"unreadable ({error})"),
     ):
         if writes:
