@@ -1,0 +1,26 @@
+"""How `init` finds the port of an S3 server."""
+
+import threading
+from http.server import BaseHTTPRequestHandler, HTTPServer
+from types import SimpleNamespace
+
+from straybit.targets.compose.scaffold.watch import _find_s3_port
+
+
+class TwoApis(BaseHTTPRequestHandler):
+    def do_GET(self):
+        self.send_response(403)
+        self.end_headers()
+        if self.headers.get("Authorization", "").startswith("AWS "):
+            self.wfile.write(b"<Error><Code>AccessDenied</Code></Error>")
+
+
+def test_a_server_may_speak_s3_only_to_signed_requests():
+    """OpenStack Swift answers all others with its own API."""
+    model = {"services": {"store": {"ports": [{"target": 8080}]}}}
+    with HTTPServer(("127.0.0.1", 0), TwoApis) as server:
+        threading.Thread(target=server.handle_request, daemon=True).start()
+        services = SimpleNamespace(
+            application=SimpleNamespace(model=model), published=lambda *_: server.server_address
+        )
+        assert _find_s3_port(services, "store", print) == 8080
