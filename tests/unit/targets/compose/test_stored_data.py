@@ -1,7 +1,9 @@
 """Which of the workload's objects bit rot aims at."""
 
+import pytest
+
 from straybit.backends.clock import LIVE
-from straybit.targets.compose.disks.stored_data import await_large_object, workload_data
+from straybit.targets.compose.disks.stored_data import await_every_size, workload_data
 from straybit.workload.object_client import ObjectClient
 from straybit.workload.session import StoreSession
 from straybit.workload.stores import DataStore
@@ -18,10 +20,11 @@ class MemoryClient(ObjectClient):
         return self.values
 
 
-def test_a_node_that_missed_the_large_objects_gets_another():
+@pytest.mark.parametrize("missed", [b"0134", b"25"])
+def test_a_node_that_missed_the_objects_of_one_size_gets_another(missed):
     """Every third object is large, and these are preferred to all small ones."""
     session = StoreSession(DataStore("S3", {"lb": MemoryClient()}), LIVE)
     session.seed(5)
-    await_large_object(session, lambda value: value.endswith(b"8"))
+    await_every_size(session, lambda value: value[-1] not in missed)
     needles = [needle.data for needle in workload_data([session]).needles]
     assert b"".join(data[-1:] for data in needles if data.startswith(b"sbdata")) == b"258013467"

@@ -73,15 +73,19 @@ def needles_in(data: bytes, offset: int | None) -> list[Needle]:
 # -- the workload ----------------------------------------------------------------------------------
 
 
-def await_large_object(session: StoreSession, is_on_disk: Callable[[bytes], bool]) -> None:
-    """Store more objects, a few times, until a node has a large one.
+def await_every_size(session: StoreSession, is_on_disk: Callable[[bytes], bool]) -> None:
+    """Store more objects, a few times, until a node has one of every size.
 
-    A quorum may acknowledge a write without that node. The rot would then hit another kind of file.
+    A quorum may acknowledge a write without that node. The rot would then hit another kind of file,
+    or find nothing in the file that it names.
     """
+    sizes: set[int] = set()
     for _ in range(MAX_REFILLS if _has_objects(session) else 0):
-        keys = [write.key for write in session.history.acknowledged]
-        large = [key for key in keys if len(body_of(key)) > max(PADDING_BYTES)]
-        if any(is_on_disk(value_of(key)) for key in large):
+        for write in session.history.acknowledged:
+            size = len(body_of(write.key))
+            if size not in sizes and is_on_disk(value_of(write.key)):
+                sizes.add(size)
+        if len(sizes) == len(set(PADDING_BYTES)):
             return
         for _size in PADDING_BYTES:
             session.write_everywhere()

@@ -89,7 +89,7 @@ class VolumeRot(RotFault):
         rot = self._rot
         if rot.key is None and rot.value is None and rot.offset is None:
             for session in self.sessions:
-                stored_data.await_large_object(session, self._is_on_disk)
+                stored_data.await_every_size(session, self._is_on_disk)
         workload = stored_data.workload_data(self.sessions)
         data = self._find_data(workload)
         request = protocol.DamageFile(
