@@ -14,17 +14,17 @@ from pathlib import Path
 
 import msgspec
 
-from straybit.campaign.conduct import conduct, play_baseline_runs
-from straybit.campaign.executors import InlineLane, Lanes, ProcessLanes
-from straybit.campaign.map import draw_map
-from straybit.campaign.map_page import write_map
-from straybit.campaign.reference.player import Player
-from straybit.campaign.reference.record import record_message
-from straybit.campaign.space import census
-from straybit.campaign.spec import MessageSelector, Setup, TrialSpec
-from straybit.campaign.store import Store
 from straybit.journal.head import machine
 from straybit.outcome import Outcome
+from straybit.search.campaign.conduct import conduct, play_baseline_runs
+from straybit.search.campaign.executors import InlineLane, Lanes, ProcessLanes
+from straybit.search.campaign.map import draw_map
+from straybit.search.campaign.map_page import write_map
+from straybit.search.campaign.reference.player import Player
+from straybit.search.campaign.reference.record import record_message
+from straybit.search.campaign.space import census
+from straybit.search.campaign.spec import MessageSelector, Setup, TrialSpec
+from straybit.search.campaign.store import Store
 from straybit_faults.flip import Flip
 from straybit_nodes.defences import parse_defences
 

@@ -7,16 +7,16 @@ import resource
 import time
 from pathlib import Path
 
+from straybit.chaos.checkers.availability import time_to_available
+from straybit.chaos.checkers.record import judge_history
+from straybit.chaos.history.records import FaultPeriod, TrialHistory
+from straybit.chaos.workload.operations import DataRead, DataWrite, StoreHistory, WriteResult
+from straybit.chaos.workload.values import make_key
 from straybit.journal.head import describe_run
 from straybit.journal.records import PytestResult, SpanKind, TimelineSpan
 from straybit.report.suite.lanes import check_data
 from straybit.report.suite.story import ReportedTest
 from straybit.report.suite.writer import SuiteJournal
-from straybit.trial.checkers.availability import time_to_available
-from straybit.trial.history import FaultPeriod, TrialHistory
-from straybit.trial.record import judge_history
-from straybit.workload.operations import DataRead, DataWrite, StoreHistory, WriteResult
-from straybit.workload.values import make_key
 
 NODES = ("n1", "n2", "n3", "n4", "n5")
 INTERVAL_S = 0.04

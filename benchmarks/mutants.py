@@ -34,25 +34,38 @@ REFERENCE += ("bit_rot", "trial_logs", "restore", "restore_plan", "system", "tra
 STRAYBIT = Project(
     root=Path(__file__).parents[1],
     decides=(
-        *("harness/straybit/*.py", "harness/straybit/journal/*.py", "harness/straybit/trial/*.py"),
-        *("harness/straybit/trial/checkers/*.py", "harness/straybit/chaos/unjudged.py"),
-        *("harness/straybit/workload/*.py", "harness/straybit/campaign/*.py"),
-        *("harness/straybit/scenarios/*.py", "harness/straybit/scenarios/*/*.py"),
-        *(f"harness/straybit/experiment/{name}.py" for name in ("confirm", "loop", "trials")),
+        *(
+            "harness/straybit/*.py",
+            "harness/straybit/journal/*.py",
+            "harness/straybit/chaos/trial/*.py",
+        ),
+        "harness/straybit/chaos/history/*.py",
+        *(f"harness/straybit/chaos/{name}.py" for name in ("errors", "slow_motion", "steady")),
+        *(f"harness/straybit/chaos/faults/{name}.py" for name in ("fault", "*flip*", "link_fault")),
+        *("harness/straybit/chaos/checkers/*.py", "harness/straybit/chaos/unjudged.py"),
+        *("harness/straybit/chaos/workload/*.py", "harness/straybit/search/campaign/*.py"),
+        *("harness/straybit/search/scenarios/*.py", "harness/straybit/search/scenarios/*/*.py"),
+        *(
+            f"harness/straybit/engine/experiment/{name}.py"
+            for name in ("confirm", "loop", "trials")
+        ),
         *(f"harness/straybit/targets/reference/{name}.py" for name in REFERENCE),
-        *(f"harness/straybit/campaign/reference/{name}.py" for name in ("agreement", "player")),
+        *(
+            f"harness/straybit/search/campaign/reference/{name}.py"
+            for name in ("agreement", "player")
+        ),
     ),
     leaves_out=r"/(__init__|map_page|map_words|old_botocore|testing|executors|worker)\.py$",
     tests=(
         *(f"tests/unit/test_{name}.py" for name in ("outcome", "stats")),
         "tests/unit/chaos",
-        "tests/unit/experiment",
-        "tests/unit/systems/test_settle.py",
+        "tests/unit/engine/experiment",
+        "tests/unit/search/systems/test_settle.py",
         "tests/unit/journal",
         "tests/integration/journal",
-        "tests/integration/workload",
+        "tests/integration/chaos/workload",
         *(f"tests/unit/report/test_{name}.py" for name in ("result", "texts", "page")),
-        *("tests/unit/scenarios", "tests/unit/trial", "tests/unit/campaign", "tests/unit/workload"),
+        *("tests/unit/search/scenarios", "tests/unit/search/campaign"),
         *(
             "tests/unit/targets",
             "tests/unit/backends/test_stalls.py",

@@ -14,12 +14,12 @@ import sys
 import time
 from collections import Counter
 
-from straybit.campaign.reference.player import play_steps
-from straybit.campaign.reference.record import record_message
-from straybit.campaign.space import census
-from straybit.campaign.spec import MessageSelector, Setup, TrialSpec
 from straybit.journal.records import Trial
 from straybit.outcome import Outcome
+from straybit.search.campaign.reference.player import play_steps
+from straybit.search.campaign.reference.record import record_message
+from straybit.search.campaign.space import census
+from straybit.search.campaign.spec import MessageSelector, Setup, TrialSpec
 from straybit.targets.reference.cluster import Spec
 from straybit.targets.reference.stepped.cores import Cores
 from straybit.targets.reference.stepped.on_cluster import ClusterMembers

@@ -13,7 +13,7 @@ from contextlib import ExitStack, closing
 from straybit.backends.containers.engine import ask_docker, find_engine
 from straybit.targets.compose.disks.agent import AgentContainer
 from straybit.targets.compose.disks.cluster_disks import MAX_SNAPSHOT_BYTES
-from straybit.targets.compose.image import proxy_image
+from straybit.targets.compose.network.image import proxy_image
 from straybit_faults.disk import protocol
 
 SIZES_MB = (100, 1000)

@@ -19,18 +19,18 @@ from pathlib import Path
 import click
 import msgspec
 
+from straybit.chaos.trial.budgets import budgets_with
 from straybit.cli._settings import read_size, size_options
 from straybit.journal.head import machine
 from straybit.journal.records import Trial, Verdict
 from straybit.journal.result import RunResult
 from straybit.outcome import Outcome
 from straybit.report.demo_runs import as_published
-from straybit.scenarios import SCENARIOS, find_scenario
-from straybit.scenarios.perform import perform_attempts
+from straybit.search.scenarios import SCENARIOS, find_scenario
+from straybit.search.scenarios.perform import perform_attempts
 from straybit.stats import wilson
 from straybit.targets.reference.backends import BACKENDS, ClusterBackend, open_backend
 from straybit.targets.reference.settings import Settings
-from straybit.trial.budgets import budgets_with
 from straybit_nodes.defences import parse_defences
 from straybit_nodes.topology import Topology
 

@@ -12,8 +12,8 @@ from collections.abc import Callable, Iterable
 from pathlib import Path
 
 from straybit import pytest_plugin
-from straybit.check.pytest.options import CHECK_OPTIONS
-from straybit.check.report.legend import RESULT_LEGEND
+from straybit.apps.scan.pytest.options import CHECK_OPTIONS
+from straybit.apps.scan.report.legend import RESULT_LEGEND
 from straybit.cli import COMMANDS
 from straybit.outcome import DANGEROUS, TABLE
 

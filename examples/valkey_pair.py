@@ -1,9 +1,9 @@
 """A system of your own: `straybit check valkey_pair:ValkeyPair`."""
 
-from straybit.systems.clients import HOST, RespClient
-from straybit.systems.history import StoredValue
-from straybit.systems.programs import Program
-from straybit.systems.replicated import Replicated
+from straybit.search.systems.clients import HOST, RespClient
+from straybit.search.systems.history import StoredValue
+from straybit.search.systems.programs import Program
+from straybit.search.systems.replicated import Replicated
 
 
 class ValkeyPair(Replicated):

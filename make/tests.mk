@@ -17,12 +17,12 @@ MUTANTS ?= 80
 LOWEST := .venv-lowest
 # The oldest supported Python, since old releases have no wheels for newer ones.
 LOWEST_PYTHON ?= python3.11
-LOWEST_TESTS ?= tests/integration/workload/test_s3_clients.py tests/unit/cli tests/integration/cli tests/plugin/test_plugin.py tests/plugin/test_link.py \
+LOWEST_TESTS ?= tests/integration/chaos/workload/test_s3_clients.py tests/unit/cli tests/integration/cli tests/plugin/test_plugin.py tests/plugin/test_link.py \
 	tests/plugin/test_check.py::test_a_suite_on_redis_is_checked_without_configuration \
 	tests/integration/nodes/test_edges.py::test_a_node_without_a_sound_configuration_says_so \
 	tests/integration/nodes/storage/test_replica_rpc.py::test_what_cannot_be_used_is_a_failed_leg \
-	tests/unit/trial/test_faults.py::test_invalid_flips_are_refused_with_the_valid_choices
-JUDGES := tests/unit/test_outcome.py tests/unit/report/test_result.py tests/unit/test_stats.py tests/unit/scenarios/test_june_judge.py tests/unit/scenarios/test_july_judge.py
+	tests/unit/chaos/faults/test_faults.py::test_invalid_flips_are_refused_with_the_valid_choices
+JUDGES := tests/unit/test_outcome.py tests/unit/report/test_result.py tests/unit/test_stats.py tests/unit/search/scenarios/test_june_judge.py tests/unit/search/scenarios/test_july_judge.py
 
 ### More tests
 .PHONY: package answers test-lowest test-lowest-alone test-proofs mutants mutants-sample controls conformance commands clients applications systems browser s3-clients proxy-long storage-long fuzz

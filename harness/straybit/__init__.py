@@ -7,10 +7,11 @@ from typing import TYPE_CHECKING
 from straybit.compat.modules import install
 
 if TYPE_CHECKING:
-    from straybit.campaign.reference.player import stepped
     from straybit.chaos.cluster import Cluster
-    from straybit.chaos.faulty_balancer import FaultyBalancer
-    from straybit.chaos.host_faults import (
+    from straybit.chaos.errors import InvalidTrial, TrialFailed
+    from straybit.chaos.faults.faulty_balancer import FaultyBalancer
+    from straybit.chaos.faults.flips import BitFlip, Toxic
+    from straybit.chaos.faults.host_faults import (
         BitRot,
         FullDisk,
         Kill,
@@ -19,17 +20,16 @@ if TYPE_CHECKING:
         SlowDisk,
         WrongClock,
     )
-    from straybit.chaos.packet_loss import PacketLoss
-    from straybit.chaos.partition import Isolate, Partition
-    from straybit.chaos.provoke import Provoke
+    from straybit.chaos.faults.packet_loss import PacketLoss
+    from straybit.chaos.faults.partition import Isolate, Partition
+    from straybit.chaos.faults.provoke import Provoke
+    from straybit.chaos.trial.trial import Trial
+    from straybit.chaos.workload.stores import Client
     from straybit.outcome import DANGEROUS, Outcome
-    from straybit.scenarios.run import Run
-    from straybit.scenarios.scenario import scenario
+    from straybit.search.campaign.reference.player import stepped
+    from straybit.search.scenarios.run import Run
+    from straybit.search.scenarios.scenario import scenario
     from straybit.targets.compose.target import Compose
-    from straybit.trial.errors import InvalidTrial, TrialFailed
-    from straybit.trial.flips import BitFlip, Toxic
-    from straybit.trial.trial import Trial
-    from straybit.workload.stores import Client
     from straybit_faults.flip import Flip
 
 __all__ = [
@@ -63,27 +63,27 @@ __all__ = [
 
 _MODULE_OF = {
     "DANGEROUS": "straybit.outcome",
-    "BitFlip": "straybit.trial.flips",
-    "Client": "straybit.workload.stores",
+    "BitFlip": "straybit.chaos.faults.flips",
+    "Client": "straybit.chaos.workload.stores",
     "Cluster": "straybit.chaos.cluster",
     "Compose": "straybit.targets.compose.target",
-    "FaultyBalancer": "straybit.chaos.faulty_balancer",
+    "FaultyBalancer": "straybit.chaos.faults.faulty_balancer",
     "Flip": "straybit_faults.flip",
-    "InvalidTrial": "straybit.trial.errors",
-    "Isolate": "straybit.chaos.partition",
+    "InvalidTrial": "straybit.chaos.errors",
+    "Isolate": "straybit.chaos.faults.partition",
     "Outcome": "straybit.outcome",
-    "PacketLoss": "straybit.chaos.packet_loss",
-    "Partition": "straybit.chaos.partition",
-    "Provoke": "straybit.chaos.provoke",
-    "Run": "straybit.scenarios.run",
-    "Toxic": "straybit.trial.flips",
-    "Trial": "straybit.trial.trial",
-    "TrialFailed": "straybit.trial.errors",
-    "scenario": "straybit.scenarios.scenario",
-    "stepped": "straybit.campaign.reference.player",
+    "PacketLoss": "straybit.chaos.faults.packet_loss",
+    "Partition": "straybit.chaos.faults.partition",
+    "Provoke": "straybit.chaos.faults.provoke",
+    "Run": "straybit.search.scenarios.run",
+    "Toxic": "straybit.chaos.faults.flips",
+    "Trial": "straybit.chaos.trial.trial",
+    "TrialFailed": "straybit.chaos.errors",
+    "scenario": "straybit.search.scenarios.scenario",
+    "stepped": "straybit.search.campaign.reference.player",
 } | dict.fromkeys(
     ("BitRot", "FullDisk", "Kill", "Pause", "Restart", "SlowDisk", "WrongClock"),
-    "straybit.chaos.host_faults",
+    "straybit.chaos.faults.host_faults",
 )
 
 

@@ -13,11 +13,11 @@ from itertools import pairwise
 
 import msgspec
 
+from straybit.chaos.trial.target_view import TargetView
 from straybit.compat.modules import finder_of
 from straybit.target import Answer, System, Target
 from straybit.targets.effects import find_unreported
 from straybit.targets.start import start_fork_server, start_target
-from straybit.trial.target_view import TargetView
 from straybit_faults.aim import check_aim
 from straybit_faults.flip import Flip, Link, OffsetAim
 from straybit_faults.proxy.reader import Reader, UnreadableError
@@ -39,6 +39,7 @@ MAX_OFFSETS = 1_000
 """A sample is cut and damaged at each of its first offsets, up to this many."""
 
 __getattr__ = finder_of(__name__)
+__all__ += ["Clusters", "Trials"]  # noqa: F822 - names of 0.1, which `__getattr__` finds
 
 
 class Stream:

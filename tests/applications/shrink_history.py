@@ -1,6 +1,6 @@
 """Shrink the history of a run of `straybit follow`, so that a test can keep it.
 
-    python tests/applications/shrink_history.py RUN_FOLDER tests/unit/follow/histories/NAME.ndjson.gz
+    python tests/applications/shrink_history.py RUN_FOLDER tests/unit/apps/follow/histories/NAME.ndjson.gz
 
 What stays is the name, operation and status of each call, and the values that have the test's data.
 Statements, pages, headers and all other values are removed. The verdicts must not change.
@@ -12,14 +12,14 @@ from pathlib import Path
 
 from msgspec.structs import replace
 
-from straybit.capture.messages import is_setup
-from straybit.capture.run_index import index_of
-from straybit.follow.files import ROUTE_FILE, read_route
-from straybit.follow.history.file import HISTORY_FILE, append_record, read_history
-from straybit.follow.history.messages import StoredCallPart
-from straybit.follow.history.replay import judge_history
-from straybit.follow.route.kinds import kind_of
-from straybit.follow.route.value import find_matches, value_in_run
+from straybit.apps.follow.files import ROUTE_FILE, read_route
+from straybit.apps.follow.history.file import HISTORY_FILE, append_record, read_history
+from straybit.apps.follow.history.messages import StoredCallPart
+from straybit.apps.follow.history.replay import judge_history
+from straybit.apps.follow.route.kinds import kind_of
+from straybit.apps.follow.route.value import find_matches, value_in_run
+from straybit.engine.capture.messages import is_setup
+from straybit.engine.capture.run_index import index_of
 from straybit_faults.values import Leaf
 from straybit_faults.wire import Field
 

@@ -10,9 +10,9 @@ from pathlib import Path
 import pytest
 from client_programs import CLIENTS
 
-from straybit.capture.proxy_links import ProxyLinks, ProxyProcess
-from straybit.capture.recording import generalise
-from straybit.capture.unread import unread_in
+from straybit.engine.capture.proxy_links import ProxyLinks, ProxyProcess
+from straybit.engine.capture.recording import generalise
+from straybit.engine.capture.unread import unread_in
 from straybit_faults.values import values_in
 from straybit_faults.wire import Direction
 

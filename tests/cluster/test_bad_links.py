@@ -6,12 +6,12 @@ The proxy server confirms that the toxics were on.
 import msgspec
 import pytest
 
+from straybit.chaos.trial.budgets import budgets_with
 from straybit.journal.records import Verdict
 from straybit.outcome import Outcome
-from straybit.scenarios import find_scenario
-from straybit.scenarios.perform import perform
+from straybit.search.scenarios import find_scenario
+from straybit.search.scenarios.perform import perform
 from straybit.targets.reference.settings import Settings
-from straybit.trial.budgets import budgets_with
 from straybit_faults.client import ProxyServer
 from straybit_nodes.defences import parse_defences
 

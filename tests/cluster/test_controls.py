@@ -12,8 +12,8 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 from straybit import BitFlip, Outcome
+from straybit.chaos.trial.trial import Trial
 from straybit.targets.reference.virtual.backend import SimBackend
-from straybit.trial.trial import Trial
 from straybit_nodes.defences import parse_defences
 from straybit_nodes.topology import CLIENT, Topology
 

@@ -5,7 +5,7 @@ when on, it is DETECTED and counted once.
 import pytest
 
 from straybit import BitFlip, Outcome
-from straybit.trial.trial import Trial
+from straybit.chaos.trial.trial import Trial
 from straybit_nodes.topology import Topology
 
 pytestmark = pytest.mark.proof

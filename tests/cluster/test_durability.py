@@ -4,9 +4,9 @@ import threading
 
 import pytest
 
+from straybit.chaos.workload.ledger import Ledger, ReadVerdict
+from straybit.chaos.workload.s3_clients import S3
 from straybit.targets.reference.probe import wait_steady
-from straybit.workload.ledger import Ledger, ReadVerdict
-from straybit.workload.s3_clients import S3
 
 BUCKET = "durability"
 VICTIMS = ("storage-1", "storage-6")

@@ -4,10 +4,10 @@ without any one of the mechanisms, the same six flips cause no outage.
 
 import pytest
 
+from straybit.chaos.trial.budgets import budgets_with
 from straybit.journal.file import Journal
-from straybit.scenarios.july_2008.play import REQUESTS_PER_STORAGE_NODE, July
-from straybit.scenarios.run import Run
-from straybit.trial.budgets import budgets_with
+from straybit.search.scenarios.july_2008.play import REQUESTS_PER_STORAGE_NODE, July
+from straybit.search.scenarios.run import Run
 from straybit_nodes.gossip.rules import Rules
 from straybit_nodes.topology import Topology
 

@@ -2,8 +2,8 @@
 
 import pytest
 
+from straybit.chaos.steady import NotSteadyError
 from straybit.targets.reference.probe import probe_steady, wait_steady
-from straybit.trial.steady import NotSteadyError
 
 
 def test_healthy_cluster_is_steady(cluster):

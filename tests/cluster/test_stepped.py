@@ -4,14 +4,14 @@ stepped ones end as in the simulator, and those in requests as clients see them.
 
 import pytest
 
-from straybit.campaign.reference.agreement import agreement, choose_trials
-from straybit.campaign.reference.player import ATTEMPTS, Player
-from straybit.campaign.reference.record import record_message
-from straybit.campaign.spec import MessageSelector, Setup, TrialSpec
+from straybit.chaos.faults.flips import BitFlip
+from straybit.search.campaign.reference.agreement import agreement, choose_trials
+from straybit.search.campaign.reference.player import ATTEMPTS, Player
+from straybit.search.campaign.reference.record import record_message
+from straybit.search.campaign.spec import MessageSelector, Setup, TrialSpec
 from straybit.targets.reference.stepped.on_cluster import ClusterMembers
 from straybit.targets.reference.stepped.script import STEPPED
 from straybit.targets.reference.stepped.system import SteppedSystem
-from straybit.trial.flips import BitFlip
 from straybit_nodes.topology import Topology
 
 pytestmark = pytest.mark.proof

@@ -16,11 +16,11 @@ import time
 import pytest
 from linearizable import History
 
-from straybit.chaos.host_faults import BitRot, Kill, Pause, apply_fault, heal
+from straybit.chaos.faults.host_faults import BitRot, Kill, Pause, apply_fault, heal
+from straybit.chaos.workload.ledger import digest
+from straybit.chaos.workload.s3_clients import S3
 from straybit.targets.reference.control import ControlError
 from straybit.targets.reference.probe import wait_steady
-from straybit.workload.ledger import digest
-from straybit.workload.s3_clients import S3
 from straybit_nodes.defences import GROUPS
 from straybit_nodes.storage.placement import holders
 from straybit_nodes.topology import Region, Topology

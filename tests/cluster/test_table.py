@@ -9,8 +9,8 @@ what rots on a disk is caught by the node that reads it. Everything else is sile
 
 import pytest
 
-from straybit.trial.flips import BitFlip, toxic_of
-from straybit.workload.s3_clients import MODES
+from straybit.chaos.faults.flips import BitFlip, toxic_of
+from straybit.chaos.workload.s3_clients import MODES
 from straybit_nodes.defences import GROUPS
 from straybit_nodes.gossip.rules import Rules
 from straybit_nodes.storage.placement import holders

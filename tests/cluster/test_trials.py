@@ -6,7 +6,7 @@ import signal
 import pytest
 
 from straybit import BitFlip, InvalidTrial, Outcome
-from straybit.trial.trial import Trial
+from straybit.chaos.trial.trial import Trial
 from straybit_nodes.defences import parse_defences
 from straybit_nodes.topology import Topology
 

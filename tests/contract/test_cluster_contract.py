@@ -19,12 +19,12 @@ from straybit import (
     Toxic,
     TrialFailed,
 )
+from straybit.chaos.checkers.record import judge_history
+from straybit.chaos.history.file import append_histories, read_histories
+from straybit.chaos.trial.budgets import BUDGETS
+from straybit.chaos.workload.s3_clients import CHECKSUMS, S3
 from straybit.target import Answer
 from straybit.targets.reference.clusters import Clusters
-from straybit.trial.budgets import BUDGETS
-from straybit.trial.history_file import append_histories, read_histories
-from straybit.trial.record import judge_history
-from straybit.workload.s3_clients import CHECKSUMS, S3
 from straybit_nodes.topology import Topology
 
 from .written import SmallCluster
@@ -236,7 +236,7 @@ class OwnContract(Contract):
 
     def test_a_service_that_no_probe_misses_has_no_recovery(self, cluster, monkeypatch):
         """That its process runs again says nothing about when it works."""
-        monkeypatch.setattr("straybit.trial.prober.PROBLEM_TIMEOUT_S", 0.1)
+        monkeypatch.setattr("straybit.chaos.trial.prober.PROBLEM_TIMEOUT_S", 0.1)
         with cluster.trial(Pause("bystander")) as trial:
             trial.budgets["recovered"] = 1.0
         with pytest.raises(InvalidTrial, match="nothing went wrong without bystander"):

@@ -9,8 +9,8 @@ import subprocess
 
 import pytest
 
+from straybit.chaos.workload.s3_clients import MODES, S3
 from straybit.targets.reference.compose_file import compose_yaml
-from straybit.workload.s3_clients import MODES, S3
 from straybit_faults.client import ProxyServer
 from straybit_nodes.contained import API, BACK, FRONT
 from straybit_nodes.topology import Topology

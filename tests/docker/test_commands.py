@@ -4,10 +4,10 @@ import json
 
 import pytest
 
-from straybit.scenarios import find_scenario
-from straybit.scenarios.perform import perform_attempts
+from straybit.chaos.trial.budgets import budgets_with
+from straybit.search.scenarios import find_scenario
+from straybit.search.scenarios.perform import perform_attempts
 from straybit.targets.reference.settings import Settings
-from straybit.trial.budgets import budgets_with
 from straybit_nodes.defences import parse_defences
 from straybit_nodes.topology import Topology
 

@@ -13,8 +13,8 @@ import pytest
 
 from straybit import BitFlip, Compose, FullDisk, InvalidTrial, Kill, Pause, Toxic, TrialFailed
 from straybit.backends import BackendError
-from straybit.campaign.diff import read_map
 from straybit.report.values import change_of
+from straybit.search.campaign.diff import read_map
 from straybit.target import Answer
 from straybit.targets.reference.clusters import Clusters
 from straybit.targets.start import cluster_of, start_target
@@ -134,7 +134,7 @@ class TestOnOneApplication:
         for fault, words in ((Kill("wroker"), "worker"), (FullDisk("db"), "Use Kill")):
             with pytest.raises(FlipIdError, match=words), cluster.fault(fault):
                 pass
-        monkeypatch.setattr("straybit.targets.compose.ownership.LOCK_TIMEOUT_S", 0.0)
+        monkeypatch.setattr("straybit.targets.compose.containers.ownership.LOCK_TIMEOUT_S", 0.0)
         with (
             pytest.raises(BackendError, match="another run of straybit"),
             start_target(Compose(straybit_target)),

@@ -10,9 +10,9 @@ from straybit import BitFlip
 from straybit.backends.clock import LIVE
 from straybit.backends.containers.owner import RUN
 from straybit.backends.containers.toxiproxy_client import ToxiproxyServer
+from straybit.chaos.trial.trial import Trial
 from straybit.outcome import Outcome
 from straybit.targets.reference.system import ClusterSystem
-from straybit.trial.trial import Trial
 from straybit_faults.client import ProxyError
 from straybit_nodes.defences import parse_defences
 from straybit_nodes.topology import Topology

@@ -12,10 +12,10 @@ from pathlib import Path
 import pytest
 from run_files import text_in
 
-from straybit.follow.hops import HopVerdict
-from straybit.follow.options import FollowOptions
-from straybit.follow.subjects import open_tracer
-from straybit.targets.compose.hints import Hints
+from straybit.apps.follow.hops import HopVerdict
+from straybit.apps.follow.options import FollowOptions
+from straybit.apps.follow.subjects import open_tracer
+from straybit.targets.compose.description.hints import Hints
 
 pytestmark = [pytest.mark.docker, pytest.mark.timeout(300)]
 

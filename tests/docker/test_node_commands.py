@@ -7,8 +7,8 @@ import sys
 
 import pytest
 
-from straybit.targets.compose import health
-from straybit.targets.compose.log_notices import LogNotices
+from straybit.targets.compose.containers import health
+from straybit.targets.compose.evidence.log_notices import LogNotices
 from straybit.targets.compose.target import Compose, start_compose
 
 pytestmark = pytest.mark.docker
@@ -33,7 +33,7 @@ TEST_THAT_HANGS = """
 import subprocess
 
 from straybit import Pause
-from straybit.targets.compose import health
+from straybit.targets.compose.containers import health
 
 health.HEALTH_TIMEOUT_S = 999
 

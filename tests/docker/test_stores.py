@@ -7,9 +7,9 @@ from contextlib import closing
 
 import pytest
 
-from straybit.application.options import SubjectOptions
-from straybit.application.session import open_session
-from straybit.application.state import open_state
+from straybit.apps.application.options import SubjectOptions
+from straybit.apps.application.session import open_session
+from straybit.apps.application.state import open_state
 
 pytestmark = [pytest.mark.docker, pytest.mark.timeout(300)]
 

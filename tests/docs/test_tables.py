@@ -8,8 +8,8 @@ import msgspec
 import pytest
 from pages import PAGES, ROOT, links
 
-from straybit.disrupt.faults import CallFault
-from straybit.disrupt.results import OrderVerdict
+from straybit.apps.disrupt.faults import CallFault
+from straybit.apps.disrupt.results import OrderVerdict
 from straybit.outcome import Outcome
 from straybit_faults.toxics import TOXICS
 from straybit_faults.toxics.whole import Whole

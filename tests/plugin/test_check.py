@@ -16,9 +16,9 @@ from xml.etree import ElementTree as ET
 import pytest
 import redis
 
-from straybit.capture.addresses import parse_server_address
-from straybit.capture.link_names import link_names
-from straybit.check.report.files import rewrite
+from straybit.apps.scan.report.files import rewrite
+from straybit.engine.capture.addresses import parse_server_address
+from straybit.engine.capture.link_names import link_names
 
 SHOP = """
     import json, os
@@ -767,7 +767,7 @@ def test_without_the_option_the_check_is_not_imported(pytester, run_pytest):
         import sys
 
         def test_modules():
-            assert [name for name in sys.modules if name.startswith("straybit.check.")] == ["straybit.check.pytest", "straybit.check.pytest.options"]
+            assert [name for name in sys.modules if name.startswith("straybit.apps.scan.")] == ["straybit.apps.scan.pytest", "straybit.apps.scan.pytest.options"]
     """)
     run_pytest(fresh=True).assert_outcomes(passed=1)
 

@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 
-from straybit.trial.history_file import HISTORIES, read_histories
-from straybit.trial.record import judge_history
+from straybit.chaos.checkers.record import judge_history
+from straybit.chaos.history.file import HISTORIES, read_histories
 
 CONTRACT = Path(__file__).parents[1] / "contract"
 TARGET = "--straybit-target=written:SmallCluster"

@@ -30,7 +30,7 @@ from _pytest.config import default_plugins
 SLOW_IMPORTS = (
     *(f"_pytest.{name}" for name in default_plugins),
     "redis",
-    "straybit.check.pytest.startup",
+    "straybit.apps.scan.pytest.startup",
     "straybit.pytest_plugin",
     "straybit.pytest_plugin.evidence",
     "straybit.pytest_plugin.recorder",
@@ -43,7 +43,7 @@ SLOW_IMPORTS = (
     "xdist.plugin",
 )
 TEMPLATES = (
-    ("check.html.j2", "straybit.check.report"),
+    ("check.html.j2", "straybit.apps.scan.report"),
     ("run_junit.xml.j2",),
     ("suite.html.j2",),
     ("suite.md.j2",),
@@ -157,7 +157,7 @@ class ForkedProxy:
 
 def _warm_up():
     """Do once what most runs would do."""
-    from straybit.check.pytest import network
+    from straybit.apps.scan.pytest import network
     from straybit.report.template import template
     from straybit_faults.wires.registry import load_wires
 

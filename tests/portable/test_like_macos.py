@@ -63,7 +63,7 @@ def test_the_evidence_that_linux_takes_from_proc_is_found(tmp_path):
         "tests/integration/backends/test_host.py"
         "::test_one_message_is_flipped_and_its_receipt_names_the_caller",
         "tests/integration/faults/test_datagrams.py::test_a_datagram_to_a_closed_port_is_not_delivered",
-        "tests/integration/experiment/test_process_guard.py",
+        "tests/integration/engine/experiment/test_process_guard.py",
     )
     assert "skipped" not in output
 

@@ -3,13 +3,13 @@
 import pytest
 import weak_nodes as weak
 
-from straybit.campaign.map import draw_map
-from straybit.campaign.reference.player import play_steps
-from straybit.campaign.reference.record import record_message
-from straybit.campaign.space import census
-from straybit.campaign.spec import MessageSelector, Setup, TrialSpec
 from straybit.journal.records import TrialKind
 from straybit.outcome import Outcome
+from straybit.search.campaign.map import draw_map
+from straybit.search.campaign.reference.player import play_steps
+from straybit.search.campaign.reference.record import record_message
+from straybit.search.campaign.space import census
+from straybit.search.campaign.spec import MessageSelector, Setup, TrialSpec
 from straybit.targets.reference.stepped.on_cores import CoreMembers
 from straybit_faults.flip import Flip
 

@@ -54,11 +54,11 @@ print("works")
 """,
     ),
     "a fault of services": Row(
-        "harness/straybit/chaos/freeze.py",
-        EXAMPLES["harness/straybit/chaos/freeze.py"],
+        "harness/straybit/chaos/faults/freeze.py",
+        EXAMPLES["harness/straybit/chaos/faults/freeze.py"],
         "harness/straybit/__init__.py",
         "_MODULE_OF = {",
-        '    "Freeze": "straybit.chaos.freeze",',
+        '    "Freeze": "straybit.chaos.faults.freeze",',
         """
 from straybit import Freeze
 print("works")
@@ -95,17 +95,17 @@ print("works")
 """,
     ),
     "a scenario": Row(
-        "harness/straybit/scenarios/calm.py",
+        "harness/straybit/search/scenarios/calm.py",
         """
-from straybit.scenarios.scenario import scenario
+from straybit.search.scenarios.scenario import scenario
 
 @scenario("calm", title="Nothing happens")
 def CALM(run):
     run.expect("the cluster is there", bool(run.cluster.links.services))
 """,
-        "harness/straybit/scenarios/__init__.py",
+        "harness/straybit/search/scenarios/__init__.py",
         "SCENARIOS = {",
-        '    "calm": "straybit.scenarios.calm:CALM",',
+        '    "calm": "straybit.search.scenarios.calm:CALM",',
         """
 from straybit.cli import main
 import sys

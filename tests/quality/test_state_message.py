@@ -4,13 +4,13 @@ the bits that caused July, and what stops them.
 
 import pytest
 
-from straybit.campaign.diff import compare
-from straybit.campaign.map import draw_map
-from straybit.campaign.reference.player import play_steps
-from straybit.campaign.reference.record import record_message
-from straybit.campaign.space import census
-from straybit.campaign.spec import MessageSelector, Setup
 from straybit.outcome import DANGEROUS, Outcome
+from straybit.search.campaign.diff import compare
+from straybit.search.campaign.map import draw_map
+from straybit.search.campaign.reference.player import play_steps
+from straybit.search.campaign.reference.record import record_message
+from straybit.search.campaign.space import census
+from straybit.search.campaign.spec import MessageSelector, Setup
 from straybit.targets.reference.stepped.on_cores import CoreMembers
 from straybit_nodes.defences import parse_defences
 
@@ -95,7 +95,7 @@ def test_damage_from_before_the_checksum_gets_through_and_the_owners_digest_stop
 
 def test_the_map_shows_it_at_a_glance(undefended):
     """The dangerous fields come first, and the highest bits are the worst."""
-    from straybit.campaign.map_words import danger_first, ranges
+    from straybit.search.campaign.map_words import danger_first, ranges
 
     first = danger_first(undefended)[0]
     assert first.bare == "version"

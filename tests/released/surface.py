@@ -242,10 +242,10 @@ def python_facts() -> Iterator[str]:
             for name in dict.fromkeys([*names, *recorded_names(module)]):
                 if not inspect.ismodule(getattr(found, name, found)):
                     yield from describe(f"{module}.{name}", getattr(found, name))
-    with suppress(ModuleNotFoundError):
-        from straybit.targets.compose.hints import Hints
-
-        yield from describe_keys("x-straybit", Hints)
+    for module in ("hints", "description.hints"):  # until 0.6, and since
+        with suppress(ModuleNotFoundError):
+            hints = importlib.import_module(f"straybit.targets.compose.{module}")
+            yield from describe_keys("x-straybit", hints.Hints)
     for entry in distribution("straybit").entry_points:
         yield f"entry point {entry.group} {entry.name}"
 

@@ -6,7 +6,6 @@ from contextlib import closing
 
 import msgspec
 import pytest
-
 from straybit.campaign.store import DATABASE, journal_paths, read_campaign
 
 FLIP = "1/gossip-1:gossip-2/up/state/0/version/62"

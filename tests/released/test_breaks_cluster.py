@@ -3,9 +3,9 @@ or look into the cluster.
 """
 
 import pytest
+from straybit.workload.s3_clients import Reply
 
 from straybit.compat.traffic import Answer, today
-from straybit.workload.s3_clients import Reply
 
 
 def test_earlier_calls_and_fixtures_work(play):

@@ -4,9 +4,10 @@ these are the ones that each version required.
 
 import inspect
 
+from straybit.trial.guard import Guard
+
 from straybit.target import Answer, System, Target
 from straybit.targets.reference.traffic import Traffic
-from straybit.trial.guard import Guard
 from straybit_faults.wire import Parser, Wire
 
 

@@ -1,4 +1,4 @@
-"""Modules that programs for 0.1 import, and that a traceback of 0.1 showed."""
+"""Modules that programs for released versions import, and that their tracebacks showed."""
 
 import subprocess
 import sys
@@ -49,9 +49,18 @@ NAMES = {
     "straybit.standing": "NoClusterError attach end start",
     "straybit.standing.card": "NoClusterError read_card write_card",
     "straybit.steady": "NotSteadyError Steady probe_steady wait_steady",
+    "straybit.systems.clients": "HOST RespClient",
     "straybit.testing": "Clusters Trials",
     "straybit.traffic": "Answer GossipTraffic S3Traffic Traffic traffic_for",
     "straybit.trial": "InvalidTrial Trial TrialFailed",
+    "straybit.trial.checkers.findings": "TrialFindings",
+    "straybit.trial.errors": "InvalidTrial TrialFailed",
+    "straybit.trial.fault": "Fault",
+    "straybit.trial.history": "TrialHistory",
+    "straybit.trial.history_file": "read_histories",
+    "straybit.trial.record": "judge_history",
+    "straybit.workload.object_client": "require_success",
+    "straybit.workload.operations": "DataWrite StoreHistory",
     "straybit_faults.client": "ProxyError ProxyServer",
     "straybit_faults.flip": "Flip FlipIdError Link",
     "straybit_faults.wires": "UnknownWireError add_wire find_wire wire_names",
@@ -66,6 +75,14 @@ def test_names_are_found_where_they_were(module):
     assert [name for name in NAMES[module].split() if not hasattr(found, name)] == []
 
 
+@pytest.mark.parametrize("module", NAMES)
+def test_import_star_finds_them_too(module):
+    """`from MODULE import *` gives the same names."""
+    namespace = {}
+    exec(f"from {module} import *", namespace)
+    assert set(NAMES[module].split()) - set(namespace) == set()
+
+
 def test_moved_modules_are_listed_above():
     """Every moved module is covered by a test, so that no entry points to nothing."""
     assert set(MOVED) - set(NAMES) == {"straybit.sim"}
@@ -74,10 +91,10 @@ def test_moved_modules_are_listed_above():
 def test_an_earlier_exception_is_the_one_that_is_raised():
     """An exception imported from its old module still catches the one that is raised today."""
     from straybit.control import ControlError
+    from straybit.trial import TrialFailed as Earlier
 
     from straybit import TrialFailed
     from straybit.targets.reference.control import NodeSilentError
-    from straybit.trial import TrialFailed as Earlier
 
     assert Earlier is TrialFailed
     assert issubclass(NodeSilentError, ControlError)
@@ -86,6 +103,7 @@ def test_an_earlier_exception_is_the_one_that_is_raised():
 @pytest.mark.parametrize(
     ("code", "error"),
     [
+        ("import straybit.systems.etdc", "No module named 'straybit.systems.etdc'"),
         ("import straybit.faltus", "No module named 'straybit.faltus'"),
         (
             "from straybit.faults import Bitflip",

@@ -23,7 +23,6 @@ import msgspec
 import pytest
 from programs import DISRUPT, ORDER, STORED, STRAYBIT, serve, serve_ledger, system_variables
 from shapes import describe_json
-
 from straybit.disrupt.history import DisruptHistory
 from straybit.disrupt.rules import rulings
 from straybit.follow.history.replay import judge_history

@@ -15,7 +15,7 @@ from tempfile import TemporaryDirectory
 import pytest
 from servers import Address, free_port, program
 
-from straybit.capture.link_names import is_open
+from straybit.engine.capture.link_names import is_open
 
 START_S = 90
 """How long a server may take to start; RabbitMQ needs 10 s on an idle machine."""

@@ -2,10 +2,10 @@
 
 import msgspec
 
-from straybit.campaign.space import RecordedField, RecordedMessage, census
-from straybit.campaign.spec import MessageSelector, Setup
 from straybit.journal.records import Trial, TrialKind
 from straybit.outcome import Outcome
+from straybit.search.campaign.space import RecordedField, RecordedMessage, census
+from straybit.search.campaign.spec import MessageSelector, Setup
 from straybit_faults.flip import Flip
 from straybit_faults.wire import FieldClass
 

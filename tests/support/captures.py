@@ -1,6 +1,6 @@
 """Turns conversations in the form of `talks.heard` into captured messages."""
 
-from straybit.capture.messages import Capture, TrafficReader
+from straybit.engine.capture.messages import Capture, TrafficReader
 from straybit_faults.traffic import TrafficEvent
 from straybit_faults.wire import Direction
 

@@ -1,9 +1,9 @@
 """Messages, runs and repetitions as a check sees them, in one line each."""
 
-from straybit.capture.candidates import PlannedFlip
-from straybit.capture.messages import Capture, CapturedMessage, Closed
-from straybit.check.judge import FlipEvidence, FlipResult
-from straybit.check.result import Repetition
+from straybit.apps.scan.judge import FlipEvidence, FlipResult
+from straybit.apps.scan.result import Repetition
+from straybit.engine.capture.candidates import PlannedFlip
+from straybit.engine.capture.messages import Capture, CapturedMessage, Closed
 from straybit.report.values import ChangedValue
 from straybit_faults.wire import Direction, Field
 

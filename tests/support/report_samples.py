@@ -32,7 +32,7 @@ from straybit.journal.records import (
     Verdict,
 )
 from straybit.outcome import Outcome
-from straybit.scenarios.scenario import comparison_table
+from straybit.search.scenarios.scenario import comparison_table
 from straybit.targets.reference.settings import describe_cluster
 from straybit_faults.receipt import Receipt
 from straybit_nodes.topology import Topology

@@ -1,6 +1,6 @@
 """Read the files of a run, to search them for secrets."""
 
-from straybit.follow.history.file import HISTORY_FILE, read_history
+from straybit.apps.follow.history.file import HISTORY_FILE, read_history
 
 
 def text_in(path):

@@ -7,8 +7,8 @@ import itertools
 from collections import defaultdict
 from decimal import Decimal
 
-from straybit.disrupt.faults import CallFault
-from straybit.disrupt.history import (
+from straybit.apps.disrupt.faults import CallFault
+from straybit.apps.disrupt.history import (
     DisruptHistory,
     Reading,
     RequestRecord,
@@ -18,16 +18,16 @@ from straybit.disrupt.history import (
     WriteKind,
     WriteRecord,
 )
-from straybit.disrupt.judge import DisruptionJudge
-from straybit.disrupt.model import Move, MoveResult, PlannedFault, Turn
-from straybit.disrupt.owners import TokenOwners
-from straybit.disrupt.rules.rulings import judge_history
-from straybit.disrupt.rules.usual import UsualRun
-from straybit.disrupt.sites import CallKey
-from straybit.experiment.loop import run_attempts, settle
-from straybit.experiment.model import Probe
-from straybit.state.masking import RowMasker
-from straybit.state.rows import RowChange
+from straybit.apps.disrupt.judge import DisruptionJudge
+from straybit.apps.disrupt.model import Move, MoveResult, PlannedFault, Turn
+from straybit.apps.disrupt.owners import TokenOwners
+from straybit.apps.disrupt.rules.rulings import judge_history
+from straybit.apps.disrupt.rules.usual import UsualRun
+from straybit.apps.disrupt.sites import CallKey
+from straybit.engine.experiment.loop import run_attempts, settle
+from straybit.engine.experiment.model import Probe
+from straybit.engine.state.masking import RowMasker
+from straybit.engine.state.rows import RowChange
 from straybit_faults.receipt import Receipt
 
 PATIENCE_S = 15.0

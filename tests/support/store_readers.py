@@ -2,8 +2,8 @@
 
 from contextlib import closing, nullcontext
 
-from straybit.state.stores.access import StoreAccess
-from straybit.state.stores.logins import ServiceSettings
+from straybit.engine.state.stores.access import StoreAccess
+from straybit.engine.state.stores.logins import ServiceSettings
 
 
 def reading(reader_class, address, *logins, environment=None, **settings):

@@ -18,7 +18,7 @@ ROWS = re.findall(
     re.MULTILINE,
 )
 ISOLATED = (
-    "import os, sys, straybit.systems.isolation as it; it.isolate(); "
+    "import os, sys, straybit.search.systems.isolation as it; it.isolate(); "
     "os.execvp('unshare', sys.argv[1:])"
 )
 AT_A_TIME = {"postgres.sh": 1, "etcd.sh": 4, "nats.sh": 4, "valkey.sh": 4, "s3.sh": 1}

@@ -7,7 +7,7 @@ import pytest
 
 from straybit.backends.processes.fork_server import ForkServer
 from straybit.backends.processes.host import ProcessHost
-from straybit.systems.clients import (
+from straybit.search.systems.clients import (
     HOST,
     JsonClient,
     NatsClient,
@@ -15,8 +15,8 @@ from straybit.systems.clients import (
     RefusedError,
     RespClient,
 )
-from straybit.systems.postgres import PostgresReplication
-from straybit.systems.valkey import ValkeyCluster
+from straybit.search.systems.postgres import PostgresReplication
+from straybit.search.systems.valkey import ValkeyCluster
 
 pytestmark = pytest.mark.fetched
 

@@ -16,8 +16,8 @@ import psutil
 import pytest
 
 from straybit.backends.clock import LIVE
-from straybit.capture.addresses import parse_server_address
 from straybit.cli import main
+from straybit.engine.capture.addresses import parse_server_address
 
 pytestmark = [pytest.mark.fetched, pytest.mark.timeout(400)]
 

@@ -56,23 +56,32 @@ def test_every_module_keeps_to_the_arrows():
     assert {path: names for path, names in found.items() if names} == {}
 
 
-FRONT_DOORS = ("campaign", "check", "disrupt", "follow", "protection", "scenarios", "systems")
+FRONT_DOORS = (
+    *("search.campaign", "search.protection", "search.scenarios", "search.systems"),
+    *("apps.disrupt", "apps.follow", "apps.scan"),
+)
 """The features behind the commands. Only the command line and the plugin import them."""
 LAYERS = (
     ("target", "environment", "outcome", "stats", "inputs", "quoting", "disk"),
-    ("workload", "journal", "compat"),
-    ("backends",),
-    ("trial",),
-    ("chaos", "state"),
+    ("chaos.errors", "chaos.durations", "chaos.steady", "chaos.slow_motion"),
+    ("chaos.workload", "journal", "compat"),
+    ("backends", "chaos.history"),
+    ("chaos.checkers", "chaos.instruments"),
+    ("chaos.faults", "chaos.site", "chaos.hosts", "chaos.network", "chaos.network_toxics"),
+    ("chaos.trial",),
+    ("chaos",),
+    ("engine", "engine.state"),
     ("report",),
-    ("capture",),
-    ("experiment",),
+    ("engine.capture",),
+    ("engine.experiment",),
+    ("targets.compose.description", "targets.announce"),
     ("targets",),
-    ("application",),
+    ("search", "apps", "apps.application"),
     FRONT_DOORS,
-    ("cli", "pytest_plugin", "testing", "straybit"),
+    ("cli", "pytest_plugin", "testing", ""),
 )
 """The layers of `harness/straybit`, lowest first. Imports point down, or stay in their layer."""
+RANKS = {part: rank for rank, parts in enumerate(LAYERS) for part in parts}
 
 
 def modules_of(package: str) -> dict[str, Path]:
@@ -85,28 +94,35 @@ def modules_of(package: str) -> dict[str, Path]:
     return {name.removesuffix(".__init__"): path for name, path in paths.items()}
 
 
+def part_of(module: str) -> str:
+    """Return the longest entry of `LAYERS` that contains a module."""
+    path = module.partition(".")[2]
+    return max((part for part in RANKS if f"{path}.".startswith(f"{part}.")), key=len)
+
+
 def is_other_front_door(module: str, imported: str) -> bool:
-    """Whether one front door imports another."""
-    doors = {".".join(name.split(".")[1:2]) for name in (module, imported)}
-    return len(doors) == 2 and doors <= set(FRONT_DOORS)
+    """Whether one front door imports another, or `search` and `apps` share code."""
+    parts = {part_of(module), part_of(imported)}
+    if {part.partition(".")[0] for part in parts} == {"search", "apps"}:
+        return True
+    return len(parts) == 2 and parts <= set(FRONT_DOORS)
 
 
 def upwards(module: str, source: str, modules: Collection[str]) -> set[str]:
     """Imports of `module` from a higher layer, or from nodes where that is not allowed."""
-    ranks = {name: rank for rank, names in enumerate(LAYERS) for name in names}
-    rank = ranks[(module.split(".")[1:] or ["straybit"])[0]]
+    rank = RANKS[part_of(module)]
     knows_nodes = module.startswith(
         (
-            "straybit.scenarios",
+            "straybit.search.scenarios",
             "straybit.cli",
-            "straybit.campaign.reference",
+            "straybit.search.campaign.reference",
             "straybit.targets.reference",
         )
     )
     found = set()
     for name in imports(source):
         imported = name if name in modules else name.rpartition(".")[0]
-        if imported in modules and ranks[(imported.split(".")[1:] or ["straybit"])[0]] > rank:
+        if imported in modules and RANKS[part_of(imported)] > rank:
             found.add(f"{module} {imported}")
         if imported in modules and is_other_front_door(module, imported):
             found.add(f"{module} {imported}")
@@ -130,18 +146,34 @@ def test_an_import_upwards_is_found():
         "from straybit.targets.reference.cluster import ReferenceCluster\n"
         "from straybit_nodes.topology import Topology"
     )
-    found = upwards("straybit.trial.trial", source, modules_of("straybit"))
+    found = upwards("straybit.chaos.trial.trial", source, modules_of("straybit"))
     assert found == {
-        "straybit.trial.trial straybit.targets.reference.cluster",
-        "straybit.trial.trial straybit_nodes.topology",
+        "straybit.chaos.trial.trial straybit.targets.reference.cluster",
+        "straybit.chaos.trial.trial straybit_nodes.topology",
     }
 
 
 def test_a_front_door_that_imports_another_is_found():
     """What two features share belongs to a lower layer."""
-    source = "from straybit.check.session import CheckSession"
-    found = upwards("straybit.follow.tracer", source, modules_of("straybit"))
-    assert found == {"straybit.follow.tracer straybit.check.session"}
+    source = "from straybit.apps.scan.session import CheckSession"
+    found = upwards("straybit.apps.follow.tracer", source, modules_of("straybit"))
+    assert found == {"straybit.apps.follow.tracer straybit.apps.scan.session"}
+
+
+@pytest.mark.parametrize(
+    ("module", "imported"),
+    [
+        ("chaos.checkers.ledger", "chaos.trial.trial"),
+        ("chaos.faults.partition", "chaos.cluster"),
+        ("chaos.workload.runner", "chaos.checkers.ledger"),
+        ("chaos.cluster", "engine.capture.messages"),
+        ("search.protection.report", "apps.application.folder"),
+        ("targets.compose.description.hints", "targets.compose.containers.services"),
+    ],
+)
+def test_the_rules_hold_inside_the_folders(module, imported):
+    """The parts of `chaos` are layers too, and `search` uses nothing of `apps`."""
+    assert upwards(f"straybit.{module}", f"import straybit.{imported}", modules_of("straybit"))
 
 
 def test_a_stray_import_is_found():

@@ -290,7 +290,7 @@ WIRE = PostgresWire(
         unread=unread_in_postgres,
         schemes={"postgres": 5432, "postgresql": 5432},
         usual=("query", "data_row"),
-        state="straybit.state.sources:postgres_state",
+        state="straybit.engine.state.sources:postgres_state",
         readable=(
             "add sslmode=disable to the database's URL, or set PGSSLMODE=disable (not for JDBC)"
         ),
@@ -303,6 +303,6 @@ WIRE = PostgresWire(
         transaction=_transaction,
         has_tables=True,
         reset_command="psql -U postgres -c 'delete from {}'",
-        row_reader="straybit.state.stores.postgres:PostgresReader",
+        row_reader="straybit.engine.state.stores.postgres:PostgresReader",
     ),
 )

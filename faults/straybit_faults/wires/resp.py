@@ -452,7 +452,7 @@ _ABOUT = ProtocolInfo(
     values=_data,
     error=_error,
     schemes={"redis": 6379, "rediss": 6379, "valkey": 6379, "valkeys": 6379},
-    state="straybit.state.sources:redis_state",
+    state="straybit.engine.state.sources:redis_state",
     remedy=(
         "Redis and Valkey have no checksum on the wire: "
         "use TLS (rediss://), or store a checksum with each value"
@@ -463,7 +463,7 @@ _ABOUT = ProtocolInfo(
     transaction=resp_transaction,
     member_names=frozenset({"name"}),
     reset_command="redis-cli flushdb",
-    row_reader="straybit.state.stores.redis:RedisReader",
+    row_reader="straybit.engine.state.stores.redis:RedisReader",
 )
 
 

@@ -16,7 +16,7 @@ import tenacity
 
 from straybit.backends.stalls import HostWatch
 from straybit.backends.threads import Workers
-from straybit.workload import pacer
+from straybit.chaos.workload import pacer
 from straybit_faults.client import ProxyServer
 
 T = TypeVar("T")

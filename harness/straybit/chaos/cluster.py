@@ -8,28 +8,27 @@ from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, ExitStack, contextmanager
 from functools import partial
 
-from straybit.chaos.bit_rot import BitRot, check_arguments
-from straybit.chaos.faulty_balancer import FaultyBalancer
-from straybit.chaos.host_faults import HostFault, HostReceipt, Kill, Pause
+from straybit.chaos.errors import UnsupportedError
+from straybit.chaos.faults.bit_rot import BitRot, check_arguments
+from straybit.chaos.faults.fault import Fault, FaultLog
+from straybit.chaos.faults.faulty_balancer import FaultyBalancer
+from straybit.chaos.faults.host_faults import HostFault, HostReceipt, Kill, Pause
+from straybit.chaos.faults.partition import Isolate, Partition
+from straybit.chaos.history.records import FaultPeriod
 from straybit.chaos.hosts import ClusterHosts, Machines
+from straybit.chaos.instruments import HealthProbe, Tracer
 from straybit.chaos.network import ClusterNetwork, NetworkToxic
 from straybit.chaos.network_toxics import ListedToxic
-from straybit.chaos.partition import Isolate, Partition
 from straybit.chaos.site import FaultDescription, FaultSite
+from straybit.chaos.slow_motion import slow_down_toxic
+from straybit.chaos.trial.budgets import budgets_with, find_budget, to_seconds
+from straybit.chaos.trial.trial import Trial
+from straybit.chaos.trial.trials import Trials
+from straybit.chaos.trial.workloads import Workloads
 from straybit.chaos.unjudged import UnjudgedFaults
 from straybit.chaos.users_clients import users_store
-from straybit.target import State, System
-from straybit.trial.budgets import budgets_with, find_budget, to_seconds
-from straybit.trial.errors import UnsupportedError
-from straybit.trial.fault import Fault, FaultLog
-from straybit.trial.history import FaultPeriod
-from straybit.trial.instruments import HealthProbe, Tracer
-from straybit.trial.slow_motion import slow_down_toxic
-from straybit.trial.trial import Trial
-from straybit.trial.trials import Trials
-from straybit.trial.workloads import Workloads
-from straybit.workload.own_requests import OwnRequests, S3Route
-from straybit.workload.s3_clients import (
+from straybit.chaos.workload.own_requests import OwnRequests, S3Route
+from straybit.chaos.workload.s3_clients import (
     CHECKSUMS,
     DEFAULT_CHECKSUM,
     MODES,
@@ -39,8 +38,9 @@ from straybit.workload.s3_clients import (
     S3Request,
     checksum_name,
 )
-from straybit.workload.session import WorkloadClock
-from straybit.workload.stores import Client, DataStore
+from straybit.chaos.workload.session import WorkloadClock
+from straybit.chaos.workload.stores import Client, DataStore
+from straybit.target import State, System
 from straybit_faults.client import Stream
 from straybit_faults.flip import Flip
 

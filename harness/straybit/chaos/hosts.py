@@ -10,7 +10,9 @@ from typing import Protocol, TypeVar
 import msgspec
 
 from straybit.backends import BackendError, StillRunningError
-from straybit.chaos.host_faults import (
+from straybit.chaos.errors import InvalidTrial, Retry
+from straybit.chaos.faults.fault import Fault, FaultLog
+from straybit.chaos.faults.host_faults import (
     HostFault,
     HostReceipt,
     Kill,
@@ -21,8 +23,6 @@ from straybit.chaos.host_faults import (
     apply_fault,
     heal,
 )
-from straybit.trial.errors import InvalidTrial, Retry
-from straybit.trial.fault import Fault, FaultLog
 from straybit_faults.flip import FlipIdError
 from straybit_faults.names import suggest_alternatives
 

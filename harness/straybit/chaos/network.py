@@ -6,11 +6,11 @@ from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, ExitStack, contextmanager
 from typing import Any, Protocol
 
+from straybit.chaos.errors import UnsupportedError
+from straybit.chaos.faults.fault import Fault
+from straybit.chaos.faults.link_fault import selects_messages
 from straybit.chaos.network_toxics import ListedToxic, network_toxic
 from straybit.target import Links
-from straybit.trial.errors import UnsupportedError
-from straybit.trial.fault import Fault
-from straybit.trial.link_fault import selects_messages
 from straybit_faults.client import STREAMS, ProxyServer, Stream
 
 DropCounter = Callable[[], int | None]

@@ -6,9 +6,9 @@ from collections.abc import Collection, Mapping
 from dataclasses import dataclass
 from typing import Protocol, runtime_checkable
 
+from straybit.chaos.faults.fault import Fault
 from straybit.chaos.hosts import Machines
 from straybit.chaos.network import ClusterNetwork
-from straybit.trial.fault import Fault
 
 
 @dataclass(frozen=True)

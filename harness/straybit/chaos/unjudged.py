@@ -6,16 +6,16 @@ import math
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 
+from straybit.chaos.checkers.findings import TrialFindings
+from straybit.chaos.faults.fault import FaultLog
+from straybit.chaos.history.records import TrialHistory
+from straybit.chaos.instruments import HealthProbe
+from straybit.chaos.trial.observer import Checkpoint, Observer
+from straybit.chaos.trial.repair import Repair
+from straybit.chaos.trial.subject import Subject
+from straybit.chaos.trial.trials import Trials
+from straybit.chaos.trial.workloads import Workloads, WorkloadStart
 from straybit.target import State, System
-from straybit.trial.checkers.findings import TrialFindings
-from straybit.trial.fault import FaultLog
-from straybit.trial.history import TrialHistory
-from straybit.trial.instruments import HealthProbe
-from straybit.trial.observer import Checkpoint, Observer
-from straybit.trial.repair import Repair
-from straybit.trial.subject import Subject
-from straybit.trial.trials import Trials
-from straybit.trial.workloads import Workloads, WorkloadStart
 
 
 class UnjudgedFaults:

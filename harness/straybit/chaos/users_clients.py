@@ -7,11 +7,11 @@ from functools import partial
 from typing import TypeVar
 
 from straybit.backends.clock import LIVE
-from straybit.trial.errors import TargetError
-from straybit.trial.guard import call_guarded
-from straybit.workload.own_requests import not_the_tests_own
-from straybit.workload.session import WorkloadClock, survey
-from straybit.workload.stores import OPERATION_TIMEOUT_S, Client, DataStore
+from straybit.chaos.errors import TargetError
+from straybit.chaos.trial.guard import call_guarded
+from straybit.chaos.workload.own_requests import not_the_tests_own
+from straybit.chaos.workload.session import WorkloadClock, survey
+from straybit.chaos.workload.stores import OPERATION_TIMEOUT_S, Client, DataStore
 
 T = TypeVar("T")
 

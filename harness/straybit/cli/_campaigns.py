@@ -10,10 +10,7 @@ from pathlib import Path
 
 import click
 
-from straybit.campaign.executors import Dask, InlineLane, Lanes, ProcessLanes
-from straybit.campaign.reference.player import Player
-from straybit.campaign.spec import Setup, TrialSpec
-from straybit.campaign.store import DATABASE, StoreError, read_campaign
+from straybit.chaos.faults.flips import check_flip
 from straybit.cli._errors import one_line
 from straybit.cli._options import bad_parameter, option, seed_option, together
 from straybit.cli._runs import record_run
@@ -23,11 +20,14 @@ from straybit.journal.records import Trial, Verdict
 from straybit.journal.result import RunResult
 from straybit.outcome import Outcome, in_words
 from straybit.quoting import gate
+from straybit.search.campaign.executors import Dask, InlineLane, Lanes, ProcessLanes
+from straybit.search.campaign.reference.player import Player
+from straybit.search.campaign.spec import Setup, TrialSpec
+from straybit.search.campaign.store import DATABASE, StoreError, read_campaign
 from straybit.targets.command_trials import parse_event
 from straybit.targets.compose.target import Compose
 from straybit.targets.reference.backends import BACKENDS
 from straybit.targets.start import find_target
-from straybit.trial.flips import check_flip
 from straybit_nodes.topology import Topology
 
 MAX_LANES = 256

@@ -9,10 +9,10 @@ from contextlib import contextmanager
 import click
 
 from straybit.backends import BackendError
-from straybit.campaign.executors import ExecutorError
-from straybit.campaign.store import StoreError
+from straybit.chaos.errors import TargetError
 from straybit.disk import explain_full_disk
-from straybit.trial.errors import TargetError
+from straybit.search.campaign.executors import ExecutorError
+from straybit.search.campaign.store import StoreError
 
 _USER_ERRORS = (
     BackendError,

@@ -11,8 +11,8 @@ from typing import Any
 import click
 
 from straybit.backends.signals import TimeLimit
-from straybit.campaign.reference.player import Player
-from straybit.campaign.spec import Setup
+from straybit.chaos.errors import TargetError
+from straybit.chaos.trial.trials import target_command
 from straybit.cli._campaigns import compare_outcomes, find_spec
 from straybit.cli._errors import one_line
 from straybit.cli._exit import NO_VERDICT
@@ -25,6 +25,8 @@ from straybit.journal.result import exit_code
 from straybit.outcome import DANGEROUS, Outcome
 from straybit.report.facts import OWN_DEFENCES
 from straybit.report.write import write_reports
+from straybit.search.campaign.reference.player import Player
+from straybit.search.campaign.spec import Setup
 from straybit.target import System
 from straybit.targets.command_trials import open_trial
 from straybit.targets.compose.target import Compose
@@ -32,8 +34,6 @@ from straybit.targets.reference.backends import ClusterBackend, open_backend
 from straybit.targets.reference.settings import Settings, describe_cluster, describe_defences
 from straybit.targets.reference.system import ClusterSystem
 from straybit.targets.start import find_target, start_target
-from straybit.trial.errors import TargetError
-from straybit.trial.trials import target_command
 from straybit_faults.flip import Flip
 
 

@@ -7,17 +7,17 @@ from typing import Any
 
 import click
 
-from straybit.application.folder import COMMON_FILES
+from straybit.apps.application.folder import COMMON_FILES
 from straybit.cli._errors import one_line
 from straybit.cli._options import emit, refuse_options
 from straybit.cli._runs import record_run
-from straybit.experiment.baseline_file import refuse_to_overwrite
-from straybit.experiment.progress import RunProgress
+from straybit.engine.experiment.baseline_file import refuse_to_overwrite
+from straybit.engine.experiment.progress import RunProgress
 from straybit.journal.records import Verdict
 from straybit.journal.result import RunResult, exit_code
-from straybit.protection.report import load_map, rewrite, terminal_lines
-from straybit.protection.run import MapRun, MapSettings
 from straybit.quoting import gate
+from straybit.search.protection.report import load_map, rewrite, terminal_lines
+from straybit.search.protection.run import MapRun, MapSettings
 
 _OPTIONS = {"words", "repeat", "time_s", "seed", "is_control", "baseline_file", "out", "as_json"}
 

@@ -13,7 +13,7 @@ from straybit.journal.file import JOURNAL, Journal
 from straybit.journal.head import command_line, describe_run
 from straybit.journal.records import Error
 from straybit.report.write import write_reports
-from straybit.scenarios.perform import record_errors
+from straybit.search.scenarios.perform import record_errors
 
 
 @contextmanager

@@ -11,6 +11,7 @@ from typing import Any
 
 import click
 
+from straybit.chaos.trial.budgets import budgets_with
 from straybit.cli._options import (
     bad_parameter,
     convert,
@@ -23,7 +24,6 @@ from straybit.cli._options import (
 )
 from straybit.targets.reference.backends import BACKENDS
 from straybit.targets.reference.settings import Settings
-from straybit.trial.budgets import budgets_with
 from straybit_nodes.defences import parse_defences
 from straybit_nodes.topology import Topology
 

@@ -10,8 +10,8 @@ import click
 from straybit.cli._applications import application_options, may_restart_option
 from straybit.cli._options import F, convert, together
 from straybit.quoting import gate
-from straybit.targets.compose.choice import ApplicationChoice
-from straybit.targets.compose.hints import Hints, TlsHint
+from straybit.targets.compose.containers.choice import ApplicationChoice
+from straybit.targets.compose.description.hints import Hints, TlsHint
 
 
 def _parse_pair(text: str) -> tuple[str, str]:

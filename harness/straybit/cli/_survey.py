@@ -12,26 +12,26 @@ import click
 from rich.console import Console
 from rich.progress import Progress
 
-from straybit.capture.allowlist import HostAllowlist
 from straybit.cli._errors import one_line
 from straybit.cli._options import emit, fresh_folder, is_given, refuse_options
 from straybit.cli._runs import record_run
-from straybit.experiment.loop import ExperimentLimits, run_experiment, run_inline
-from straybit.experiment.model import Driver, Executor, Judge, Probe
-from straybit.experiment.trials import PlannedTrial, confirm_hangs, retry_invalid
+from straybit.engine.capture.allowlist import HostAllowlist
+from straybit.engine.experiment.loop import ExperimentLimits, run_experiment, run_inline
+from straybit.engine.experiment.model import Driver, Executor, Judge, Probe
+from straybit.engine.experiment.trials import PlannedTrial, confirm_hangs, retry_invalid
 from straybit.journal.file import Journal
 from straybit.journal.head import run_id
 from straybit.journal.records import Table, Trial, Verdict
 from straybit.journal.result import RunResult, exit_code
 from straybit.quoting import gate
 from straybit.report.write import write_reports
-from straybit.systems.catalog import S3, find_system
-from straybit.systems.findings import conclude, describe_fields, tabulate_fields
-from straybit.systems.lane import SystemConfig, system_driver
-from straybit.systems.plan import name_field
-from straybit.systems.s3 import open_endpoint, plan_objects
-from straybit.systems.s3_findings import describe_clients, name_transfer, tabulate_clients
-from straybit.systems.survey import Survey
+from straybit.search.systems.catalog import S3, find_system
+from straybit.search.systems.findings import conclude, describe_fields, tabulate_fields
+from straybit.search.systems.lane import SystemConfig, system_driver
+from straybit.search.systems.plan import name_field
+from straybit.search.systems.s3 import open_endpoint, plan_objects
+from straybit.search.systems.s3_findings import describe_clients, name_transfer, tabulate_clients
+from straybit.search.systems.survey import Survey
 from straybit_faults.flip import Flip
 
 TRIALS_PER_PROGRESS_LINE = 50

@@ -11,10 +11,6 @@ from pathlib import Path
 import click
 import msgspec
 
-from straybit.campaign.reference.agreement import Agreement, agreement, choose_trials
-from straybit.campaign.reference.agreement_report import conclude, describe_agreement, tabulate
-from straybit.campaign.spec import TrialSpec
-from straybit.campaign.worker import Records
 from straybit.cli._campaigns import lanes_option, open_executor, print_reasons
 from straybit.cli._errors import one_line
 from straybit.cli._options import (
@@ -31,13 +27,21 @@ from straybit.cli._options import (
 from straybit.cli._runs import record_run
 from straybit.cli._screen import busy
 from straybit.disk import replace_file
-from straybit.experiment.loop import ExperimentLimits
+from straybit.engine.experiment.loop import ExperimentLimits
 from straybit.journal.file import JOURNAL, Journal
 from straybit.journal.head import command_line, describe_run, run_id
 from straybit.journal.records import RunEnded, Trial
 from straybit.journal.result import exit_code
 from straybit.quoting import gate
 from straybit.report.write import write_reports
+from straybit.search.campaign.reference.agreement import Agreement, agreement, choose_trials
+from straybit.search.campaign.reference.agreement_report import (
+    conclude,
+    describe_agreement,
+    tabulate,
+)
+from straybit.search.campaign.spec import TrialSpec
+from straybit.search.campaign.worker import Records
 from straybit.targets.reference.backends import BACKENDS
 from straybit.targets.reference.settings import describe_cluster
 from straybit_nodes.topology import Topology

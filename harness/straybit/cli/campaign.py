@@ -11,18 +11,6 @@ from pathlib import Path
 import click
 from rich.console import Console
 
-from straybit.campaign.conduct import Tally, conduct, play_baseline_runs
-from straybit.campaign.diff import check_comparable, map_file, read_map
-from straybit.campaign.files import ALL_FILES, write_files
-from straybit.campaign.map import Map
-from straybit.campaign.map_words import map_text
-from straybit.campaign.record import record_message as record_on_target
-from straybit.campaign.reference.record import record_message
-from straybit.campaign.space import Margin, Plan, RecordedMessage, census, sample
-from straybit.campaign.spec import MessageSelector, Setup
-from straybit.campaign.stop import Stop, read_stop
-from straybit.campaign.store import Store, StoreError, journal_paths, read_campaign
-from straybit.campaign.target_player import TargetPlayer
 from straybit.cli._campaigns import (
     backend_option,
     check_provoke,
@@ -43,12 +31,24 @@ from straybit.cli._options import (
     time_option,
 )
 from straybit.compat.commands import rebuild_option
-from straybit.experiment.baseline_file import (
+from straybit.engine.experiment.baseline_file import (
     refuse_to_overwrite,
 )
 from straybit.journal.head import command_line, run_id
 from straybit.journal.result import exit_code
 from straybit.quoting import gate
+from straybit.search.campaign.conduct import Tally, conduct, play_baseline_runs
+from straybit.search.campaign.diff import check_comparable, map_file, read_map
+from straybit.search.campaign.files import ALL_FILES, write_files
+from straybit.search.campaign.map import Map
+from straybit.search.campaign.map_words import map_text
+from straybit.search.campaign.record import record_message as record_on_target
+from straybit.search.campaign.reference.record import record_message
+from straybit.search.campaign.space import Margin, Plan, RecordedMessage, census, sample
+from straybit.search.campaign.spec import MessageSelector, Setup
+from straybit.search.campaign.stop import Stop, read_stop
+from straybit.search.campaign.store import Store, StoreError, journal_paths, read_campaign
+from straybit.search.campaign.target_player import TargetPlayer
 from straybit.targets.compose.target import Compose
 from straybit.targets.reference.settings import format_defences
 from straybit.targets.start import find_target

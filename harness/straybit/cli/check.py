@@ -12,18 +12,15 @@ from tempfile import TemporaryDirectory
 
 import click
 
-from straybit.capture.allowlist import HostAllowlist
-from straybit.capture.proxy_links import ProxyLinks, ProxyProcess
-from straybit.capture.tls_option import ENDING_TLS, read_tls_option
-from straybit.check.baseline import read_baseline
-from straybit.check.command.run import CommandCheck
-from straybit.check.command.settings import CommandSettings, find_servers
-from straybit.check.gates import Gates, judge_gates
-from straybit.check.report.files import remove_files, write_reports
-from straybit.check.report.reader import RecordedCheck
-from straybit.check.report.terminal import result_lines, unread_lines
-from straybit.check.report.writer import CheckJournal
-from straybit.check.result import CheckResult
+from straybit.apps.scan.baseline import read_baseline
+from straybit.apps.scan.command.run import CommandCheck
+from straybit.apps.scan.command.settings import CommandSettings, find_servers
+from straybit.apps.scan.gates import Gates, judge_gates
+from straybit.apps.scan.report.files import remove_files, write_reports
+from straybit.apps.scan.report.reader import RecordedCheck
+from straybit.apps.scan.report.terminal import result_lines, unread_lines
+from straybit.apps.scan.report.writer import CheckJournal
+from straybit.apps.scan.result import CheckResult
 from straybit.cli._errors import one_line
 from straybit.cli._options import (
     DURATION,
@@ -35,10 +32,13 @@ from straybit.cli._options import (
     time_option,
 )
 from straybit.cli._systems import or_system
-from straybit.experiment.progress import RunProgress
+from straybit.engine.capture.allowlist import HostAllowlist
+from straybit.engine.capture.proxy_links import ProxyLinks, ProxyProcess
+from straybit.engine.capture.tls_option import ENDING_TLS, read_tls_option
+from straybit.engine.experiment.progress import RunProgress
+from straybit.engine.state.facts import StateError
 from straybit.journal.head import describe_run
 from straybit.quoting.gate import mask_command, quote, quote_command
-from straybit.state.facts import StateError
 from straybit_faults.client import ProxyError
 from straybit_faults.flip import Flip
 

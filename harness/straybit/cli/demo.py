@@ -17,6 +17,7 @@ import click
 import msgspec
 
 from straybit.backends.signals import Terminated, TimeLimit, raise_on_termination
+from straybit.chaos.trial.budgets import replay_options
 from straybit.cli._options import emit, fresh_folder
 from straybit.cli._runs import record_run, reports_on_error
 from straybit.cli._screen import Screen
@@ -29,11 +30,10 @@ from straybit.journal.result import RunResult, exit_code
 from straybit.report.demo_runs import as_published
 from straybit.report.terminal import print_details, print_verdict
 from straybit.report.write import write_reports
-from straybit.scenarios import find_scenario
-from straybit.scenarios.perform import perform, perform_attempts
+from straybit.search.scenarios import find_scenario
+from straybit.search.scenarios.perform import perform, perform_attempts
 from straybit.targets.reference.backends import ClusterBackend, open_backend
 from straybit.targets.reference.settings import Settings, sizes_of
-from straybit.trial.budgets import replay_options
 from straybit_nodes.defences import parse_defences
 
 WORKER_STOP_TIMEOUT_S = 10.0

@@ -8,10 +8,10 @@ from pathlib import Path
 
 import click
 
-from straybit.campaign.diff import Diff, compare, read_map
-from straybit.campaign.map_words import headline
 from straybit.cli._errors import one_line
 from straybit.cli._options import emit_or_print, json_option
+from straybit.search.campaign.diff import Diff, compare, read_map
+from straybit.search.campaign.map_words import headline
 
 
 @click.command("diff")

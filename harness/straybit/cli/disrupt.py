@@ -12,27 +12,27 @@ from pathlib import Path
 import click
 import msgspec
 
-from straybit.application.folder import recording_errors, remove_old_files
+from straybit.apps.application.folder import recording_errors, remove_old_files
+from straybit.apps.disrupt.errors import DisruptError
+from straybit.apps.disrupt.explorer import explore
+from straybit.apps.disrupt.files import ALL_FILES, REPORT_FILE, load_report, read_report, rewrite
+from straybit.apps.disrupt.history import HISTORY_FILE, DisruptHistory
+from straybit.apps.disrupt.options import BUDGET_S, DisruptOptions
+from straybit.apps.disrupt.recorder import DisruptRecorder
+from straybit.apps.disrupt.results import DisruptReport, Shard
+from straybit.apps.disrupt.subjects import open_subject
+from straybit.apps.disrupt.text import format_report
 from straybit.cli._applications import say
 from straybit.cli._errors import one_line
 from straybit.cli._options import DURATION, convert, is_given, seed_option, time_option
 from straybit.cli._subjects import store_options, subject_fields, subject_options
 from straybit.disk import replace_files
-from straybit.disrupt.errors import DisruptError
-from straybit.disrupt.explorer import explore
-from straybit.disrupt.files import ALL_FILES, REPORT_FILE, load_report, read_report, rewrite
-from straybit.disrupt.history import HISTORY_FILE, DisruptHistory
-from straybit.disrupt.options import BUDGET_S, DisruptOptions
-from straybit.disrupt.recorder import DisruptRecorder
-from straybit.disrupt.results import DisruptReport, Shard
-from straybit.disrupt.subjects import open_subject
-from straybit.disrupt.text import format_report
-from straybit.experiment.allowance import TimeAllowance
-from straybit.experiment.baseline_file import (
+from straybit.engine.experiment.allowance import TimeAllowance
+from straybit.engine.experiment.baseline_file import (
     is_same_file,
     record_result_is_baseline,
 )
-from straybit.experiment.progress import RunProgress
+from straybit.engine.experiment.progress import RunProgress
 from straybit.journal.file import JOURNAL, Journal
 from straybit.journal.records import Verdict
 from straybit.journal.result import exit_code

@@ -11,7 +11,17 @@ from pathlib import Path
 
 import click
 
-from straybit.application.folder import recording_errors, remove_old_files
+from straybit.apps.application.folder import recording_errors, remove_old_files
+from straybit.apps.follow.errors import TraceError
+from straybit.apps.follow.files import ALL_FILES, ROUTE_FILE, load_route, read_route, rewrite
+from straybit.apps.follow.history.file import HISTORY_FILE, HistoryWriter
+from straybit.apps.follow.hops import Route
+from straybit.apps.follow.options import FollowOptions
+from straybit.apps.follow.recorder import BaselineRecorder
+from straybit.apps.follow.recording import LATE_S
+from straybit.apps.follow.report.text import format_route
+from straybit.apps.follow.subjects import open_tracer
+from straybit.apps.follow.tracer import ValueTracer
 from straybit.cli._applications import say
 from straybit.cli._errors import one_line
 from straybit.cli._options import DURATION, is_given, seed_option, time_option
@@ -20,28 +30,18 @@ from straybit.cli._subjects import (
     subject_fields,
     subject_options,
 )
-from straybit.experiment.allowance import TimeAllowance
-from straybit.experiment.baseline_file import (
+from straybit.engine.experiment.allowance import TimeAllowance
+from straybit.engine.experiment.baseline_file import (
     is_same_file,
     record_result_is_baseline,
 )
-from straybit.experiment.progress import RunProgress
-from straybit.follow.errors import TraceError
-from straybit.follow.files import ALL_FILES, ROUTE_FILE, load_route, read_route, rewrite
-from straybit.follow.history.file import HISTORY_FILE, HistoryWriter
-from straybit.follow.hops import Route
-from straybit.follow.options import FollowOptions
-from straybit.follow.recorder import BaselineRecorder
-from straybit.follow.recording import LATE_S
-from straybit.follow.report.text import format_route
-from straybit.follow.subjects import open_tracer
-from straybit.follow.tracer import ValueTracer
+from straybit.engine.experiment.progress import RunProgress
 from straybit.journal.file import JOURNAL, Journal
 from straybit.journal.records import Verdict
 from straybit.journal.result import exit_code
 from straybit.quoting import gate
 from straybit.report.write import as_json
-from straybit.targets.compose.unread import describe_unread
+from straybit.targets.compose.network.unread import describe_unread
 from straybit_faults.client import ProxyError
 
 DEFAULT_FOLDER = Path("straybit-out/follow")

@@ -15,8 +15,8 @@ from straybit.backends.containers.engine import find_engine
 from straybit.cli._applications import say
 from straybit.cli._errors import one_line
 from straybit.disk import replace_files
-from straybit.targets.compose.application import Application
-from straybit.targets.compose.hints import KEY
+from straybit.targets.compose.containers.application import Application
+from straybit.targets.compose.description.hints import KEY
 from straybit.targets.compose.scaffold.draft import SuiteDraft
 from straybit.targets.compose.scaffold.watch import watch_application
 from straybit_faults.client import ProxyError

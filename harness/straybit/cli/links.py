@@ -11,18 +11,24 @@ import click
 from straybit.backends.containers.engine import find_engine
 from straybit.cli._applications import application_options, may_restart_option, say
 from straybit.cli._errors import one_line
-from straybit.experiment.command import require_program
-from straybit.experiment.progress import RunProgress
-from straybit.experiment.rerun import BASELINE_LIMIT_S
+from straybit.engine.experiment.command import require_program
+from straybit.engine.experiment.progress import RunProgress
+from straybit.engine.experiment.rerun import BASELINE_LIMIT_S
 from straybit.quoting import gate
-from straybit.targets.compose.application import Application
 from straybit.targets.compose.attach.attachment import Attachment
 from straybit.targets.compose.attach.datagrams import DatagramTaps
-from straybit.targets.compose.choice import ApplicationChoice
+from straybit.targets.compose.containers.application import Application
+from straybit.targets.compose.containers.choice import ApplicationChoice
+from straybit.targets.compose.containers.group import ContainerGroup
+from straybit.targets.compose.description.hints import Hints
+from straybit.targets.compose.description.links import ComposeLink
 from straybit.targets.compose.errors import FailingTestError
-from straybit.targets.compose.group import ContainerGroup
-from straybit.targets.compose.hints import Hints
-from straybit.targets.compose.links import ComposeLink
+from straybit.targets.compose.network.traffic import ComposeTraffic, link_ends
+from straybit.targets.compose.network.udp_links import (
+    DatagramLink,
+    describe_samples,
+    watch_datagrams,
+)
 from straybit.targets.compose.session import (
     ProxiedApplication,
     Say,
@@ -30,8 +36,6 @@ from straybit.targets.compose.session import (
     command_as_test,
     read_hints,
 )
-from straybit.targets.compose.traffic import ComposeTraffic, link_ends
-from straybit.targets.compose.udp_links import DatagramLink, describe_samples, watch_datagrams
 from straybit_faults.client import ProxyError
 
 

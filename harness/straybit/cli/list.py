@@ -12,7 +12,7 @@ from rich.text import Text
 
 from straybit.cli._options import emit, json_option
 from straybit.quoting.gate import quote
-from straybit.scenarios import SCENARIOS, find_scenario
+from straybit.search.scenarios import SCENARIOS, find_scenario
 from straybit_faults.toxics import TOXICS
 from straybit_faults.wire import Wire
 from straybit_faults.wires import UnknownWireError, find_wire, wire_names

@@ -11,7 +11,8 @@ import click
 import msgspec
 
 from straybit.backends.signals import TimeLimit
-from straybit.campaign.spec import Setup
+from straybit.chaos.faults.flips import check_flip
+from straybit.chaos.workload.s3_clients import CHECKSUMS, DEFAULT_CHECKSUM
 from straybit.cli._campaigns import check_provoke, is_campaign_trial, provoke_option
 from straybit.cli._findings import (
     NotFoundError,
@@ -31,9 +32,8 @@ from straybit.cli._options import bad_parameter, is_given, option, refuse_option
 from straybit.cli._screen import Screen
 from straybit.cli._settings import as_settings, defences_option, run_options, size_options
 from straybit.compat.commands import own_target, scenario_option
+from straybit.search.campaign.spec import Setup
 from straybit.targets.reference.settings import Settings
-from straybit.trial.flips import check_flip
-from straybit.workload.s3_clients import CHECKSUMS, DEFAULT_CHECKSUM
 from straybit_faults.flip import Flip
 from straybit_nodes.topology import Topology
 

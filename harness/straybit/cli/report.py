@@ -8,10 +8,10 @@ from pathlib import Path
 
 import click
 
-from straybit.campaign.files import is_campaign
-from straybit.campaign.files import rewrite as rewrite_campaign
-from straybit.campaign.store import StoreError
-from straybit.check.report.files import rewrite as rewrite_check
+from straybit.apps.disrupt.files import rewrite as rewrite_disrupt
+from straybit.apps.disrupt.shards import JOINED_FOLDER, is_shard, join_shards
+from straybit.apps.follow.files import rewrite as rewrite_follow
+from straybit.apps.scan.report.files import rewrite as rewrite_check
 from straybit.cli._applications import say
 from straybit.cli._errors import one_line
 from straybit.cli._findings import describe_missing_journal
@@ -19,14 +19,14 @@ from straybit.cli._protection import print_map
 from straybit.cli._screen import Screen, busy
 from straybit.cli.disrupt import print_report
 from straybit.disk import DiskFull
-from straybit.disrupt.files import rewrite as rewrite_disrupt
-from straybit.disrupt.shards import JOINED_FOLDER, is_shard, join_shards
-from straybit.follow.files import rewrite as rewrite_follow
 from straybit.journal.file import JOURNAL, JournalError, read_journal
 from straybit.journal.records import Detail, Trial
 from straybit.journal.result import RunResult, exit_code
-from straybit.protection.report import rewrite as rewrite_protection
 from straybit.report.write import write_reports
+from straybit.search.campaign.files import is_campaign
+from straybit.search.campaign.files import rewrite as rewrite_campaign
+from straybit.search.campaign.store import StoreError
+from straybit.search.protection.report import rewrite as rewrite_protection
 
 
 @click.command("report")

@@ -17,8 +17,8 @@ from straybit.journal.head import command_line, run_id
 from straybit.journal.records import Error
 from straybit.journal.result import RunResult, exit_code
 from straybit.report.write import write_reports
-from straybit.scenarios import Scenario, load_scenario
-from straybit.scenarios.perform import perform_attempts
+from straybit.search.scenarios import Scenario, load_scenario
+from straybit.search.scenarios.perform import perform_attempts
 from straybit.targets.reference.backends import open_backend
 from straybit.targets.reference.settings import Settings, format_defences
 from straybit_nodes.topology import Topology

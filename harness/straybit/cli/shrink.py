@@ -9,14 +9,6 @@ from pathlib import Path
 import click
 import msgspec
 
-from straybit.campaign.reference.player import Player
-from straybit.campaign.reference.shrink import (
-    NothingToShrinkError,
-    ShrinkResult,
-    format_test,
-    shrink,
-)
-from straybit.campaign.spec import Setup, TrialSpec
 from straybit.cli._campaigns import (
     backend_option,
     find_spec,
@@ -33,6 +25,14 @@ from straybit.journal.records import Error, Expectation
 from straybit.journal.result import exit_code
 from straybit.quoting import gate
 from straybit.report.write import write_reports
+from straybit.search.campaign.reference.player import Player
+from straybit.search.campaign.reference.shrink import (
+    NothingToShrinkError,
+    ShrinkResult,
+    format_test,
+    shrink,
+)
+from straybit.search.campaign.spec import Setup, TrialSpec
 
 
 @click.command("shrink")

@@ -8,7 +8,7 @@ import click
 
 from straybit.backends.containers.engine import EngineError, find_engine
 from straybit.targets.compose.disks.snapshot import VolumeSnapshot
-from straybit.targets.compose.image import proxy_image
+from straybit.targets.compose.network.image import proxy_image
 
 
 @click.command("snapshot")

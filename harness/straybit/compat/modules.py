@@ -4,46 +4,70 @@ from __future__ import annotations
 
 import sys
 from collections.abc import Callable
+from contextlib import suppress
 from importlib import import_module
 from importlib.machinery import ModuleSpec
-from importlib.util import spec_from_loader
+from importlib.util import find_spec, spec_from_loader
 from types import ModuleType
 
 MOVED = {
     # 0.1
     "straybit.backends._engine": "backends.containers.engine",
     "straybit.backends.nursery": "backends.processes.fork_server",
-    "straybit.budgets": "trial.budgets",
-    "straybit.campaign.public": "campaign.reference.player",
-    "straybit.campaign.record": "campaign.spec",
-    "straybit.clients": "workload.s3_clients",
+    "straybit.budgets": "chaos.trial.budgets",
+    "straybit.campaign.public": "search.campaign.reference.player",
+    "straybit.campaign.record": "search.campaign.spec",
+    "straybit.clients": "chaos.workload.s3_clients",
     "straybit.cluster": "targets.reference.cluster",
     "straybit.control": "targets.reference.control",
-    "straybit.faults": "trial.flips",
-    "straybit.host": "chaos.host_faults",
+    "straybit.faults": "chaos.faults.flips",
+    "straybit.host": "chaos.faults.host_faults",
     "straybit.journal": "journal.file",
-    "straybit.ledger": "workload.ledger",
-    "straybit.ledger_client": "workload.checked_client",
-    "straybit.load": "workload.load",
+    "straybit.ledger": "chaos.workload.ledger",
+    "straybit.ledger_client": "chaos.workload.checked_client",
+    "straybit.load": "chaos.workload.load",
     "straybit.network": "chaos.network_toxics",
     "straybit.observe": "backends.observers backends.stalls",
     "straybit.oracle": "targets.reference.beliefs",
     "straybit.records": "journal.records",
     "straybit.restore": "targets.reference.restore",
     "straybit.result": "journal.result",
-    "straybit.run": "scenarios.run targets.reference.restore",
-    "straybit.runner": "scenarios.perform journal.head",
+    "straybit.run": "search.scenarios.run targets.reference.restore",
+    "straybit.runner": "search.scenarios.perform journal.head",
     "straybit.services": "backends.services",
-    "straybit.sim": "",
+    "straybit.sim": "backends.virtual",
     "straybit.sim.tasks": "backends.virtual.loop backends.virtual.tasks",
     "straybit.standing": "targets.reference.standing",
     "straybit.standing.card": "targets.reference.standing.cluster_file",
-    "straybit.steady": "trial.steady targets.reference.probe",
+    "straybit.steady": "chaos.steady targets.reference.probe",
     "straybit.testing": "compat.testing",
     "straybit.traffic": "compat.traffic",
-    "straybit.trial": "trial.trial trial.errors",
+    "straybit.trial": "chaos.trial.trial chaos.errors",
+    # 0.6
+    "straybit.trial.fault": "chaos.faults.fault",
+    "straybit.trial.history": "chaos.history.records",
+    "straybit.trial.history_file": "chaos.history.file",
+    "straybit.trial.record": "chaos.checkers.record",
+    # Tracebacks of 0.2 to 0.6 showed this path.
+    "straybit.trial.errors": "chaos.errors",
 }
 """For each earlier module, the modules that now contain its names, separated by spaces."""
+
+MOVED_PACKAGES = {
+    # 0.6
+    "straybit.campaign": "search.campaign",
+    "straybit.capture": "engine.capture",
+    "straybit.check": "apps.scan",
+    "straybit.disrupt": "apps.disrupt",
+    "straybit.follow": "apps.follow",
+    "straybit.scenarios": "search.scenarios",
+    "straybit.state": "engine.state",
+    "straybit.systems": "search.systems",
+    "straybit.trial": "chaos.trial",
+    "straybit.trial.checkers": "chaos.checkers",
+    "straybit.workload": "chaos.workload",
+}
+"""The current path of each package that was moved with its modules."""
 
 RENAMED = {
     # 0.1
@@ -69,15 +93,41 @@ RENAMED = {
 """The current name of each class or function that was renamed."""
 
 
+def _current_paths(module: str) -> list[str]:
+    """Return the modules that now contain the names of an earlier module."""
+    paths = [f"straybit.{path}" for path in MOVED.get(module, "").split()]
+    packages = [package for package in MOVED_PACKAGES if f"{module}.".startswith(f"{package}.")]
+    if packages:
+        package = max(packages, key=len)
+        path = f"straybit.{MOVED_PACKAGES[package]}{module.removeprefix(package)}"
+        with suppress(ModuleNotFoundError):
+            if find_spec(path):
+                paths.append(path)
+    return paths
+
+
+def _exported_names(module: str) -> list[str]:
+    """Return the names that `import *` gets from an earlier module."""
+    renamed = [path.rpartition(".") for path in RENAMED]
+    names = {name for home, _, name in renamed if home == module}
+    for path in _current_paths(module):
+        namespace = vars(import_module(path))
+        public = [name for name in namespace if not name.startswith("_")]
+        names.update(namespace.get("__all__", public))
+    return sorted(names)
+
+
 def finder_of(module: str) -> Callable[[str], object]:
-    """Return a module-level `__getattr__` that resolves the old names of a module in `MOVED`."""
+    """Return a module-level `__getattr__` that resolves the names of an earlier module."""
 
     def find(name: str) -> object:
+        if name == "__all__":
+            return _exported_names(module)
         current_name = RENAMED.get(f"{module}.{name}", name)
         # Skip dunder names such as `__path__`, which must not come from another module.
         if not name.startswith("__"):
-            for path in MOVED[module].split():
-                current_module = import_module(f"straybit.{path}")
+            for path in _current_paths(module):
+                current_module = import_module(path)
                 if hasattr(current_module, current_name):
                     return getattr(current_module, current_name)
         raise AttributeError(f"module {module!r} has no attribute {name!r}")
@@ -86,11 +136,11 @@ def finder_of(module: str) -> Callable[[str], object]:
 
 
 class _MovedModuleImporter:
-    """Imports a module of `MOVED` that no longer has a file."""
+    """Imports an earlier module that no longer has a file."""
 
     @staticmethod
     def find_spec(name: str, path: object = None, target: object = None) -> ModuleSpec | None:
-        if name not in MOVED:
+        if not _current_paths(name):
             return None
         return spec_from_loader(name, _MovedModuleImporter, is_package=True)  # type: ignore[arg-type]
 
@@ -104,6 +154,6 @@ class _MovedModuleImporter:
 
 
 def install() -> None:
-    """Make the modules of `MOVED` importable. A module that still has a file takes precedence."""
+    """Make earlier modules importable. A module that still has a file takes precedence."""
     if _MovedModuleImporter not in sys.meta_path:
         sys.meta_path.append(_MovedModuleImporter)

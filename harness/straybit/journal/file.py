@@ -19,6 +19,7 @@ import time
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import AbstractContextManager, contextmanager, suppress
 from pathlib import Path
+from typing import Any
 
 import google_crc32c
 import msgspec
@@ -29,6 +30,7 @@ from straybit.journal.records import (
     READERS,
     SCHEMA,
     Campaign,
+    Detail,
     JournalRecord,
     Phase,
     RunEnded,
@@ -228,6 +230,14 @@ def intact_records(path: Path) -> Iterator[JournalRecord]:
     """
     with suppress(JournalDamaged):
         yield from read_journal(path)
+
+
+def details_in(folder: Path, command: str) -> Iterator[dict[str, Any]]:
+    """Yield the data of a command's `Detail` records, oldest first."""
+    with suppress(JournalRefused):  # `load_result` reports this error
+        for record in intact_records(folder / JOURNAL):
+            if isinstance(record, Detail) and record.of == command:
+                yield record.data
 
 
 def _records(lines: Iterable[bytes]) -> Iterator[JournalRecord]:

@@ -308,7 +308,7 @@ class Interrupted(JournalRecord, frozen=True, kw_only=True):
 class Campaign(JournalRecord, frozen=True, kw_only=True):
     """The plan of a campaign, from which it can be resumed.
 
-    `plan` is a `straybit.campaign.space.Plan` as built-in types.
+    `plan` is a `straybit.search.campaign.space.Plan` as built-in types.
     """
 
     backend: str

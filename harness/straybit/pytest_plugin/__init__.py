@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from straybit.check.pytest.options import CHECK_OPTIONS, SEED, dest, is_on, setting
+from straybit.apps.scan.pytest.options import CHECK_OPTIONS, SEED, dest, is_on, setting
 from straybit.pytest_plugin import attempts, reports, summary
 from straybit.pytest_plugin.announcements import show_announcements
 from straybit.pytest_plugin.reports import (
@@ -31,14 +31,14 @@ from straybit.pytest_plugin.reports import (
 from straybit.pytest_plugin.suite_target import require_suite_target
 
 if TYPE_CHECKING:
-    from straybit.capture.proxy_links import ProxyLinks
+    from straybit.apps.scan.pytest.fixture import OwnLink
     from straybit.chaos.cluster import Cluster
-    from straybit.check.pytest.fixture import OwnLink
+    from straybit.chaos.trial.trials import Trials
+    from straybit.engine.capture.proxy_links import ProxyLinks
     from straybit.target import System, Target
     from straybit.targets.compose.target import Compose
     from straybit.targets.reference import Topology
     from straybit.targets.reference.clusters import Clusters
-    from straybit.trial.trials import Trials
 
 FLAGS = (
     ("check", "Repeat passing tests, flipping one bit of their network traffic each time."),
@@ -136,7 +136,7 @@ def _is_checked(config: pytest.Config) -> bool:
 def pytest_load_initial_conftests(early_config: pytest.Config) -> None:
     """Start the proxy of `--straybit-check` before a conftest.py can connect or read an address."""
     if _is_checked(early_config):
-        from straybit.check.pytest.startup import start_check  # noqa: PLC0415 - only for a check
+        from straybit.apps.scan.pytest.startup import start_check  # noqa: PLC0415 - only for a check
 
         start_check(early_config)
 
@@ -155,7 +155,7 @@ def pytest_configure(config: pytest.Config) -> None:
     if not is_on(config, "check"):
         _refuse_check_options(config)
     if _is_checked(config):
-        from straybit.check.pytest.startup import plugin_for  # noqa: PLC0415 - only for a check
+        from straybit.apps.scan.pytest.startup import plugin_for  # noqa: PLC0415 - only for a check
 
         config.pluginmanager.register(plugin_for(config), "straybit-check")
 
@@ -220,7 +220,7 @@ def straybit_backend(pytestconfig: pytest.Config) -> str:
 @pytest.fixture
 def straybit_budgets(pytestconfig: pytest.Config) -> dict[str, float]:
     """Time limits for the phases of a trial, in seconds: `detected`, `recovered`, `staged`."""
-    from straybit.trial.budgets import budgets_with  # noqa: PLC0415 - only if the fixture is used
+    from straybit.chaos.trial.budgets import budgets_with  # noqa: PLC0415 - only if the fixture is used
 
     items = map(str.strip, re.split("[,\n]", setting(pytestconfig, "budgets")))
     try:
@@ -242,9 +242,9 @@ def straybit_target(
     """System under test: a compose file, your own target, or the reference cluster's `Topology`."""
     require_suite_target(pytestconfig, request.path)
     if name := setting(pytestconfig, "target"):
+        from straybit.chaos.errors import TargetError  # noqa: PLC0415 - as above
         from straybit.pytest_plugin import starting  # noqa: PLC0415 - as above
         from straybit.targets.start import find_target  # noqa: PLC0415 - as above
-        from straybit.trial.errors import TargetError  # noqa: PLC0415 - as above
 
         try:
             if NAMED_TARGET not in pytestconfig.stash:
@@ -292,7 +292,7 @@ def straybit_links() -> Iterator[Callable[[], ProxyLinks]]:
 
     A new one is started after a test has added a wire.
     """
-    from straybit.capture.proxy_links import ProxyLinks, ProxyProcess  # noqa: PLC0415 - only if the fixture is used
+    from straybit.engine.capture.proxy_links import ProxyLinks, ProxyProcess  # noqa: PLC0415 - only if the fixture is used
     from straybit_faults.wires.registry import added_wires  # noqa: PLC0415 - as above
 
     with ExitStack() as stack:
@@ -316,7 +316,7 @@ def straybit_link(
     `with link.flip("SET order:*", field="arg2"):` flips one bit of a message
     that is sent inside the block.
     """
-    from straybit.check.pytest.fixture import OwnLink  # noqa: PLC0415 - as above
+    from straybit.apps.scan.pytest.fixture import OwnLink  # noqa: PLC0415 - as above
 
     flipped = request.node.stash.setdefault(FLIPPED, [])
 
@@ -346,7 +346,7 @@ def straybit_state(pytestconfig: pytest.Config) -> Callable[[], Mapping[str, str
     worker = getattr(pytestconfig, "workerinput", {}).get("workerid", "")
     if not where or (worker and "{worker}" not in where):
         return None  # other workers change the same state
-    from straybit.state.sources import source_of  # noqa: PLC0415 - as above
+    from straybit.engine.state.sources import source_of  # noqa: PLC0415 - as above
 
     return source_of(where.replace("{worker}", worker))
 
@@ -381,6 +381,7 @@ def cluster(
 
     `with cluster.trial(flip) as trial:` flips a bit in it.
     """
+    from straybit.chaos.trial.budgets import format_budgets  # noqa: PLC0415 - as above
     from straybit.pytest_plugin import starting  # noqa: PLC0415 - imported only if the fixture is used
     from straybit.pytest_plugin.evidence import watch_test  # noqa: PLC0415 - as above
     from straybit.pytest_plugin.speed import find_speed  # noqa: PLC0415 - as above
@@ -390,7 +391,6 @@ def cluster(
     from straybit.targets.reference.settings import describe_cluster  # noqa: PLC0415 - as above
     from straybit.targets.reference.system import ClusterSystem  # noqa: PLC0415 - as above
     from straybit.targets.start import cluster_of  # noqa: PLC0415 - as above
-    from straybit.trial.budgets import format_budgets  # noqa: PLC0415 - as above
 
     starting.advise_pytest_options(request)
     test = ClusterTest(
@@ -460,7 +460,7 @@ def _begin_trials(
     test: ClusterTest, system: System, nodeid: str, budgets: dict[str, float]
 ) -> Trials:
     """Give a system the trials of a new test, whose failures wait for `expect_outcome`."""
-    from straybit.trial.trials import Trials  # noqa: PLC0415 - only for tests with a cluster
+    from straybit.chaos.trial.trials import Trials  # noqa: PLC0415 - only for tests with a cluster
 
     def remember_replay(replay: str) -> None:
         test.replay = replay

@@ -17,10 +17,10 @@ from _pytest import runner  # pytest has no public way to run one phase of a tes
 from straybit.pytest_plugin.reports import CLUSTER_FIXTURE
 
 if TYPE_CHECKING:
+    from straybit.chaos.errors import InvalidTrial
+    from straybit.chaos.trial.starvation import StarvationWatch
+    from straybit.chaos.trial.trials import Trials
     from straybit.pytest_plugin.speed import ModelSpeed
-    from straybit.trial.errors import InvalidTrial
-    from straybit.trial.starvation import StarvationWatch
-    from straybit.trial.trials import Trials
 
 MAX_ATTEMPTS = 4
 """Enough to go from full speed to the slowest motion."""
@@ -42,7 +42,7 @@ class Attempts:
 
     def consider(self, invalid: InvalidTrial) -> None:
         """Slow the model down if the machine is to blame, and decide on another attempt."""
-        from straybit.trial.errors import Retry  # noqa: PLC0415 - only for tests with a cluster
+        from straybit.chaos.errors import Retry  # noqa: PLC0415 - only for tests with a cluster
 
         if invalid.retry is Retry.NEVER:
             return
@@ -62,7 +62,7 @@ def pytest_runtest_call(item: pytest.Item) -> Generator[None, object, object]:
     attempts = item.stash.get(_ATTEMPTS, None)
     if attempts is None or attempts.watch is None or attempts.trials is None:
         return (yield)
-    from straybit.trial.starvation import hides_failure  # noqa: PLC0415 - as above
+    from straybit.chaos.trial.starvation import hides_failure  # noqa: PLC0415 - as above
 
     with attempts.watch:
         try:

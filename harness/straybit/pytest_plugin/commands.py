@@ -13,7 +13,7 @@ from pathlib import Path
 
 import pytest
 
-from straybit.check.pytest.options import SEED, setting
+from straybit.apps.scan.pytest.options import SEED, setting
 from straybit.pytest_plugin.suite_target import is_target_explicit
 
 _KEPT_OPTIONS = (

@@ -13,8 +13,8 @@ from pathlib import Path
 import msgspec
 import pytest
 
+from straybit.apps.scan.pytest.options import SEED, is_on, report_folder, setting
 from straybit.backends.threads import DeferredSignals
-from straybit.check.pytest.options import SEED, is_on, report_folder, setting
 from straybit.disk import DiskFull, replace_file
 from straybit.journal.head import describe_run
 from straybit.journal.records import PytestResult, RunStarted

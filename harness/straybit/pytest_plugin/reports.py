@@ -15,13 +15,13 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from straybit.check.pytest.options import is_on, report_folder
+from straybit.apps.scan.pytest.options import is_on, report_folder
 from straybit.pytest_plugin.commands import repeat_command
 
 if TYPE_CHECKING:
+    from straybit.chaos.trial.trials import Trials
     from straybit.journal.data_checks import DataCheck
     from straybit.journal.records import ServiceLine, TimelineSpan
-    from straybit.trial.trials import Trials
 
 CLUSTER_FIXTURE = "straybit_systems"
 """The fixture that all tests with a cluster use."""
@@ -140,8 +140,8 @@ def _explain_failure(
     item: pytest.Item, call: pytest.CallInfo[None], report: pytest.TestReport, test: ClusterTest
 ) -> None:
     """Show the failure of a trial in a few lines, say how to repeat it, and keep the logs."""
+    from straybit.chaos.errors import InvalidTrial, TrialFailed, UnknownCheckError  # noqa: PLC0415 - as above
     from straybit.report.pytest_run import keep_logs, shorten_failure  # noqa: PLC0415 - only for tests with a cluster
-    from straybit.trial.errors import InvalidTrial, TrialFailed, UnknownCheckError  # noqa: PLC0415 - as above
     from straybit_faults.flip import FlipIdError  # noqa: PLC0415 - as above
 
     error = None if call.excinfo is None else call.excinfo.value
@@ -263,7 +263,7 @@ def _why_unproven(item: pytest.Item, call: pytest.CallInfo[None]) -> str:
     test = item.stash.get(CLUSTER_TEST, None)
     if call.when != "call" or test is None or test.trials is None:
         return ""
-    from straybit.trial.errors import InvalidTrial, TrialFailed  # noqa: PLC0415 - only for tests with a cluster
+    from straybit.chaos.errors import InvalidTrial, TrialFailed  # noqa: PLC0415 - only for tests with a cluster
 
     if call.excinfo is not None:
         first_line = str(call.excinfo.value).partition("\n")[0]

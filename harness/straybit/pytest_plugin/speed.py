@@ -9,8 +9,8 @@ from dataclasses import dataclass
 
 import pytest
 
+from straybit.chaos.slow_motion import MAX_FACTOR, choose_factor
 from straybit.targets.announce import announce
-from straybit.trial.slow_motion import MAX_FACTOR, choose_factor
 
 AUTO = "auto"
 MAX_FIXED_FACTOR = 32

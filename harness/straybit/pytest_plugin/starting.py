@@ -15,9 +15,11 @@ from pathlib import Path
 
 import pytest
 
+from straybit.apps.scan.pytest.options import dest
 from straybit.backends import BackendError
 from straybit.chaos.cluster import Clients, Cluster, restore_volumes, with_workload
-from straybit.check.pytest.options import dest
+from straybit.chaos.errors import InvalidTrial, Retry, TargetError
+from straybit.chaos.trial.starvation import StarvationWatch
 from straybit.inputs.advice import for_pytest
 from straybit.pytest_plugin.attempts import Attempts
 from straybit.target import System, Target
@@ -28,8 +30,6 @@ from straybit.targets.reference.cluster import ReferenceCluster
 from straybit.targets.reference.clusters import Clusters, cluster_config
 from straybit.targets.reference.control import NodeSilentError
 from straybit.targets.start import start_reusable
-from straybit.trial.errors import InvalidTrial, Retry, TargetError
-from straybit.trial.starvation import StarvationWatch
 
 _ANNOUNCED: pytest.StashKey[set[str]] = pytest.StashKey()
 

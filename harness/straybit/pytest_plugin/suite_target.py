@@ -17,7 +17,7 @@ from pathlib import Path
 import pytest
 from _pytest.config.findpaths import load_config_dict_from_file  # pytest has no public reader
 
-from straybit.check.pytest.options import dest, setting
+from straybit.apps.scan.pytest.options import dest, setting
 
 _REFERENCE = "reference"
 _CONFIG_NAMES = (

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-from straybit.check.pytest.options import is_on, report_folder
+from straybit.apps.scan.pytest.options import is_on, report_folder
 from straybit.pytest_plugin.reports import RUN_ID, USES_STRAYBIT, is_reported
 
 if TYPE_CHECKING:

@@ -9,13 +9,13 @@ from collections import Counter
 from collections.abc import Iterator, Sequence
 from typing import Protocol
 
+from straybit.chaos.durations import format_duration
 from straybit.journal.records import Local, Recovery, Table, Trial, Verdict
 from straybit.journal.result import RunResult
 from straybit.journal.suite import ERROR
 from straybit.outcome import DANGEROUS, Outcome, describe_outcome, in_words
 from straybit.report.demo_runs import describe_reproduced
 from straybit.report.figures import counted, down_after, outage, timings
-from straybit.trial.durations import format_duration
 from straybit_faults.flip import Aim, DataAim, FieldAim, Flip, FlipIdError, OffsetAim, ToxicAim
 
 OWN_DEFENCES = "its own defences"

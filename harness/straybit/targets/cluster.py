@@ -11,24 +11,24 @@ from typing import ClassVar, NoReturn
 
 from straybit.backends.clock import LIVE
 from straybit.chaos.cluster import CHECKSUM_WITH_WORKLOAD, Cluster
-from straybit.chaos.faulty_balancer import FaultyBalancer
-from straybit.chaos.host_faults import StorageFault
+from straybit.chaos.errors import TargetError, UnsupportedError
+from straybit.chaos.faults.faulty_balancer import FaultyBalancer
+from straybit.chaos.faults.host_faults import StorageFault
 from straybit.chaos.hosts import Machines
+from straybit.chaos.instruments import HealthProbe
 from straybit.chaos.network import ClusterNetwork
+from straybit.chaos.trial.states import silent_services
+from straybit.chaos.trial.target_view import TargetView
+from straybit.chaos.trial.trials import Trials
+from straybit.chaos.workload.endpoints import S3Endpoint, S3Endpoints
+from straybit.chaos.workload.own_requests import S3Route
+from straybit.chaos.workload.s3_clients import DEFAULT_CHECKSUM, S3, Mode
+from straybit.chaos.workload.stores import DataStore
+from straybit.chaos.workload.uploads import Traffic
 from straybit.compat.systems import SystemAttributes
 from straybit.compat.traffic import today
 from straybit.target import State, System
 from straybit.targets.announce import announce
-from straybit.trial.errors import TargetError, UnsupportedError
-from straybit.trial.instruments import HealthProbe
-from straybit.trial.states import silent_services
-from straybit.trial.target_view import TargetView
-from straybit.trial.trials import Trials
-from straybit.workload.endpoints import S3Endpoint, S3Endpoints
-from straybit.workload.own_requests import S3Route
-from straybit.workload.s3_clients import DEFAULT_CHECKSUM, S3, Mode
-from straybit.workload.stores import DataStore
-from straybit.workload.uploads import Traffic
 from straybit_faults.flip import Flip, FlipIdError
 from straybit_faults.names import suggest_alternatives
 

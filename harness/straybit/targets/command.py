@@ -12,8 +12,8 @@ from contextlib import suppress
 
 import msgspec
 
-from straybit.capture.logins import UNKNOWN
-from straybit.state.lines import number_lines
+from straybit.engine.capture.logins import UNKNOWN
+from straybit.engine.state.lines import number_lines
 from straybit.target import Address, Answer, Host, State, System
 from straybit_faults.flip import Flip
 from straybit_faults.wires import recognise_wire

@@ -7,12 +7,12 @@ from contextlib import contextmanager
 from typing import Any, cast
 
 from straybit.chaos.cluster import with_workload
-from straybit.chaos.provoke import Provoke, ProvokedEvent, check_event
+from straybit.chaos.faults.provoke import Provoke, ProvokedEvent, check_event
+from straybit.chaos.trial.trial import Trial
+from straybit.chaos.trial.trials import Trials
 from straybit.target import System
 from straybit.targets.compose.system import ComposeSystem
 from straybit.targets.start import cluster_of
-from straybit.trial.trial import Trial
-from straybit.trial.trials import Trials
 from straybit_faults.flip import Flip
 
 

@@ -12,19 +12,19 @@ from functools import partial
 from typing import NamedTuple
 
 from straybit.backends.processes.fork_server import ForkServer
-from straybit.capture.change import changed_value
-from straybit.capture.listener import listen
-from straybit.capture.messages import CapturedMessage
-from straybit.capture.spots import plausible_flips
-from straybit.experiment.loop import run_experiment
-from straybit.experiment.model import Probe
-from straybit.experiment.trials import PlannedTrial, TrialDriver, retry_invalid
+from straybit.chaos.errors import TargetError
+from straybit.chaos.trial.target_view import TargetView
+from straybit.engine.capture.change import changed_value
+from straybit.engine.capture.listener import listen
+from straybit.engine.capture.messages import CapturedMessage
+from straybit.engine.capture.spots import plausible_flips
+from straybit.engine.experiment.loop import run_experiment
+from straybit.engine.experiment.model import Probe
+from straybit.engine.experiment.trials import PlannedTrial, TrialDriver, retry_invalid
 from straybit.journal.records import Trial
 from straybit.outcome import Outcome
 from straybit.target import Target
 from straybit.targets.start import start_target
-from straybit.trial.errors import TargetError
-from straybit.trial.target_view import TargetView
 from straybit_faults.flip import FieldAim, Flip, Link
 from straybit_faults.values import about_wire
 from straybit_faults.wire import Direction

@@ -8,11 +8,11 @@ from collections.abc import Iterable, Iterator
 
 import msgspec
 
+from straybit.chaos.workload.ledger import payload
+from straybit.chaos.workload.s3_clients import MODES, S3
+from straybit.chaos.workload.uploads import BUCKET_EXISTS_CODES
 from straybit.target import Answer, Host, System
 from straybit.targets.command import filled
-from straybit.workload.ledger import payload
-from straybit.workload.s3_clients import MODES, S3
-from straybit.workload.uploads import BUCKET_EXISTS_CODES
 
 BUCKET = "straybit"
 BODY_BYTES = 512

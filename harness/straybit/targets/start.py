@@ -12,6 +12,14 @@ from pathlib import Path
 
 from straybit.backends.processes.fork_server import ForkServer, LazyForkServer
 from straybit.backends.processes.host import ProcessHost
+from straybit.chaos.checkers.clients import describe_damage
+from straybit.chaos.checkers.findings import TrialFindings
+from straybit.chaos.errors import TargetError
+from straybit.chaos.steady import await_no_problems
+from straybit.chaos.trial.guard import Guard, call_guarded
+from straybit.chaos.trial.states import compare_states
+from straybit.chaos.trial.target_view import TargetView
+from straybit.chaos.trial.trials import Trials
 from straybit.journal.records import Trial
 from straybit.outcome import Outcome
 from straybit.target import System, Target
@@ -21,14 +29,6 @@ from straybit.targets.compose.cluster import ComposeCluster
 from straybit.targets.compose.system import ComposeSystem
 from straybit.targets.compose.target import Compose, start_compose
 from straybit.targets.written import WrittenCluster
-from straybit.trial.checkers.clients import describe_damage
-from straybit.trial.checkers.findings import TrialFindings
-from straybit.trial.errors import TargetError
-from straybit.trial.guard import Guard, call_guarded
-from straybit.trial.states import compare_states
-from straybit.trial.steady import await_no_problems
-from straybit.trial.target_view import TargetView
-from straybit.trial.trials import Trials
 from straybit_faults.client import ProxyError
 from straybit_faults.names import suggest_alternatives
 

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from typing import NoReturn
 
 from straybit.backends.processes.host import ProcessHost
-from straybit.chaos.host_faults import StorageFault
+from straybit.chaos.faults.host_faults import StorageFault
 from straybit.chaos.network import ProxyPerLink
 from straybit.target import System
 from straybit.targets.cluster import Overrides, TargetCluster, refuse_storage_fault

@@ -8,8 +8,8 @@ from pathlib import Path
 import pytest
 
 from straybit import BitFlip, Compose
-from straybit.campaign.store import read_campaign
 from straybit.report.write import load_result
+from straybit.search.campaign.store import read_campaign
 from straybit.targets.start import start_target
 
 pytestmark = [pytest.mark.docker, pytest.mark.timeout(600)]

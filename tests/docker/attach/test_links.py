@@ -7,8 +7,8 @@ from itertools import pairwise
 
 import pytest
 
-from straybit.targets.compose.application import Application
-from straybit.targets.compose.hints import Hints
+from straybit.targets.compose.containers.application import Application
+from straybit.targets.compose.description.hints import Hints
 from straybit.targets.compose.session import behind_proxies, command_as_test
 
 pytestmark = [pytest.mark.docker, pytest.mark.timeout(300)]

@@ -10,11 +10,11 @@ import pytest
 from straybit.backends.clock import LIVE
 from straybit.backends.containers.building import build_image, pack_context
 from straybit.backends.containers.engine import find_engine
-from straybit.targets.compose.application import Application
 from straybit.targets.compose.attach.attachment import Attachment
 from straybit.targets.compose.attach.probe import find_limits
-from straybit.targets.compose.image import proxy_image
-from straybit.targets.compose.links import ComposeLink
+from straybit.targets.compose.containers.application import Application
+from straybit.targets.compose.description.links import ComposeLink
+from straybit.targets.compose.network.image import proxy_image
 
 pytestmark = [pytest.mark.docker, pytest.mark.timeout(300)]
 

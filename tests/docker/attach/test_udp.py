@@ -7,7 +7,7 @@ import msgpack
 import pytest
 
 from straybit import BitFlip, Toxic
-from straybit.trial.flips import check_flip, toxic_of
+from straybit.chaos.faults.flips import check_flip, toxic_of
 from straybit_faults.client import ProxyError
 
 pytestmark = [pytest.mark.docker, pytest.mark.timeout(300)]

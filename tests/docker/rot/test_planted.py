@@ -7,10 +7,10 @@ import pytest
 from straybit import BitRot, InvalidTrial, TrialFailed
 from straybit.backends.containers.engine import ask_docker
 from straybit.chaos.cluster import restore_volumes
+from straybit.chaos.workload.values import MARKER
+from straybit.targets.compose.containers.services import ComposeServices
 from straybit.targets.compose.disks import cluster_disks
 from straybit.targets.compose.disks.agent import AgentContainer, VolumeRefusedError
-from straybit.targets.compose.services import ComposeServices
-from straybit.workload.values import MARKER
 
 pytestmark = [pytest.mark.docker, pytest.mark.long, pytest.mark.timeout(600)]
 

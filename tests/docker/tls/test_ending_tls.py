@@ -7,13 +7,13 @@ import pytest
 from tls_shop import FOLDER, ORDER, project
 
 from straybit.backends.containers.engine import find_engine
-from straybit.targets.compose.application import Application
+from straybit.chaos.errors import TargetError
 from straybit.targets.compose.attach.tls import TlsMode
 from straybit.targets.compose.attach.tls_keys import read_pem
-from straybit.targets.compose.hints import Hints, TlsHint
+from straybit.targets.compose.containers.application import Application
+from straybit.targets.compose.description.hints import Hints, TlsHint
+from straybit.targets.compose.network.traffic import ComposeTraffic
 from straybit.targets.compose.session import behind_proxies, command_as_test
-from straybit.targets.compose.traffic import ComposeTraffic
-from straybit.trial.errors import TargetError
 
 pytestmark = [pytest.mark.docker, pytest.mark.timeout(400)]
 

@@ -7,11 +7,11 @@ from types import SimpleNamespace
 
 import pytest
 
-from straybit.campaign import files
-from straybit.campaign.reference.player import Player
-from straybit.campaign.store import DATABASE
 from straybit.cli import main
 from straybit.journal.result import exit_code
+from straybit.search.campaign import files
+from straybit.search.campaign.reference.player import Player
+from straybit.search.campaign.store import DATABASE
 from straybit.targets.reference.cluster import ReferenceCluster
 
 STATE = "gossip-1:gossip-2/state"

@@ -11,12 +11,12 @@ import click
 import pytest
 
 from straybit.backends import BackendError
+from straybit.chaos.trial.budgets import BUDGETS
 from straybit.cli import COMMANDS, cli
 from straybit.cli._findings import find_trial
 from straybit.journal.file import Journal
 from straybit.journal.head import describe_run
 from straybit.journal.records import RunEnded, SubRun, Trial
-from straybit.trial.budgets import BUDGETS
 from straybit_faults.proxy.serve import ProxyStartError
 
 

@@ -5,7 +5,7 @@ import time
 
 import pytest
 
-from straybit.targets.compose.traffic import ComposeTraffic
+from straybit.targets.compose.network.traffic import ComposeTraffic
 from straybit_faults.client import ProxyError
 from straybit_faults.clock import ClockReading, RemoteClock, read_clocks
 from straybit_faults.proxy import api

@@ -10,10 +10,10 @@ from types import SimpleNamespace
 import pytest
 from hpack import Encoder
 
-from straybit.disrupt.errors import DisruptError
-from straybit.disrupt.holds import HoldAim, holding
-from straybit.disrupt.resend import can_resend, resend
-from straybit.targets.compose.traffic import ComposeTraffic
+from straybit.apps.disrupt.errors import DisruptError
+from straybit.apps.disrupt.holds import HoldAim, holding
+from straybit.apps.disrupt.resend import can_resend, resend
+from straybit.targets.compose.network.traffic import ComposeTraffic
 
 POST = b"POST /orders HTTP/1.1\r\nContent-Length: 2\r\n\r\nhi"
 CHUNKED_POST = b"POST /orders HTTP/1.1\r\nTransfer-Encoding: chunked\r\n\r\n2\r\nhi\r\n0\r\n\r\n"

@@ -6,7 +6,7 @@ import brokers
 import pytest
 import servers
 
-from straybit.targets.compose.traffic import ComposeTraffic
+from straybit.targets.compose.network.traffic import ComposeTraffic
 from straybit_faults.client import ProxyError
 
 

@@ -10,7 +10,7 @@ import pytest
 from certificates import Certificate, trusting_client
 
 from straybit.backends.clock import LIVE
-from straybit.capture.proxy_links import ProxyProcess
+from straybit.engine.capture.proxy_links import ProxyProcess
 from straybit_faults.client import ProxyError, ProxyServer
 from straybit_faults.proxy.connection import reset_on_close
 from straybit_faults.proxy.tls import negotiation

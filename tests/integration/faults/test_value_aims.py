@@ -7,7 +7,7 @@ import json
 import pytest
 
 from straybit import BitFlip
-from straybit.trial.flips import toxic_for_wire
+from straybit.chaos.faults.flips import toxic_for_wire
 from straybit_faults.client import ProxyError
 
 PRICE = {"wire": "http1", "message": "request", "path": "body/price"}

@@ -12,15 +12,13 @@ from check_samples import repetition, reply, shot
 from report_samples import july_trial, started, write_demo, write_journal
 from suite_samples import RED_SUITE, sample_test, write_suite
 
-from straybit.campaign.map import draw_map
-from straybit.campaign.map_page import write_map
-from straybit.capture.candidates import Candidate
-from straybit.check.judge import FlipResult
-from straybit.check.report.files import write_files
-from straybit.check.result import CheckResult, Skipped
-from straybit.experiment.runner import Failure
-from straybit.follow.hops import Hop, HopVerdict, MarkedText, Route
-from straybit.follow.report.page import route_html
+from straybit.apps.follow.hops import Hop, HopVerdict, MarkedText, Route
+from straybit.apps.follow.report.page import route_html
+from straybit.apps.scan.judge import FlipResult
+from straybit.apps.scan.report.files import write_files
+from straybit.apps.scan.result import CheckResult, Skipped
+from straybit.engine.capture.candidates import Candidate
+from straybit.engine.experiment.runner import Failure
 from straybit.journal.records import (
     Alarm,
     Detection,
@@ -35,6 +33,8 @@ from straybit.journal.records import (
 from straybit.journal.result import RunResult
 from straybit.report.values import ChangedValue
 from straybit.report.write import write_reports
+from straybit.search.campaign.map import draw_map
+from straybit.search.campaign.map_page import write_map
 
 pytestmark = pytest.mark.fetched
 

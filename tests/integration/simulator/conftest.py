@@ -2,11 +2,11 @@
 
 import pytest
 
-from straybit.scenarios import find_scenario
-from straybit.scenarios.perform import perform
+from straybit.chaos.trial.budgets import budgets_with
+from straybit.search.scenarios import find_scenario
+from straybit.search.scenarios.perform import perform
 from straybit.targets.reference.settings import Settings
 from straybit.targets.reference.virtual.backend import SimBackend
-from straybit.trial.budgets import budgets_with
 from straybit_nodes.defences import parse_defences
 from straybit_nodes.topology import Topology
 

@@ -11,18 +11,18 @@ import pytest
 
 from straybit import BitFlip, Toxic
 from straybit.backends import BackendError
-from straybit.chaos.host_faults import FullDisk, SlowDisk, inject_host_fault
+from straybit.chaos.errors import InvalidTrial
+from straybit.chaos.faults.host_faults import FullDisk, SlowDisk, inject_host_fault
+from straybit.chaos.steady import await_steady
 from straybit.journal.records import Verdict
 from straybit.outcome import Outcome
-from straybit.scenarios import COMPARISON
-from straybit.scenarios.july_2008.play import BASELINE_S
-from straybit.scenarios.scenario import Scenario
+from straybit.search.scenarios import COMPARISON
+from straybit.search.scenarios.july_2008.play import BASELINE_S
+from straybit.search.scenarios.scenario import Scenario
 from straybit.targets.reference.control import NodeRefusedError, NodeSilentError
 from straybit.targets.reference.probe import _put_and_get as put_and_get
 from straybit.targets.reference.probe import wait_steady
 from straybit.targets.reference.restore import RestoreError, restore
-from straybit.trial.errors import InvalidTrial
-from straybit.trial.steady import await_steady
 from straybit_nodes.defences import GROUPS
 from straybit_nodes.topology import Topology
 
@@ -98,11 +98,11 @@ def test_july_is_the_same_story_in_slow_motion(play, pace):
 PLAY = """
 import sys
 from pathlib import Path
-from straybit.scenarios import find_scenario
-from straybit.scenarios.perform import perform
+from straybit.search.scenarios import find_scenario
+from straybit.search.scenarios.perform import perform
 from straybit.targets.reference.settings import Settings
 from straybit.targets.reference.virtual.backend import SimBackend
-from straybit.trial.budgets import budgets_with
+from straybit.chaos.trial.budgets import budgets_with
 from straybit_nodes.defences import parse_defences
 folder, seed, scenario, defences = sys.argv[1:]
 settings = Settings(backend="sim", seed=int(seed), defences=parse_defences(defences), budgets=budgets_with())

@@ -6,10 +6,10 @@ from types import SimpleNamespace
 import pytest
 
 from straybit import BitFlip
+from straybit.chaos.steady import NotSteadyError
 from straybit.journal.records import Verdict
-from straybit.scenarios import bad_links, find_scenario
-from straybit.scenarios.run import Run
-from straybit.trial.steady import NotSteadyError
+from straybit.search.scenarios import bad_links, find_scenario
+from straybit.search.scenarios.run import Run
 
 from .conftest import SMALL
 

@@ -5,11 +5,11 @@ checksums by name, a faulty balancer, alarms and measured recovery.
 import pytest
 
 from straybit import BitFlip, FaultyBalancer, InvalidTrial, Kill, Toxic, TrialFailed
+from straybit.chaos.errors import UnknownCheckError
 from straybit.journal.result import fold
 from straybit.report.facts import seconds
 from straybit.targets.reference.alarms import _subtract
 from straybit.targets.reference.system import ClusterSystem
-from straybit.trial.errors import UnknownCheckError
 from straybit_faults.flip import FlipIdError
 from straybit_nodes.defences import parse_defences
 from straybit_nodes.gossip.failures import WINDOW

@@ -6,8 +6,8 @@ from collections import Counter
 import pytest
 
 from straybit import BitFlip, Outcome
-from straybit.campaign.reference.player import play_steps
-from straybit.campaign.spec import Setup, TrialSpec
+from straybit.search.campaign.reference.player import play_steps
+from straybit.search.campaign.spec import Setup, TrialSpec
 from straybit.targets.reference.stepped.on_cores import CoreMembers
 from straybit_faults.wire import FieldClass
 from straybit_nodes.defences import DEFENCES

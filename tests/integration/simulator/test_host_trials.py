@@ -4,7 +4,7 @@ import pytest
 
 from straybit import BitFlip, BitRot, InvalidTrial, Kill, Pause, Restart, WrongClock
 from straybit.backends import StillRunningError
-from straybit.trial.errors import Retry
+from straybit.chaos.errors import Retry
 from straybit_faults.flip import FlipIdError
 from straybit_nodes.topology import Topology
 

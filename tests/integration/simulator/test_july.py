@@ -8,12 +8,12 @@ from types import SimpleNamespace
 import pytest
 
 from straybit import BitFlip
+from straybit.chaos.trial.budgets import budgets_with
 from straybit.journal.file import Journal
-from straybit.scenarios.july_2008.plan import owner_of
-from straybit.scenarios.july_2008.play import REQUESTS_PER_STORAGE_NODE, July
-from straybit.scenarios.run import Run
+from straybit.search.scenarios.july_2008.plan import owner_of
+from straybit.search.scenarios.july_2008.play import REQUESTS_PER_STORAGE_NODE, July
+from straybit.search.scenarios.run import Run
 from straybit.targets.reference.virtual.backend import SimBackend
-from straybit.trial.budgets import budgets_with
 from straybit_nodes.defences import DEFENCES
 from straybit_nodes.gossip.rules import Rules
 from straybit_nodes.topology import Topology

@@ -7,17 +7,17 @@ import hashlib
 import pytest
 
 from straybit import BitFlip
+from straybit.chaos.faults.flips import toxic_of
+from straybit.chaos.trial.budgets import budgets_with
+from straybit.chaos.workload.checked_client import BUCKET
+from straybit.chaos.workload.s3_clients import MODES
 from straybit.journal.records import Verdict
 from straybit.outcome import Outcome
-from straybit.scenarios import COMPARISON, find_scenario
-from straybit.scenarios.june_2008.plan import june_plan
-from straybit.scenarios.perform import perform
+from straybit.search.scenarios import COMPARISON, find_scenario
+from straybit.search.scenarios.june_2008.plan import june_plan
+from straybit.search.scenarios.perform import perform
 from straybit.targets.reference.settings import Settings
 from straybit.targets.reference.virtual.backend import SimBackend
-from straybit.trial.budgets import budgets_with
-from straybit.trial.flips import toxic_of
-from straybit.workload.checked_client import BUCKET
-from straybit.workload.s3_clients import MODES
 from straybit_nodes.defences import GROUPS
 
 from .conftest import SMALL
@@ -345,9 +345,12 @@ def test_links_without_a_toxic_hand_requests_over_as_they_are(s3):
 
 def test_no_fault_is_armed_if_requests_fail_before_it(monkeypatch, tmp_path):
     """What fails before the fault would be blamed on it."""
-    monkeypatch.setattr("straybit.scenarios.june_2008.play.June.run_baseline", lambda _: False)
     monkeypatch.setattr(
-        "straybit.scenarios.june_2008.play.June.arm", lambda _: pytest.fail("armed all the same")
+        "straybit.search.scenarios.june_2008.play.June.run_baseline", lambda _: False
+    )
+    monkeypatch.setattr(
+        "straybit.search.scenarios.june_2008.play.June.arm",
+        lambda _: pytest.fail("armed all the same"),
     )
     with SimBackend() as backend:
         result = perform(

@@ -3,8 +3,8 @@
 import pytest
 
 from straybit.backends import BackendError
-from straybit.campaign.reference.player import ATTEMPTS, Player
-from straybit.campaign.spec import Setup, TrialSpec
+from straybit.search.campaign.reference.player import ATTEMPTS, Player
+from straybit.search.campaign.spec import Setup, TrialSpec
 from straybit.targets.reference.system import ClusterSystem
 from straybit.targets.reference.traffic import BUCKET
 from straybit_nodes.defences import GROUPS

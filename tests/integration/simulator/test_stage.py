@@ -5,10 +5,10 @@ flips go through the proxy's own editor, and two runs are the same.
 import msgspec
 import pytest
 
+from straybit.chaos.faults.flips import BitFlip, toxic_of
 from straybit.targets.reference.beliefs import Announcement, wrong_values
 from straybit.targets.reference.stepped import cores
 from straybit.targets.reference.stepped.on_cores import CoreMembers
-from straybit.trial.flips import BitFlip, toxic_of
 from straybit_nodes.gossip.core import Core
 from straybit_nodes.topology import GENERATION
 

@@ -7,16 +7,17 @@ from weak_nodes import WrittenUnread, planted
 
 from straybit import DANGEROUS, stepped
 from straybit.backends import BackendError
-from straybit.campaign.conduct import play_baseline_runs
-from straybit.campaign.executors import InlineLane
-from straybit.campaign.reference.agreement import MIX, agreement, choose_trials
-from straybit.campaign.reference.player import ATTEMPTS, Player, play_steps, play_until_valid
-from straybit.campaign.reference.record import record_message
-from straybit.campaign.reference.shrink import format_test, shrink
-from straybit.campaign.space import census
-from straybit.campaign.spec import MessageSelector, NeverCameError, Setup, TrialSpec
+from straybit.chaos.trial.budgets import BUDGETS
 from straybit.journal.records import Detection, Local, Trial, TrialPhases
 from straybit.outcome import Outcome
+from straybit.search.campaign.conduct import play_baseline_runs
+from straybit.search.campaign.executors import InlineLane
+from straybit.search.campaign.reference.agreement import MIX, agreement, choose_trials
+from straybit.search.campaign.reference.player import ATTEMPTS, Player, play_steps, play_until_valid
+from straybit.search.campaign.reference.record import record_message
+from straybit.search.campaign.reference.shrink import format_test, shrink
+from straybit.search.campaign.space import census
+from straybit.search.campaign.spec import MessageSelector, NeverCameError, Setup, TrialSpec
 from straybit.target import Exit
 from straybit.targets.reference.cluster import Spec
 from straybit.targets.reference.clusters import cluster_config
@@ -24,7 +25,6 @@ from straybit.targets.reference.stepped import script
 from straybit.targets.reference.stepped.on_cores import CoreMembers
 from straybit.targets.reference.stepped.script import STEPPED
 from straybit.targets.reference.virtual.backend import SimBackend
-from straybit.trial.budgets import BUDGETS
 from straybit_faults.flip import Flip, FlipIdError
 from straybit_nodes.topology import Topology
 

@@ -4,8 +4,8 @@ import pytest
 
 from straybit import BitFlip
 from straybit.journal.records import Alarm, Verdict
-from straybit.scenarios.july_2008.play import July
-from straybit.scenarios.scenario import scenario
+from straybit.search.scenarios.july_2008.play import July
+from straybit.search.scenarios.scenario import scenario
 from straybit.target import QUIET_S
 from straybit.targets.reference.virtual.clock import SimClock
 from straybit_nodes.topology import Topology
@@ -108,7 +108,7 @@ def test_a_july_that_a_busy_host_spoiled_has_no_verdict(play, monkeypatch):
     monkeypatch.setattr(July, "may_be_host_fault", True)
     monkeypatch.setattr(July, "watch", lambda *_: None)  # the aftermath would only take time
     monkeypatch.setattr(
-        "straybit.scenarios.july_2008.play.gossip_alarms", lambda *_, **__: (ALARM,)
+        "straybit.search.scenarios.july_2008.play.gossip_alarms", lambda *_, **__: (ALARM,)
     )
     result = play("july-2008", defences="2008")
     assert result.verdict is Verdict.NO_VERDICT

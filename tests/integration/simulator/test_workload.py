@@ -8,12 +8,12 @@ import msgspec
 import pytest
 
 from straybit import BitFlip, InvalidTrial, Isolate, Kill, Pause, Toxic, TrialFailed
+from straybit.chaos.checkers.ledger import describe_data
+from straybit.chaos.checkers.record import judge_history
 from straybit.chaos.cluster import with_workload
-from straybit.trial.checkers.ledger import describe_data
-from straybit.trial.errors import TargetError, UnsupportedError
-from straybit.trial.history import MachineLoad
-from straybit.trial.history_file import append_histories, read_histories
-from straybit.trial.record import judge_history
+from straybit.chaos.errors import TargetError, UnsupportedError
+from straybit.chaos.history.file import append_histories, read_histories
+from straybit.chaos.history.records import MachineLoad
 from straybit_nodes.defences import parse_defences
 from straybit_nodes.topology import Topology
 

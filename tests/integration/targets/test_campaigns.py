@@ -12,11 +12,11 @@ import psutil
 import pytest
 
 from straybit import BitFlip
-from straybit.campaign.record import record_message
-from straybit.campaign.reference.player import Player
-from straybit.campaign.spec import MessageSelector, Setup, TrialSpec
-from straybit.campaign.target_player import TargetPlayer
 from straybit.cli import main
+from straybit.search.campaign.record import record_message
+from straybit.search.campaign.reference.player import Player
+from straybit.search.campaign.spec import MessageSelector, Setup, TrialSpec
+from straybit.search.campaign.target_player import TargetPlayer
 from straybit.targets.start import find_target, start_reusable
 
 
@@ -158,7 +158,7 @@ def test_late_damage_is_blamed_on_the_flip_that_did_it(monkeypatch):
     """
     started = []
     monkeypatch.setattr(
-        "straybit.campaign.target_player.start_reusable",
+        "straybit.search.campaign.target_player.start_reusable",
         lambda *target, **how: started.append(how) or start_reusable(*target, **how),
     )
 

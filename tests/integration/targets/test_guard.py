@@ -16,11 +16,11 @@ from quick import quick
 
 from straybit import BitFlip, Flip, InvalidTrial, Trial
 from straybit.backends.clock import LIVE
+from straybit.chaos.errors import TargetError
 from straybit.target import Answer, System
 from straybit.targets.command import Command
 from straybit.targets.pool import Pool
 from straybit.targets.start import find_target, start_reusable
-from straybit.trial.errors import TargetError
 
 SERVER = [
     sys.executable,

@@ -18,9 +18,9 @@ from straybit.backends.containers.leftovers import IN_USE
 from straybit.backends.containers.owner import RUN
 from straybit.backends.folders import cluster_folder
 from straybit.backends.signals import interruption
+from straybit.chaos.trial.starvation import StarvationWatch
 from straybit.targets.reference.containers import ClusterContainers
 from straybit.targets.reference.control import ControlError
-from straybit.trial.starvation import StarvationWatch
 
 NAME = "gossip-1"
 

@@ -5,14 +5,14 @@ from unittest.mock import Mock
 import pytest
 
 from straybit import Kill, Pause, TrialFailed
+from straybit.chaos.faults.fault import FaultLog
 from straybit.chaos.hosts import ClusterHosts
+from straybit.chaos.trial.trials import Trials
+from straybit.chaos.trial.workloads import Workloads
 from straybit.chaos.unjudged import UnjudgedFaults
-from straybit.trial.fault import FaultLog
-from straybit.trial.trials import Trials
-from straybit.trial.workloads import Workloads
 
-from ..trial.conftest import FakeCluster
-from ..trial.test_own_system import Shop
+from .conftest import FakeCluster
+from .trial.test_own_system import Shop
 
 
 class Bench:

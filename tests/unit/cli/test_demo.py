@@ -15,7 +15,7 @@ from straybit.journal.head import describe_run
 from straybit.journal.records import Error, Expectation, RunEnded, SubRun, Table, Trial
 from straybit.outcome import Outcome
 from straybit.report.write import load_result, write_reports
-from straybit.scenarios import COMPARISON
+from straybit.search.scenarios import COMPARISON
 
 
 def write_run(folder, settings, *records, name="run"):
@@ -63,7 +63,7 @@ def play(tmp_path, monkeypatch, capsys):
             more = more() if callable(more) else more
             return write_run(folder, settings, *as_published(settings), *more, name=scenario.name)
 
-        monkeypatch.setattr("straybit.scenarios.perform.perform", perform)
+        monkeypatch.setattr("straybit.search.scenarios.perform.perform", perform)
         monkeypatch.setattr(
             demo, "open_backend", lambda _: nullcontext(SimpleNamespace(has_few_cpus=False))
         )

@@ -7,8 +7,8 @@ from typing import Any
 import pytest
 
 from straybit import Outcome, Toxic
+from straybit.chaos.faults.flips import check_flip, toxic_of
 from straybit.targets.reference.virtual.backend import SimBackend
-from straybit.trial.flips import check_flip, toxic_of
 from straybit_faults.flip import Flip, FlipIdError
 from straybit_nodes.topology import Topology
 

@@ -4,7 +4,7 @@ import json
 
 import pytest
 
-from straybit.capture.addresses import addresses_of
+from straybit.engine.capture.addresses import addresses_of
 from straybit.inputs.commands import split_command
 from straybit.inputs.files import read_json_bytes
 from straybit.inputs.units import parse_duration, parse_share

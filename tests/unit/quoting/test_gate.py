@@ -7,6 +7,7 @@ import time
 import msgspec
 import pytest
 
+from straybit.engine.state.difference import Difference, near
 from straybit.journal import records
 from straybit.journal.file import JOURNAL, Journal
 from straybit.journal.head import describe_run
@@ -14,7 +15,6 @@ from straybit.outcome import Outcome
 from straybit.quoting import gate
 from straybit.report.values import readable
 from straybit.report.write import write_reports
-from straybit.state.difference import Difference, near
 from straybit_faults.receipt import Receipt
 from straybit_faults.wire import Direction
 

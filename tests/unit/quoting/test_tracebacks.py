@@ -4,7 +4,7 @@ import sys
 
 import pytest
 
-from straybit.experiment.command import CommandRunner
+from straybit.engine.experiment.command import CommandRunner
 from straybit.quoting.tracebacks import exception_in
 
 NODE = """/app/order.js:3

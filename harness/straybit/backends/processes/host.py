@@ -21,9 +21,9 @@ from straybit.backends.processes.shared_links import SharingProxy
 from straybit.backends.readiness import await_call, await_proxy
 from straybit.backends.services import PROXY
 from straybit.backends.stalls import HostWatch
+from straybit.chaos.workload.endpoints import S3Endpoint, S3Endpoints
 from straybit.environment import ERRORS
 from straybit.target import Address
-from straybit.workload.endpoints import S3Endpoint, S3Endpoints
 from straybit_faults.client import NewProxy
 from straybit_faults.flip import Link
 from straybit_faults.names import suggest_alternatives

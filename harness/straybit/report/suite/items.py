@@ -15,10 +15,10 @@ from typing import Any
 import msgspec
 import pytest
 
+from straybit.chaos.errors import InvalidTrial, TrialFailed
 from straybit.journal.records import PytestResult, SourceExcerpt
 from straybit.quoting import gate
 from straybit.report.suite.logs import remove_colours
-from straybit.trial.errors import InvalidTrial, TrialFailed
 
 MAX_SOURCE_LINES = 14
 MAX_MESSAGE_LENGTH = 2_000

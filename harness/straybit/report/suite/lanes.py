@@ -6,9 +6,9 @@ from collections import Counter, defaultdict
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 
+from straybit.chaos.checkers.ledger import check_ledger, describe_data
+from straybit.chaos.history.records import TrialHistory
 from straybit.journal.data_checks import DataCheck, WriteFate, WriteLane, WriteRun
-from straybit.trial.checkers.ledger import check_ledger, describe_data
-from straybit.trial.history import TrialHistory
 
 MAX_SLOTS = 200
 """The number of parts into which a long trial is divided."""

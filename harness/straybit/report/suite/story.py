@@ -9,19 +9,19 @@ from typing import Any
 
 import msgspec
 
+from straybit.chaos.checkers.availability import time_to_available
+from straybit.chaos.checkers.findings import TrialFindings
+from straybit.chaos.checkers.ledger import fault_began_at
+from straybit.chaos.history.records import FaultPeriod, TrialHistory
+from straybit.chaos.trial.repair import Repair
+from straybit.chaos.trial.trial import Trial
+from straybit.chaos.trial.trials import Trials
 from straybit.journal import records
 from straybit.journal.data_checks import DataCheck
 from straybit.journal.records import ServiceLine, SourceExcerpt, SpanKind, TimelineSpan
 from straybit.outcome import Outcome
 from straybit.report.picture import ends_of
 from straybit.report.suite.wording import describe_faults, name_checks, name_services
-from straybit.trial.checkers.availability import time_to_available
-from straybit.trial.checkers.findings import TrialFindings
-from straybit.trial.checkers.ledger import fault_began_at
-from straybit.trial.history import FaultPeriod, TrialHistory
-from straybit.trial.repair import Repair
-from straybit.trial.trial import Trial
-from straybit.trial.trials import Trials
 
 
 class ReportedTest(msgspec.Struct, frozen=True, kw_only=True):

@@ -9,13 +9,13 @@ from typing import Any
 
 import msgspec
 
+from straybit.chaos.history.file import HISTORIES, append_histories
 from straybit.disk import naming_errors
 from straybit.journal import records
 from straybit.journal.file import JOURNAL, Journal
 from straybit.journal.suite import ERROR, FAILED, INTERRUPTED, RERUN, status_rank
 from straybit.report.suite.story import ReportedTest
 from straybit.report.write import REPORTS, write_reports
-from straybit.trial.history_file import HISTORIES, append_histories
 
 
 class SuiteJournal:

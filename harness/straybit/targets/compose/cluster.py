@@ -8,24 +8,24 @@ from contextlib import AbstractContextManager, contextmanager
 from dataclasses import dataclass
 from typing import Any, NoReturn
 
-from straybit.chaos.bit_rot import BitRot
-from straybit.chaos.host_faults import StorageFault
+from straybit.chaos.errors import InvalidTrial, UnsupportedError
+from straybit.chaos.faults.bit_rot import BitRot
+from straybit.chaos.faults.flips import toxic_of
+from straybit.chaos.faults.host_faults import StorageFault
+from straybit.chaos.instruments import Tracer
 from straybit.chaos.network import DropCounter
 from straybit.chaos.network_toxics import ListedToxic, network_toxic
+from straybit.chaos.workload.own_requests import OwnRequests
+from straybit.chaos.workload.s3_clients import CHECKSUMS
+from straybit.chaos.workload.stores import DataStore
 from straybit.targets.announce import announce
 from straybit.targets.cluster import Overrides, TargetCluster, refuse_storage_fault
-from straybit.targets.compose.data_commands import find_leader
 from straybit.targets.compose.disks.volume_rot import VolumeRot
 from straybit.targets.compose.errors import LeakyCutError
+from straybit.targets.compose.evidence.data_commands import find_leader
 from straybit.targets.compose.host import ComposeHost
+from straybit.targets.compose.network.traffic import TEST, link_name, link_nodes
 from straybit.targets.compose.system import ComposeSystem
-from straybit.targets.compose.traffic import TEST, link_name, link_nodes
-from straybit.trial.errors import InvalidTrial, UnsupportedError
-from straybit.trial.flips import toxic_of
-from straybit.trial.instruments import Tracer
-from straybit.workload.own_requests import OwnRequests
-from straybit.workload.s3_clients import CHECKSUMS
-from straybit.workload.stores import DataStore
 from straybit_faults.attach.link_set import PORT_SEPARATOR
 from straybit_faults.client import Stream
 from straybit_faults.flip import Flip

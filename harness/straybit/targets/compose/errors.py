@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from straybit.backends.containers.engine import EngineError
-from straybit.trial.errors import TargetError
+from straybit.chaos.errors import TargetError
 
 
 class CannotAttachError(EngineError):

@@ -13,18 +13,18 @@ from straybit.backends.clock import LIVE
 from straybit.backends.containers.containers import service_of
 from straybit.backends.processes.host import STALL_S
 from straybit.backends.stalls import HostWatch
-from straybit.capture.messages import CapturedMessage, TrafficReader
+from straybit.chaos.checkers.attribution import receiver_of
+from straybit.chaos.workload.endpoints import S3Endpoints
+from straybit.engine.capture.messages import CapturedMessage, TrafficReader
 from straybit.target import Exit
 from straybit.targets.compose.attach.attachment import Attachment
 from straybit.targets.compose.attach.cuts import cut_packets
-from straybit.targets.compose.check_advice import describe_new_lines
+from straybit.targets.compose.containers.services import ComposeServices
+from straybit.targets.compose.evidence.check_advice import describe_new_lines
+from straybit.targets.compose.network.tracing import LinkTracer
+from straybit.targets.compose.network.traffic import TEST, link_ends, link_name, without_port
+from straybit.targets.compose.network.trial_links import ComposeLinks
 from straybit.targets.compose.node_names import NodeNames, container_of, node_of
-from straybit.targets.compose.services import ComposeServices
-from straybit.targets.compose.tracing import LinkTracer
-from straybit.targets.compose.traffic import TEST, link_ends, link_name, without_port
-from straybit.targets.compose.trial_links import ComposeLinks
-from straybit.trial.checkers.attribution import receiver_of
-from straybit.workload.endpoints import S3Endpoints
 from straybit_faults.client import ProxyServer
 from straybit_faults.flip import FlipIdError
 from straybit_faults.names import suggest_alternatives

@@ -9,7 +9,7 @@ from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 
 from straybit.backends.containers.containers import service_of
-from straybit.targets.compose.traffic import link_nodes
+from straybit.targets.compose.network.traffic import link_nodes
 from straybit_faults.attach.link_set import PORT_SEPARATOR, UDP_PREFIX, LinkSet
 
 ALL_LINKS = "*:*"

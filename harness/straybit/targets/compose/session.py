@@ -13,23 +13,23 @@ from straybit.backends.containers.guardian import Guardian, Removal
 from straybit.backends.containers.reach import open_route
 from straybit.backends.containers.route import PortRoute
 from straybit.backends.signals import is_stopping
-from straybit.experiment.command import CommandRunner
+from straybit.engine.experiment.command import CommandRunner
 from straybit.quoting import gate
-from straybit.targets.compose import ownership
-from straybit.targets.compose.application import Application
 from straybit.targets.compose.attach.attachment import Attachment
 from straybit.targets.compose.attach.reconnection import SERVICES_UNDO, Reconnection, RunTest
 from straybit.targets.compose.attach.tls import TlsEnding, TlsMode
+from straybit.targets.compose.containers import ownership
+from straybit.targets.compose.containers.application import Application
+from straybit.targets.compose.containers.group import STARTED, ContainerGroup
+from straybit.targets.compose.containers.services import ComposeServices
+from straybit.targets.compose.description.hints import Hints, hints_in, ignored_hints
+from straybit.targets.compose.description.mounts import explain_missing_mounts
 from straybit.targets.compose.disks.cluster_disks import ClusterDisks
 from straybit.targets.compose.disks.snapshot import refuse_left_snapshot
 from straybit.targets.compose.errors import CannotAttachError, FailingTestError
 from straybit.targets.compose.fallback.proxying import recreate_behind_proxies
-from straybit.targets.compose.group import STARTED, ContainerGroup
-from straybit.targets.compose.hints import Hints, hints_in, ignored_hints
-from straybit.targets.compose.image import proxy_image
-from straybit.targets.compose.mounts import explain_missing_mounts
-from straybit.targets.compose.proxies import ApplicationProxies
-from straybit.targets.compose.services import ComposeServices
+from straybit.targets.compose.network.image import proxy_image
+from straybit.targets.compose.network.proxies import ApplicationProxies
 
 Say = Callable[[str], None]
 T = TypeVar("T")

@@ -25,22 +25,22 @@ from dataclasses import dataclass, field
 from straybit.backends import BackendError
 from straybit.backends.clock import LIVE
 from straybit.backends.signals import is_stopping
-from straybit.experiment.runner import BASELINE_RUNS
+from straybit.chaos.errors import TargetError
+from straybit.chaos.instruments import HealthProbe, InstrumentedSystem
+from straybit.chaos.steady import await_no_problems
+from straybit.chaos.trial.states import Lacking, compare_states
+from straybit.chaos.trial.subject import forget_earlier_trials
+from straybit.engine.experiment.runner import BASELINE_RUNS
 from straybit.target import QUIET_S, Answer, Notice, State, Step
 from straybit.targets.announce import announce
-from straybit.targets.compose.damage_memory import find_earlier_damage, remember_damage
-from straybit.targets.compose.data import ComposeData
+from straybit.targets.compose.containers.health import ContainerHealth
 from straybit.targets.compose.disks.cluster_disks import ClusterDisks
 from straybit.targets.compose.errors import FailingTestError
-from straybit.targets.compose.health import ContainerHealth
+from straybit.targets.compose.evidence.damage_memory import find_earlier_damage, remember_damage
+from straybit.targets.compose.evidence.data import ComposeData
+from straybit.targets.compose.evidence.log_notices import LogNotices
+from straybit.targets.compose.evidence.state_reader import ExpectedLines, StateReader
 from straybit.targets.compose.host import ComposeHost
-from straybit.targets.compose.log_notices import LogNotices
-from straybit.targets.compose.state_reader import ExpectedLines, StateReader
-from straybit.trial.errors import TargetError
-from straybit.trial.instruments import HealthProbe, InstrumentedSystem
-from straybit.trial.states import Lacking, compare_states
-from straybit.trial.steady import await_no_problems
-from straybit.trial.subject import forget_earlier_trials
 from straybit_faults.client import ProxyError
 from straybit_faults.flip import Flip
 from straybit_faults.receipt import Receipt

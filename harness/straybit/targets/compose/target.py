@@ -14,20 +14,20 @@ import msgspec
 
 from straybit.backends import BackendError
 from straybit.backends.containers.engine import find_engine
-from straybit.experiment.command import CommandRunner
+from straybit.chaos.errors import TargetError
+from straybit.engine.experiment.command import CommandRunner
 from straybit.quoting import gate
 from straybit.target import Answer
 from straybit.targets.announce import LOG, announce
-from straybit.targets.compose.application import Application
 from straybit.targets.compose.attach.reconnection import RunTest
-from straybit.targets.compose.hints import Hints
+from straybit.targets.compose.containers.application import Application
+from straybit.targets.compose.containers.services import ComposeServices
+from straybit.targets.compose.description.hints import Hints
 from straybit.targets.compose.host import ComposeHost
+from straybit.targets.compose.network.s3_endpoints import find_endpoints
 from straybit.targets.compose.nodes import compose_system
-from straybit.targets.compose.s3_endpoints import find_endpoints
-from straybit.targets.compose.services import ComposeServices
 from straybit.targets.compose.session import behind_proxies, command_as_test, read_hints
 from straybit.targets.compose.system import ComposeSystem, describe_failure
-from straybit.trial.errors import TargetError
 from straybit_faults.client import ProxyError
 
 TRAFFIC_TIMEOUT_S = 15.0

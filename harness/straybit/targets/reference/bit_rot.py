@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from functools import partial
 
-from straybit.chaos.host_faults import BitRot, HostReceipt
+from straybit.chaos.faults.host_faults import BitRot, HostReceipt
 from straybit.target import Answer
 from straybit.targets.reference.cluster import ReferenceCluster
 from straybit_faults.flip import Link

@@ -18,10 +18,16 @@ from straybit.backends.observers import Follower, Observers
 from straybit.backends.services import PROXY, Services
 from straybit.backends.stalls import MAX_STALL_FRACTION, HostWatch
 from straybit.backends.threads import DeferredSignals
-from straybit.chaos.bit_rot import BitRot
 from straybit.chaos.cluster import Cluster
-from straybit.chaos.faulty_balancer import FaultyBalancer
+from straybit.chaos.faults.bit_rot import BitRot
+from straybit.chaos.faults.faulty_balancer import FaultyBalancer
+from straybit.chaos.instruments import InstrumentedSystem
 from straybit.chaos.network import ProxyPerLink, ResettingNetwork
+from straybit.chaos.trial.trials import Trials
+from straybit.chaos.workload.object_client import object_store
+from straybit.chaos.workload.own_requests import OwnRequests, S3Route
+from straybit.chaos.workload.s3_clients import CHECKSUMS, MODES, S3, Mode
+from straybit.chaos.workload.stores import DataStore
 from straybit.compat.clusters import ClusterMethods, compares_versions
 from straybit.target import Exit, State, System
 from straybit.targets.reference.beliefs import (
@@ -38,12 +44,6 @@ from straybit.targets.reference.inspector import (
 from straybit.targets.reference.machines import ReferenceMachines
 from straybit.targets.reference.object_rot import ObjectRot
 from straybit.targets.reference.service_names import names_of_kind, service_names
-from straybit.trial.instruments import InstrumentedSystem
-from straybit.trial.trials import Trials
-from straybit.workload.object_client import object_store
-from straybit.workload.own_requests import OwnRequests, S3Route
-from straybit.workload.s3_clients import CHECKSUMS, MODES, S3, Mode
-from straybit.workload.stores import DataStore
 from straybit_faults.client import ProxyError, ProxyServer
 from straybit_faults.flip import Flip, Link
 from straybit_nodes.gossip.messages import UP

@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 
 from straybit.backends.services import Services
-from straybit.chaos.host_faults import StorageFault
+from straybit.chaos.faults.host_faults import StorageFault
 from straybit.targets.reference.control import Control
 from straybit.targets.reference.inspector import ViewInspector
 from straybit.targets.reference.service_names import names_of_kind, service_names

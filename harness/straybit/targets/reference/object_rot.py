@@ -8,13 +8,13 @@ from urllib.parse import quote
 
 import msgspec
 
-from straybit.chaos.bit_rot import BitRot
-from straybit.chaos.host_faults import HostReceipt
+from straybit.chaos.errors import UnsupportedError
+from straybit.chaos.faults.bit_rot import BitRot
+from straybit.chaos.faults.host_faults import HostReceipt
+from straybit.chaos.faults.rot_fault import RotFault
+from straybit.chaos.history.rot import ReadResult, RotChange, RotHistory, RotRead, RotReceipt
 from straybit.target import Time
 from straybit.targets.reference.control import Control, ControlError
-from straybit.trial.errors import UnsupportedError
-from straybit.trial.rot_fault import RotFault
-from straybit.trial.rot_history import ReadResult, RotChange, RotHistory, RotRead, RotReceipt
 from straybit_faults.disk.protocol import FileStatus
 from straybit_nodes.defences import DEFENCES
 

@@ -7,9 +7,9 @@ from __future__ import annotations
 
 from collections.abc import Collection
 
+from straybit.chaos.steady import EVERY_S, PROBES, Steady, await_steady
+from straybit.chaos.workload.uploads import UploadProbe
 from straybit.targets.reference.cluster import ReferenceCluster
-from straybit.trial.steady import EVERY_S, PROBES, Steady, await_steady
-from straybit.workload.uploads import UploadProbe
 
 BUCKET = "straybit-steady"
 

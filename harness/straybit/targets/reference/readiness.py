@@ -6,11 +6,11 @@ from collections.abc import Sequence
 
 from straybit.backends import BackendError
 from straybit.backends.readiness import POLL_S, Watched, await_call
+from straybit.chaos.steady import await_no_problems
 from straybit.targets.reference.cluster import ReferenceCluster
 from straybit.targets.reference.control import Control, ControlError, NodeSilentError
 from straybit.targets.reference.service_names import member_names, service_names
 from straybit.targets.reference.stepped.script import introductions
-from straybit.trial.steady import await_no_problems
 
 MAX_PROBLEMS_SHOWN = 3
 

@@ -26,6 +26,7 @@ from typing import Literal, get_args
 import msgspec
 
 from straybit.backends import BackendError
+from straybit.chaos.steady import NotSteadyError
 from straybit.target import Time
 from straybit.targets.reference.beliefs import disagreements
 from straybit.targets.reference.cluster import ReferenceCluster
@@ -34,7 +35,6 @@ from straybit.targets.reference.inspector import error_messages
 from straybit.targets.reference.probe import wait_steady
 from straybit.targets.reference.restore_plan import RestoreStep, servers, staged_plan
 from straybit.targets.reference.service_names import member_names
-from straybit.trial.steady import NotSteadyError
 
 Recovery = Literal["none", "rolling", "staged"]
 

@@ -8,9 +8,9 @@ from typing import Any
 
 import msgspec
 
+from straybit.chaos.trial.budgets import replay_options
+from straybit.chaos.workload.s3_clients import DEFAULT_CHECKSUM
 from straybit.targets.reference.restore import Recovery
-from straybit.trial.budgets import replay_options
-from straybit.workload.s3_clients import DEFAULT_CHECKSUM
 from straybit_nodes.defences import DEFENCES, GROUPS
 from straybit_nodes.topology import ServiceKind, Topology
 

@@ -7,7 +7,15 @@ from contextlib import suppress
 from copy import copy
 
 from straybit.chaos.cluster import CHECKSUM_WITH_WORKLOAD
-from straybit.chaos.faulty_balancer import faulty_balancers
+from straybit.chaos.errors import InvalidTrial, Retry, TrialFailed, UnsupportedError
+from straybit.chaos.faults.faulty_balancer import faulty_balancers
+from straybit.chaos.history.records import TESTS_OWN_PROBE
+from straybit.chaos.instruments import HealthProbe
+from straybit.chaos.trial.budgets import to_seconds
+from straybit.chaos.trial.trials import Trials
+from straybit.chaos.workload.own_requests import not_the_tests_own
+from straybit.chaos.workload.s3_clients import CHECKSUMS, DEFAULT_CHECKSUM, explain_unsent
+from straybit.chaos.workload.uploads import Traffic
 from straybit.compat.traffic import today
 from straybit.outcome import LUCK
 from straybit.target import Answer, Notice, State, Step
@@ -23,14 +31,6 @@ from straybit.targets.reference.service_names import service_names
 from straybit.targets.reference.settings import Settings
 from straybit.targets.reference.traffic import CustomerTraffic, traffic_for
 from straybit.targets.reference.trial_logs import TrialLogs
-from straybit.trial.budgets import to_seconds
-from straybit.trial.errors import InvalidTrial, Retry, TrialFailed, UnsupportedError
-from straybit.trial.history import TESTS_OWN_PROBE
-from straybit.trial.instruments import HealthProbe
-from straybit.trial.trials import Trials
-from straybit.workload.own_requests import not_the_tests_own
-from straybit.workload.s3_clients import CHECKSUMS, DEFAULT_CHECKSUM, explain_unsent
-from straybit.workload.uploads import Traffic
 from straybit_faults.flip import Flip
 from straybit_faults.receipt import Receipt
 from straybit_nodes.defences import DEFENCES

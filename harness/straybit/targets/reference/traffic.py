@@ -5,13 +5,13 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable
 from functools import partial
 
+from straybit.chaos.workload.balancer_uploads import BalancerUploads
+from straybit.chaos.workload.s3_clients import CHECKSUMS, DEFAULT_CHECKSUM
+from straybit.chaos.workload.upload_traffic import UploadTraffic
+from straybit.chaos.workload.uploads import Traffic, Uploads
 from straybit.target import Answer
 from straybit.targets.reference.cluster import ReferenceCluster
 from straybit.targets.reference.service_names import names_of_kind
-from straybit.workload.balancer_uploads import BalancerUploads
-from straybit.workload.s3_clients import CHECKSUMS, DEFAULT_CHECKSUM
-from straybit.workload.upload_traffic import UploadTraffic
-from straybit.workload.uploads import Traffic, Uploads
 from straybit_faults.flip import Flip, Link
 from straybit_nodes.storage.placement import holders
 from straybit_nodes.topology import CLIENT, ServiceKind

@@ -8,12 +8,12 @@ from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 
 from straybit.backends.observers import Observation
+from straybit.chaos.checkers.attribution import receiver_of
 from straybit.target import Notice
 from straybit.targets.reference.cluster import ReferenceCluster
 from straybit.targets.reference.control import ControlError, Frame
 from straybit.targets.reference.inspector import without_errors
 from straybit.targets.reference.receivers import frame_read_at, notices_in, request_read_at
-from straybit.trial.checkers.attribution import receiver_of
 from straybit_faults.receipt import Receipt
 
 

@@ -5,7 +5,7 @@ import time
 import pytest
 from botocore.exceptions import ClientError
 
-from straybit.chaos.host_faults import (
+from straybit.chaos.faults.host_faults import (
     BitRot,
     FullDisk,
     Kill,

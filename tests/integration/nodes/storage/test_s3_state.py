@@ -2,8 +2,8 @@
 
 import pytest
 
-from straybit.state.facts import StateError, differences, expect
-from straybit.state.sources import source_of
+from straybit.engine.state.facts import StateError, differences, expect
+from straybit.engine.state.sources import source_of
 
 
 def test_objects_with_their_types_and_metadata(lone, monkeypatch):

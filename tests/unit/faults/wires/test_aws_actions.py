@@ -5,8 +5,8 @@ from captures import capture_of
 from sqs_calls import JOB, NO_JOB_IN_XML, json_request, query_request, replies
 from talks import sides
 
-from straybit.capture.candidates import Candidate, planned_flips_of
-from straybit.capture.message_names import former_name
+from straybit.engine.capture.candidates import Candidate, planned_flips_of
+from straybit.engine.capture.message_names import former_name
 from straybit.testing import check_wire
 from straybit_faults.flip import FieldAim, Flip, Link
 from straybit_faults.identity import matches

@@ -12,7 +12,7 @@ from test_mysql import IN, PREPARED, execute, text
 from test_mysql import packet as mysql_packet
 from test_postgres import READY, packet, row
 
-from straybit.capture.messages import is_setup
+from straybit.engine.capture.messages import is_setup
 from straybit.testing import UnreadableError, check_wire
 from straybit_faults.about import Value
 from straybit_faults.wire import FieldClass

@@ -6,9 +6,9 @@ from captures import capture_of
 from kafka_calls import CALLS
 from talks import sides
 
-from straybit.capture.advertised import refuse_detours
-from straybit.capture.calls import ReplyStatus, pair_messages
-from straybit.capture.unread import unread_in
+from straybit.engine.capture.advertised import refuse_detours
+from straybit.engine.capture.calls import ReplyStatus, pair_messages
+from straybit.engine.capture.unread import unread_in
 from straybit.quoting import gate
 from straybit.testing import check_wire
 from straybit_faults.operation import OperationKind

@@ -7,7 +7,7 @@ import struct
 import pytest
 from talks import heard, sides
 
-from straybit.capture.messages import is_setup
+from straybit.engine.capture.messages import is_setup
 from straybit.testing import UnreadableError, check_wire
 from straybit_faults.numbers import read_number
 from straybit_faults.wires import find_wire, recognise_wire

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 from talks import heard, sides
 
-from straybit.capture.messages import is_setup
+from straybit.engine.capture.messages import is_setup
 from straybit.testing import check_wire
 from straybit_faults.wires import find_wire, recognise_wire
 

@@ -7,7 +7,7 @@ from collections.abc import Iterable
 import pytest
 from talks import heard
 
-from straybit.capture.messages import is_setup
+from straybit.engine.capture.messages import is_setup
 from straybit.testing import Connection, check_wire
 from straybit_faults.proxy.reader import UnreadableError
 from straybit_faults.wire import FieldClass, Message, Part

@@ -7,11 +7,11 @@ from captures import capture_of
 from mails import ENVELOPE, HELLO, OK, PLAIN, multipart_mail, sending
 from talks import sides
 
-from straybit.capture.calls import pair_messages
-from straybit.capture.unread import unread_in
+from straybit.engine.capture.calls import pair_messages
+from straybit.engine.capture.unread import unread_in
+from straybit.engine.state.rows import RowChange
+from straybit.engine.state.stores.accepted import AcceptedEffects
 from straybit.quoting import gate
-from straybit.state.rows import RowChange
-from straybit.state.stores.accepted import AcceptedEffects
 from straybit.testing import check_wire
 from straybit_faults.values import ranked_flips
 from straybit_faults.values.places import find_equal

@@ -9,8 +9,8 @@ from test_database_values import BINARY, NUMERIC, TEXT, bind, described, parse
 from test_postgres import packet, row
 from test_websocket import BID, MASK, PING, REQUEST, accept, frame
 
-from straybit.capture.messages import Capture, TrafficReader
-from straybit.capture.unread import unread_in
+from straybit.engine.capture.messages import Capture, TrafficReader
+from straybit.engine.capture.unread import unread_in
 from straybit_faults.traffic import TrafficEvent
 from straybit_faults.values import LARGEST, about_wire, ranked_flips
 from straybit_faults.wire import Direction

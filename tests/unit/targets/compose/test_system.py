@@ -7,16 +7,16 @@ import pytest
 
 from straybit import BitFlip
 from straybit.backends.containers.engine import EngineError
+from straybit.chaos.errors import TargetError
+from straybit.chaos.trial.trial import Trial
+from straybit.chaos.workload.endpoints import S3Endpoints
 from straybit.target import Answer
-from straybit.targets.compose.hints import Hints
+from straybit.targets.compose.containers.services import ComposeServices
+from straybit.targets.compose.description.hints import Hints
 from straybit.targets.compose.nodes import ComposeNodes
-from straybit.targets.compose.services import ComposeServices
 from straybit.targets.compose.system import ComposeSystem
-from straybit.trial.errors import TargetError
-from straybit.trial.trial import Trial
-from straybit.workload.endpoints import S3Endpoints
 
-from ...trial.conftest import FakeCluster
+from ...chaos.conftest import FakeCluster
 
 FLIP = BitFlip("web:queue", value="19.99")
 WRONG = Answer(request="", wrong="billed 99.99")

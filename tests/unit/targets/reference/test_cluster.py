@@ -12,12 +12,12 @@ from msgspec.structs import replace
 
 from straybit import BitFlip, BitRot
 from straybit.backends import BackendError
-from straybit.chaos.host_faults import HostReceipt
+from straybit.chaos.faults.host_faults import HostReceipt
+from straybit.chaos.workload.s3_clients import Reply
 from straybit.targets.reference.beliefs import Entry, WrongValue
 from straybit.targets.reference.cluster import ReferenceCluster, Spec
 from straybit.targets.reference.control import Announcement, ControlError, StoredObject, View
 from straybit.targets.reference.virtual.backend import SimBackend
-from straybit.workload.s3_clients import Reply
 from straybit_faults.client import ProxyError
 from straybit_faults.clock import RemoteClock
 from straybit_nodes.gossip.rules import Rules

@@ -8,11 +8,11 @@ from types import SimpleNamespace
 
 import pytest
 
+from straybit.chaos.steady import NotSteadyError
+from straybit.chaos.workload.s3_clients import Reply
 from straybit.targets.reference import probe as steady
 from straybit.targets.reference.probe import wait_steady
 from straybit.targets.reference.virtual.clock import SimClock
-from straybit.trial.steady import NotSteadyError
-from straybit.workload.s3_clients import Reply
 
 NOBODY = SimpleNamespace(clock=SimClock())
 """A cluster that has only a clock, on which waiting takes no time."""

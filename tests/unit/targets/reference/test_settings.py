@@ -7,13 +7,13 @@ from types import SimpleNamespace
 import click
 import pytest
 
-from straybit.campaign.reference import player as campaigns
-from straybit.campaign.spec import Setup, TrialSpec
+from straybit.chaos.trial.budgets import BUDGETS
 from straybit.cli import cli
 from straybit.journal.records import Trial
 from straybit.outcome import Outcome
+from straybit.search.campaign.reference import player as campaigns
+from straybit.search.campaign.spec import Setup, TrialSpec
 from straybit.targets.reference.settings import Settings, format_defences, sizes_of
-from straybit.trial.budgets import BUDGETS
 from straybit_nodes.defences import GROUPS
 from straybit_nodes.topology import Region, Topology
 

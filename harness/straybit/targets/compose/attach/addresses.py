@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable
 
-from straybit.targets.compose.traffic import TEST
+from straybit.targets.compose.network.traffic import TEST
 from straybit_faults.attach.nftables import HostSet
 
 

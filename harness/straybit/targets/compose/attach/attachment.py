@@ -9,12 +9,17 @@ from itertools import product
 
 from straybit.backends.containers.containers import service_of
 from straybit.backends.containers.engine import EngineError
-from straybit.capture.proxy_links import OBSERVE
+from straybit.engine.capture.proxy_links import OBSERVE
 from straybit.targets.compose.attach.outside import OutsideServers
 from straybit.targets.compose.attach.sidecars import Sidecar, Sidecars
-from straybit.targets.compose.group import ContainerGroup, addresses_of
-from straybit.targets.compose.links import ComposeLink, callees_first, owner_of, published_ports
-from straybit.targets.compose.traffic import TEST, link_ends, link_name
+from straybit.targets.compose.containers.group import ContainerGroup, addresses_of
+from straybit.targets.compose.description.links import (
+    ComposeLink,
+    callees_first,
+    owner_of,
+    published_ports,
+)
+from straybit.targets.compose.network.traffic import TEST, link_ends, link_name
 from straybit_faults.attach.frames import IncomingRoute
 from straybit_faults.client import ProxyServer
 

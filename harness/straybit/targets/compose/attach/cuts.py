@@ -9,7 +9,7 @@ from contextlib import contextmanager
 from straybit.backends import clean_up_on_error
 from straybit.targets.compose.attach.sidecars import Sidecar, Sidecars
 from straybit.targets.compose.errors import LeakyCutError
-from straybit.targets.compose.traffic import TEST
+from straybit.targets.compose.network.traffic import TEST
 from straybit_faults.flip import FlipIdError
 from straybit_faults.names import suggest_alternatives
 

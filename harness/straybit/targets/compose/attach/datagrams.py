@@ -10,9 +10,9 @@ from itertools import islice
 import msgspec
 
 from straybit.backends.clock import LIVE
-from straybit.capture.messages import CapturedMessage
+from straybit.engine.capture.messages import CapturedMessage
 from straybit.targets.compose.attach.sidecars import Sidecar, Sidecars
-from straybit.targets.compose.traffic import TEST, link_name, link_nodes
+from straybit.targets.compose.network.traffic import TEST, link_name, link_nodes
 from straybit_faults.about import clip_fields
 from straybit_faults.attach.frames import SeenDatagrams
 from straybit_faults.client import ProxyError

@@ -9,8 +9,8 @@ import msgspec
 
 from straybit.targets.compose.attach.datagrams import DatagramTaps
 from straybit.targets.compose.attach.hub import HubConnection
-from straybit.targets.compose.survey import LinkSurvey, is_only_for_datagrams
-from straybit.targets.compose.traffic import link_name, link_nodes, names_tcp_port
+from straybit.targets.compose.network.survey import LinkSurvey, is_only_for_datagrams
+from straybit.targets.compose.network.traffic import link_name, link_nodes, names_tcp_port
 from straybit_faults.attach.link_set import LinkSet, original_name
 from straybit_faults.client import ProxyError, ProxyInfo, ProxyServer, ToxicInfo
 from straybit_faults.proxy.events import Event

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Set
 
-from straybit.capture.messages import Capture, TrafficReader, is_setup
+from straybit.engine.capture.messages import Capture, TrafficReader, is_setup
 from straybit_faults.client import ProxyServer
 from straybit_faults.traffic import TrafficEvent
 from straybit_faults.wire import Direction

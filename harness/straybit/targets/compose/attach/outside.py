@@ -6,11 +6,11 @@ from collections.abc import Collection, Iterable, Mapping
 from contextlib import suppress
 from ipaddress import ip_address, ip_network
 
-from straybit.capture.allowlist import HostAllowlist
+from straybit.engine.capture.allowlist import HostAllowlist
 from straybit.targets.compose.attach.sidecars import Sidecar, Sidecars
-from straybit.targets.compose.group import ContainerGroup, addresses_of, container_name
-from straybit.targets.compose.hints import refuse_hosts
-from straybit.targets.compose.links import ComposeLink, outside_hosts
+from straybit.targets.compose.containers.group import ContainerGroup, addresses_of, container_name
+from straybit.targets.compose.description.hints import refuse_hosts
+from straybit.targets.compose.description.links import ComposeLink, outside_hosts
 
 
 class OutsideServers:

@@ -18,9 +18,9 @@ from straybit.targets.compose.attach.attachment import Attachment
 from straybit.targets.compose.attach.cuts import cut_packets
 from straybit.targets.compose.attach.datagrams import DatagramTaps
 from straybit.targets.compose.attach.sidecars import Sidecars
-from straybit.targets.compose.image import proxy_image
-from straybit.targets.compose.selection import Selection
-from straybit.targets.compose.traffic import TEST
+from straybit.targets.compose.containers.selection import Selection
+from straybit.targets.compose.network.image import proxy_image
+from straybit.targets.compose.network.traffic import TEST
 from straybit_faults.client import ProxyError
 
 ATTACH_CHECK = "your own application"

@@ -22,14 +22,14 @@ from straybit.backends.containers.containers import service_of
 from straybit.backends.containers.engine import EngineError
 from straybit.backends.containers.guardian import Guardian
 from straybit.backends.containers.revival import Revival
-from straybit.experiment.command import SLOWDOWN_FACTOR
-from straybit.experiment.rerun import BASELINE_LIMIT_S
+from straybit.engine.experiment.command import SLOWDOWN_FACTOR
+from straybit.engine.experiment.rerun import BASELINE_LIMIT_S
 from straybit.targets.compose.attach.attachment import Attachment
 from straybit.targets.compose.attach.stranded_jobs import time_until_redelivery
+from straybit.targets.compose.containers.services import ComposeServices
+from straybit.targets.compose.description.links import ComposeLink
 from straybit.targets.compose.errors import FailingTestError
-from straybit.targets.compose.links import ComposeLink
-from straybit.targets.compose.services import ComposeServices
-from straybit.targets.compose.traffic import TEST, ComposeTraffic
+from straybit.targets.compose.network.traffic import TEST, ComposeTraffic
 
 MIN_TRIES = 2
 """A test fails this often before it is blamed, or before services are restarted."""

@@ -22,14 +22,14 @@ from straybit.backends.containers.engine import EngineError
 from straybit.backends.containers.owner import OWNER, RUN, this_owner
 from straybit.targets.compose.attach.addresses import AddressBook
 from straybit.targets.compose.attach.hub import HubConnection, Notice
-from straybit.targets.compose.errors import CannotAttachError
-from straybit.targets.compose.group import (
+from straybit.targets.compose.containers.group import (
     ContainerGroup,
     Details,
     Summary,
     addresses_of,
     container_name,
 )
+from straybit.targets.compose.errors import CannotAttachError
 from straybit.targets.compose.node_names import node_of
 from straybit_faults.attach.frames import Attached, IncomingRoute, Lost
 from straybit_faults.client import ProxyError

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from straybit.capture.messages import CapturedMessage
+from straybit.engine.capture.messages import CapturedMessage
 
 MAX_REDELIVERY_S = 120.0
 """A job that takes longer to come again is not awaited."""

@@ -15,15 +15,15 @@ from __future__ import annotations
 from collections.abc import Callable
 from enum import Enum, auto
 
+from straybit.chaos.errors import TargetError
 from straybit.targets.compose.attach.attachment import Attachment
 from straybit.targets.compose.attach.link_use import LinkUse
 from straybit.targets.compose.attach.reconnection import Reconnection
 from straybit.targets.compose.attach.tls_keys import read_pem
+from straybit.targets.compose.containers.services import ComposeServices
+from straybit.targets.compose.description.hints import KEY
 from straybit.targets.compose.errors import FailingTestError
-from straybit.targets.compose.hints import KEY
-from straybit.targets.compose.services import ComposeServices
-from straybit.targets.compose.traffic import link_ends
-from straybit.trial.errors import TargetError
+from straybit.targets.compose.network.traffic import link_ends
 from straybit_faults.proxy.tls.status import CLIENT_CERTIFICATE
 
 _TEST_FAILED = "the test failed while the proxy ended it"

@@ -9,10 +9,10 @@ from contextlib import suppress
 from docker import APIClient
 
 from straybit.backends.containers.engine import EngineError
-from straybit.capture.tls_option import MAX_PEM_SIZE
-from straybit.targets.compose.hints import TlsHint
-from straybit.targets.compose.services import ComposeServices
-from straybit.trial.errors import TargetError
+from straybit.chaos.errors import TargetError
+from straybit.engine.capture.tls_option import MAX_PEM_SIZE
+from straybit.targets.compose.containers.services import ComposeServices
+from straybit.targets.compose.description.hints import TlsHint
 
 _NOT_A_FILE = 0x8F28_0000  # ModeType of Go's io/fs, which the engine reports
 

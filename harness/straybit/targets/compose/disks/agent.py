@@ -19,7 +19,7 @@ from straybit.backends.containers.engine import (
     last_error_line,
 )
 from straybit.backends.threads import DeferredSignals
-from straybit.trial.errors import UnsupportedError
+from straybit.chaos.errors import UnsupportedError
 from straybit_faults.disk.protocol import SNAPSHOT, VOLUMES, DiskReply, DiskRequest
 
 T = TypeVar("T")

@@ -15,12 +15,12 @@ from straybit.backends.containers.guardian import DockerCall, Guardian, Removal
 from straybit.backends.containers.owner import OWNER, RUN, this_owner
 from straybit.backends.threads import DeferredSignals
 from straybit.targets.announce import announce
+from straybit.targets.compose.containers.group import addresses_of
+from straybit.targets.compose.containers.ownership import CreatedVolumes
+from straybit.targets.compose.containers.services import ComposeServices
 from straybit.targets.compose.disks import volumes
 from straybit.targets.compose.disks.agent import AgentContainer, VolumeRefusedError
 from straybit.targets.compose.disks.snapshot import VolumeSnapshot
-from straybit.targets.compose.group import addresses_of
-from straybit.targets.compose.ownership import CreatedVolumes
-from straybit.targets.compose.services import ComposeServices
 from straybit_faults.disk import protocol
 from straybit_faults.disk.protocol import NodeMounts, StoredFile
 

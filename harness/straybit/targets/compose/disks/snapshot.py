@@ -15,9 +15,9 @@ from straybit.backends.containers.engine import Engine, EngineError, ask_docker
 from straybit.backends.containers.owner import OWNER, is_alive, this_owner
 from straybit.backends.containers.revival import Revival, revive
 from straybit.backends.threads import DeferredSignals
+from straybit.targets.compose.containers.group import STARTED, container_name
 from straybit.targets.compose.disks.agent import AgentContainer, VolumeRefusedError
 from straybit.targets.compose.disks.volumes import list_volumes, refuse_other_users, users_of
-from straybit.targets.compose.group import STARTED, container_name
 from straybit_faults.disk.protocol import CheckSnapshot, RestoreVolumes
 
 CONTENTS = "straybit.snapshot"

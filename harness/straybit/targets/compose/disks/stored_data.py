@@ -9,14 +9,19 @@ from functools import partial
 
 from straybit.backends import BackendError
 from straybit.backends.containers.containers import service_of
+from straybit.chaos.history.rot import ReadResult, RotRead
+from straybit.chaos.trial.workloads import SEED_TIMEOUT_S
+from straybit.chaos.workload.object_client import (
+    PADDING_BYTES,
+    ObjectClient,
+    body_of,
+    require_success,
+)
+from straybit.chaos.workload.own_requests import S3Route
+from straybit.chaos.workload.session import MAX_ERROR_LENGTH, StoreSession
+from straybit.chaos.workload.values import value_of
 from straybit.quoting import gate
-from straybit.targets.compose.services import ComposeServices
-from straybit.trial.rot_history import ReadResult, RotRead
-from straybit.trial.workloads import SEED_TIMEOUT_S
-from straybit.workload.object_client import PADDING_BYTES, ObjectClient, body_of, require_success
-from straybit.workload.own_requests import S3Route
-from straybit.workload.session import MAX_ERROR_LENGTH, StoreSession
-from straybit.workload.values import value_of
+from straybit.targets.compose.containers.services import ComposeServices
 from straybit_faults.disk.protocol import Needle
 from straybit_faults.flip import FlipIdError
 

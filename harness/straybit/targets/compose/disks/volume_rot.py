@@ -8,7 +8,11 @@ from typing import Literal
 
 from straybit.backends.containers.containers import service_of
 from straybit.backends.threads import DeferredSignals
-from straybit.chaos.bit_rot import BitRot
+from straybit.chaos.errors import UnsupportedError
+from straybit.chaos.faults.bit_rot import BitRot
+from straybit.chaos.faults.rot_fault import RotFault
+from straybit.chaos.history.rot import ReadResult, RotChange, RotHistory, RotRead, RotReceipt
+from straybit.chaos.workload.own_requests import OwnRequests, S3Route
 from straybit.quoting import gate
 from straybit.targets.compose.disks import stored_data
 from straybit.targets.compose.disks.agent import VolumeRefusedError
@@ -16,10 +20,6 @@ from straybit.targets.compose.disks.cluster_disks import ClusterDisks
 from straybit.targets.compose.disks.stored_data import DataReader, StoredData
 from straybit.targets.compose.disks.volumes import refuse_outside_path, volumes_in
 from straybit.targets.compose.host import ComposeHost
-from straybit.trial.errors import UnsupportedError
-from straybit.trial.rot_fault import RotFault
-from straybit.trial.rot_history import ReadResult, RotChange, RotHistory, RotRead, RotReceipt
-from straybit.workload.own_requests import OwnRequests, S3Route
 from straybit_faults.disk import protocol
 from straybit_faults.disk.protocol import DamagedFile, FileStatus, StoredFile
 from straybit_faults.flip import FlipIdError

@@ -9,9 +9,15 @@ from typing import Any
 
 from straybit.backends.containers.containers import ONE_OFF, service_of
 from straybit.backends.containers.engine import Engine
-from straybit.targets.compose.application import PROJECT
+from straybit.targets.compose.containers.application import PROJECT
+from straybit.targets.compose.containers.group import (
+    STARTED,
+    ContainerGroup,
+    Details,
+    Summary,
+    container_name,
+)
 from straybit.targets.compose.disks.agent import AGENT, VolumeRefusedError
-from straybit.targets.compose.group import STARTED, ContainerGroup, Details, Summary, container_name
 from straybit_faults.disk.protocol import NodeMounts
 
 _ANONYMOUS_NAME = re.compile("[0-9a-f]{64}")

@@ -19,8 +19,9 @@ from typing import Any
 
 import msgspec
 
-from straybit.capture.proxy_links import OBSERVE
-from straybit.targets.compose.links import (
+from straybit.chaos.errors import TargetError
+from straybit.engine.capture.proxy_links import OBSERVE
+from straybit.targets.compose.description.links import (
     ComposeLink,
     Model,
     names_of,
@@ -28,8 +29,7 @@ from straybit.targets.compose.links import (
     owner_of,
     ports_of,
 )
-from straybit.targets.compose.traffic import TEST, link_name
-from straybit.trial.errors import TargetError
+from straybit.targets.compose.network.traffic import TEST, link_name
 
 API = 8474
 """The port of each proxy's API in its container."""

@@ -16,8 +16,12 @@ from straybit.backends.containers.mirror import PortMirror
 from straybit.backends.containers.owner import OWNER, RUN, this_owner
 from straybit.backends.containers.route import HOST, PortRoute
 from straybit.backends.readiness import await_proxy
-from straybit.capture.allowlist import HostAllowlist
-from straybit.targets.compose.application import Application
+from straybit.engine.capture.allowlist import HostAllowlist
+from straybit.targets.compose.containers.application import Application
+from straybit.targets.compose.containers.group import READY_S, container_name
+from straybit.targets.compose.containers.ownership import STOP_TIMEOUT
+from straybit.targets.compose.description.hints import Hints
+from straybit.targets.compose.description.links import UNKNOWN_PORT, ComposeLink
 from straybit.targets.compose.fallback.override import API, Override, build_override
 from straybit.targets.compose.fallback.refusals import (
     check_connections,
@@ -25,10 +29,6 @@ from straybit.targets.compose.fallback.refusals import (
     check_settings,
 )
 from straybit.targets.compose.fallback.servers import ProxyServers
-from straybit.targets.compose.group import READY_S, container_name
-from straybit.targets.compose.hints import Hints
-from straybit.targets.compose.links import UNKNOWN_PORT, ComposeLink
-from straybit.targets.compose.ownership import STOP_TIMEOUT
 from straybit_faults.client import ProxyServer
 
 

@@ -6,12 +6,12 @@ import os
 from collections.abc import Collection, Mapping
 
 from straybit.backends.containers.engine import EngineError, explain_no_proxies
-from straybit.capture.allowlist import HostAllowlist
+from straybit.engine.capture.allowlist import HostAllowlist
 from straybit.inputs.advice import permission
-from straybit.targets.compose.application import Application
-from straybit.targets.compose.env_files import read_env_file
-from straybit.targets.compose.hints import refuse_hosts
-from straybit.targets.compose.links import outside_hosts
+from straybit.targets.compose.containers.application import Application
+from straybit.targets.compose.description.env_files import read_env_file
+from straybit.targets.compose.description.hints import refuse_hosts
+from straybit.targets.compose.description.links import outside_hosts
 
 CONFIG_HASH = "com.docker.compose.config-hash"
 """The label with a digest of the settings from which compose created a container."""

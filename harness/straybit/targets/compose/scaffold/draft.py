@@ -6,12 +6,12 @@ import json
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 
-from straybit.capture.messages import CapturedMessage
-from straybit.targets.compose.hints import Hints
+from straybit.engine.capture.messages import CapturedMessage
+from straybit.targets.compose.description.hints import Hints
+from straybit.targets.compose.network.seen_flips import as_source, frequent_flips
+from straybit.targets.compose.network.survey import LinkSurvey
+from straybit.targets.compose.network.traffic import TEST, link_ends, link_name, link_nodes
 from straybit.targets.compose.node_names import NodeNames
-from straybit.targets.compose.seen_flips import as_source, frequent_flips
-from straybit.targets.compose.survey import LinkSurvey
-from straybit.targets.compose.traffic import TEST, link_ends, link_name, link_nodes
 from straybit_faults.flip import FieldAim, Flip, Link
 from straybit_faults.wire import Direction, FieldClass
 

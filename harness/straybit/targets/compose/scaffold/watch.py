@@ -9,14 +9,14 @@ from contextlib import closing
 from straybit.backends import BackendError
 from straybit.backends.clock import LIVE
 from straybit.backends.containers.containers import service_of
-from straybit.targets.compose.application import Application
-from straybit.targets.compose.hints import Hints
+from straybit.targets.compose.containers.application import Application
+from straybit.targets.compose.containers.services import ComposeServices
+from straybit.targets.compose.description.hints import Hints
+from straybit.targets.compose.description.links import published_ports
 from straybit.targets.compose.host import ComposeHost
-from straybit.targets.compose.links import published_ports
+from straybit.targets.compose.network.traffic import TEST, link_ends
 from straybit.targets.compose.scaffold.draft import SeenApplication
-from straybit.targets.compose.services import ComposeServices
 from straybit.targets.compose.session import Say, behind_proxies, read_hints
-from straybit.targets.compose.traffic import TEST, link_ends
 
 WATCH_S = 5.0
 REQUEST_TIMEOUT_S = 10.0

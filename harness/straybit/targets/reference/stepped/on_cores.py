@@ -8,12 +8,12 @@ from collections.abc import Callable, Iterable, Mapping
 from typing import cast
 
 from straybit.backends.stalls import HostWatch
+from straybit.chaos.checkers.attribution import receiver_of
 from straybit.target import Exit, Notice
 from straybit.targets.reference.beliefs import Beliefs
 from straybit.targets.reference.receivers import notices_in
 from straybit.targets.reference.stepped.cores import Cores
 from straybit.targets.reference.stepped.script import STEPPED
-from straybit.trial.checkers.attribution import receiver_of
 from straybit_faults.flip import Link
 from straybit_faults.receipt import Receipt
 from straybit_faults.wire import Direction

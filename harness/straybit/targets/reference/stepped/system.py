@@ -22,6 +22,7 @@ from typing import Protocol
 
 import msgspec
 
+from straybit.chaos.instruments import InstrumentedSystem
 from straybit.target import Answer, Backend, Notice, State, Step
 from straybit.targets.reference.beliefs import (
     Announcement,
@@ -31,7 +32,6 @@ from straybit.targets.reference.beliefs import (
     wrong_values,
 )
 from straybit.targets.reference.stepped import script
-from straybit.trial.instruments import InstrumentedSystem
 from straybit_faults.flip import Flip, Link
 from straybit_faults.receipt import Receipt
 from straybit_faults.wire import Direction

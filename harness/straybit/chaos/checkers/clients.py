@@ -1,0 +1,113 @@
+"""What clients got: wrong data, no answer, or damage that an earlier trial had left."""
+
+from __future__ import annotations
+
+import math
+
+import msgspec
+
+from straybit.chaos.checkers.attribution import names_of
+from straybit.chaos.history.records import DamagedAnswer, TrialHistory, TrialStage
+from straybit.target import Answer
+
+
+class ClientFindings(msgspec.Struct, frozen=True, kw_only=True):
+    """The answers of one trial."""
+
+    driven: tuple[Answer, ...]
+    """The answers to the traffic that carried the faults."""
+    reread: tuple[Answer, ...]
+    """The answers to reading back, except for those in `inherited`."""
+    inherited: tuple[Answer, ...]
+    """The answers whose damage an earlier trial had already found."""
+    is_ambiguous: bool
+    """Whether this trial may have caused some of the inherited damage again."""
+    stored: tuple[DamagedAnswer, ...]
+    """The damage that was read back after the recovery."""
+    after_aftershock: tuple[DamagedAnswer, ...]
+    lost: tuple[Answer, ...]
+    """The requests that got no answer: the test's own, and others after the first flip."""
+    hung: tuple[Answer, ...]
+    """The requests whose client had to be killed after the first flip was sent."""
+
+    @property
+    def answers(self) -> tuple[Answer, ...]:
+        """All answers that count for this trial."""
+        return self.driven + self.reread
+
+    @property
+    def misled(self) -> list[Answer]:
+        """The answers in which a client got wrong data and did not notice."""
+        return [answer for answer in self.answers if answer.wrong and not answer.noticed_by]
+
+
+def describe_damage(answer: Answer) -> str:
+    """Describe the stored damage that a repeated read shows, or return an empty string."""
+    if answer.wrong:
+        return answer.wrong
+    if answer.noticed_by:
+        return f"is rejected by {answer.noticed_by}"
+    return ""
+
+
+def first_sent_at(history: TrialHistory) -> float:
+    """Return when the first flip was sent; infinity if none was."""
+    times = (receipt.sent for receipt in history.receipts if receipt.sent is not None)
+    return min(times, default=math.inf)
+
+
+def driven_answers(history: TrialHistory) -> list[Answer]:
+    """Return the answers to the traffic that carried the faults.
+
+    A test may provoke errors on purpose, so its own count only if a fault changed the request.
+    """
+    changed = set[str]().union(*map(names_of, history.receipts))
+    answers = []
+    for operation in history.operations:
+        answer = operation.answer
+        if operation.is_tests_own and answer.about not in changed:
+            answer = msgspec.structs.replace(answer, noticed_by="")
+        if operation.stage is TrialStage.FAULT:
+            answers.append(answer)
+    return answers
+
+
+def check_clients(history: TrialHistory) -> ClientFindings:
+    """Sort the answers. Earlier damage is ignored, unless this trial used the same resource."""
+    driven = driven_answers(history)
+    used = {answer.about for answer in driven}.union(*map(names_of, history.receipts))
+    earlier = {(known.request, known.damage): known for known in history.earlier_damage}
+
+    reread = []
+    inherited = []
+    is_ambiguous = False
+    damaged: dict[TrialStage, list[DamagedAnswer]] = {}
+    for operation in history.operations:
+        if operation.stage is TrialStage.FAULT:
+            continue
+        answer = operation.answer
+        damage = describe_damage(answer)
+        known = earlier.get((answer.request, damage))
+        if known is not None and answer.about not in used:
+            inherited.append(answer)
+            is_ambiguous |= not known.was_written
+            continue
+        reread.append(answer)
+        if damage:
+            new_damage = DamagedAnswer(answer.request, damage, was_written=answer.about in used)
+            damaged.setdefault(operation.stage, []).append(new_damage)
+
+    sent_at = first_sent_at(history)
+    after_flip = [answer for answer in (*driven, *reread) if (answer.at or 0.0) >= sent_at]
+    own = [operation.answer for operation in history.operations if operation.is_tests_own]
+    lost = dict.fromkeys(answer for answer in (*own, *after_flip) if answer.lost)
+    return ClientFindings(
+        driven=tuple(driven),
+        reread=tuple(reread),
+        inherited=tuple(inherited),
+        is_ambiguous=is_ambiguous,
+        stored=tuple(damaged.get(TrialStage.RECOVERY, ())),
+        after_aftershock=tuple(damaged.get(TrialStage.AFTERSHOCK, ())),
+        lost=tuple(lost),
+        hung=tuple(answer for answer in after_flip if answer.hung),
+    )

@@ -1,0 +1,43 @@
+"""Whether damage stayed with the services that a fault hit."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from straybit.chaos.checkers.damage import damage_handed_on, is_receiver
+from straybit.chaos.checkers.findings import TrialFindings
+from straybit.journal import records
+
+
+def describe_escapes(record: records.Trial, findings: TrialFindings) -> Iterator[str]:
+    """Yield a line for each sign that damage got further than its receiver."""
+    if record.reached:
+        yield f"the damage spread to {', '.join(record.reached)}: {record.why}"
+    for damage in damage_handed_on(findings.history, findings.spread):
+        yield f"the damage did not stay with its receiver: {damage}"
+    for sent in findings.history.sent_on:
+        yield f"the damage did not stay with its receiver: {sent}"
+    for harm in findings.rot_harm:
+        yield f"the damage reached a client: {harm}"
+    for ledger in findings.ledgers:
+        nodes = ledger.wrong_nodes
+        is_local = nodes and all(is_receiver(findings.history, node) for node in nodes)
+        if ledger.has_wrong_data and not is_local:
+            yield f"the damage did not stay with its receiver: {findings.data_problems[0]}"
+
+
+def can_see_spread(findings: TrialFindings) -> bool:
+    """Return whether nodes were compared: by their state, the workload's data, or their disks."""
+    has_read_nodes = any(len(ledger.read_through) > 1 for ledger in findings.ledgers)
+    has_only_rot = 0 < len(findings.rots) == len(findings.history.faults)
+    return bool(findings.history.compared) or has_read_nodes or has_only_rot
+
+
+def describe_unchecked(record: records.Trial, findings: TrialFindings) -> Iterator[str]:
+    """Yield a line for each service that may hide damage."""
+    receiver_was_harmed = record.local not in {records.Local.REFUSED, records.Local.IGNORED}
+    if receiver_was_harmed:
+        yield from findings.history.away
+    for service in findings.hung:
+        if not findings.spread.is_receiver(service):
+            yield f"{service} does not answer"

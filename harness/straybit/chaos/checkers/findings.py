@@ -1,0 +1,249 @@
+"""The answers of all checkers about one history, and what follows from several of them."""
+
+from __future__ import annotations
+
+from functools import cached_property
+
+import msgspec
+
+from straybit.chaos.checkers.clients import ClientFindings, check_clients
+from straybit.chaos.checkers.damage import check_damage, receivers_of
+from straybit.chaos.checkers.delivery import Delivery, check_delivery
+from straybit.chaos.checkers.detection import DetectionFindings, check_detection
+from straybit.chaos.checkers.ledger import (
+    LedgerFindings,
+    check_ledger,
+    describe_problems,
+    fault_began_at,
+)
+from straybit.chaos.checkers.load import excuse_absence, excuse_delay
+from straybit.chaos.checkers.recovery import (
+    RecoveryBounds,
+    check_recovery,
+    unseen_returns,
+    without_data,
+)
+from straybit.chaos.checkers.rot import RotFindings, with_restarts
+from straybit.chaos.checkers.spread import Spread
+from straybit.chaos.history.records import TESTS_OWN_PROBE, TrialHistory, TrialStage
+from straybit.chaos.steady import MAX_PROBLEMS_SHOWN
+from straybit.journal.records import Detection
+
+
+class TrialFindings:
+    """Runs each checker at most once. Create a new one when the history has grown."""
+
+    def __init__(self, history: TrialHistory) -> None:
+        self.history = history
+
+    @cached_property
+    def clients(self) -> ClientFindings:
+        """What clients got."""
+        return check_clients(self.history)
+
+    @cached_property
+    def detection(self) -> DetectionFindings:
+        """Who noticed the changed messages."""
+        return check_detection(self.history, self.clients.answers)
+
+    @cached_property
+    def delivery(self) -> Delivery:
+        """Whether the faults reached the system."""
+        return check_delivery(self.history, self.detection.by_receipt)
+
+    @cached_property
+    def spread(self) -> Spread:
+        """The damage in the state of the services."""
+        return check_damage(self.history)
+
+    @cached_property
+    def ledgers(self) -> list[LedgerFindings]:
+        """What became of the workload's writes to each store."""
+        return list(map(check_ledger, self.history.data))
+
+    @cached_property
+    def rots(self) -> list[RotFindings]:
+        """What became of each damaged file."""
+        return [RotFindings(rot, self.history) for rot in self.history.rot]
+
+    @property
+    def detections(self) -> list[Detection]:
+        """Who noticed a changed message or a damaged file."""
+        of_files = [detection for rot in self.rots for detection in rot.detections]
+        return list(dict.fromkeys([*self.detection.detections, *of_files]))
+
+    # -- wrong data --------------------------------------------------------------------------------
+
+    @property
+    def has_lost_writes(self) -> bool:
+        """Whether an acknowledged write of the workload is missing or changed."""
+        return any(ledger.has_wrong_data for ledger in self.ledgers)
+
+    @cached_property
+    def data_problems(self) -> tuple[str, ...]:
+        """Lines about the writes that are missing, changed or unreadable, worst first."""
+        fault_at = fault_began_at(self.history)
+        ledgers = sorted(self.ledgers, key=lambda ledger: not ledger.has_wrong_data)
+        return tuple(line for ledger in ledgers for line in describe_problems(ledger, fault_at))
+
+    @property
+    def rot_harm(self) -> list[str]:
+        """Lines about the wrong data that came from damaged files."""
+        return [line for rot in self.rots for line in rot.harm]
+
+    @property
+    def reached(self) -> list[str]:
+        """The servers that held a wrong value, although no fault hit them."""
+        return sorted(set(self.spread.reached).union(*(rot.reached for rot in self.rots)))
+
+    @property
+    def has_damage(self) -> bool:
+        """Whether a service held a wrong value or lost one, or clients read one back."""
+        return bool(
+            self.spread.all_damage or self.clients.stored or self.has_lost_writes or self.rot_harm
+        )
+
+    @property
+    def has_wrong_data(self) -> bool:
+        """Whether there was damage, or a wrong value went to a client or to another node."""
+        return self.has_damage or bool(self.clients.misled or self.history.sent_on)
+
+    @cached_property
+    def is_sticky(self) -> bool:
+        """Whether any damage remained after the recovery."""
+        state = self.history.last_state(TrialStage.RECOVERY)
+        had_lost_writes = self.has_lost_writes and not self.history.audited_aftershock
+        return bool(state.wrong or state.missing or self.clients.stored or had_lost_writes)
+
+    @property
+    def is_latent(self) -> bool:
+        """Whether the damage appeared only with the aftershock."""
+        if not self.history.had_aftershock or self.is_sticky or self.rot_harm:
+            return False
+        return bool(self.spread.all_damage or self.clients.after_aftershock or self.has_lost_writes)
+
+    @property
+    def survives_aftershock(self) -> bool:
+        """Whether sticky damage was still there after the aftershock."""
+        state = self.history.last_state(TrialStage.AFTERSHOCK)
+        return self.is_sticky and bool(
+            state.wrong or state.missing or self.clients.after_aftershock
+        )
+
+    # -- crashes and hangs -------------------------------------------------------------------------
+
+    @property
+    def crashed(self) -> tuple[str, ...]:
+        """The services whose process exited by itself, unless it had named a damaged file."""
+        refusing = {rot.node for rot in self.rots if rot.has_named_damage}
+        exited = dict.fromkeys(exit.service for exit in self.history.exits if not exit.host)
+        return tuple(service for service in exited if service not in refusing)
+
+    @cached_property
+    def unresponsive(self) -> tuple[str, ...]:
+        """The services that never told their state again."""
+        after_recovery = self.history.last_state(TrialStage.RECOVERY)
+        after_aftershock = self.history.last_state(TrialStage.AFTERSHOCK)
+        silent = after_recovery.unresponsive or after_aftershock.unresponsive
+        refusals = [rot for rot in self.rots if rot.refusal]
+        if any(rot.latest.is_down for rot in refusals):  # the others may need that node
+            return ()
+        refusing = {rot.node for rot in refusals}
+        return tuple(service for service in silent if service not in refusing)
+
+    @cached_property
+    def hung(self) -> tuple[str, ...]:
+        """The unresponsive services, or else the receivers if they gave no sign of life."""
+        if not self.unresponsive and (self._has_never_answered or self._aftershock_problems):
+            return tuple(sorted(receivers_of(self.history)))
+        return self.unresponsive
+
+    @property
+    def _has_never_answered(self) -> bool:
+        """Whether a system without a state has failed all of its own probes since a message."""
+        history = self.history
+        rounds = history.rounds(TrialStage.RECOVERY)
+        if history.compared or history.away or not history.receipts or not rounds:
+            return False
+        if rounds[0].results[0].name == TESTS_OWN_PROBE:
+            return False  # it may object to anything, and the system itself was not asked
+        return all(probes.problems for probes in rounds)
+
+    # -- recovery ----------------------------------------------------------------------------------
+
+    @property
+    def _aftershock_problems(self) -> tuple[str, ...]:
+        rounds = self.history.rounds(TrialStage.AFTERSHOCK)
+        return rounds[-1].problems if rounds and not self.is_sticky else ()
+
+    @property
+    def lasting_problems(self) -> tuple[str, ...]:
+        """What rules out a recovery, however long the trial waits for its probes."""
+        stored = tuple(f"{answer.request} {answer.damage}" for answer in self.clients.stored)
+        return stored or self._aftershock_problems or self.history.away
+
+    @cached_property
+    def recovery(self) -> RecoveryBounds:
+        """How long the system took to work again, with all its services and the right data."""
+        bounds = with_restarts(check_recovery(self.history), self.rots, self.history)
+        unread = (*self.data_problems, *unseen_returns(self.history))
+        problems = (*self.lasting_problems, *bounds.problems, *unread)
+        if unread:
+            bounds = without_data(bounds, self.history)
+        if problems:
+            return msgspec.structs.replace(
+                bounds, at_most_s=None, problems=problems, last_problem=""
+            )
+        return bounds
+
+    @property
+    def recovery_limit_s(self) -> float:
+        """The budget for the recovery, in seconds."""
+        start = self.history.recovery
+        return self.history.budgets["recovered" if start is None else start.budget]
+
+    @property
+    def stays_broken(self) -> bool:
+        """Whether the system did not recover, although the test left no service down.
+
+        A node may refuse to use a damaged file.
+        """
+        if any(rot.refusal for rot in self.rots):
+            return False
+        return self.recovery.at_most_s is None and not self.history.away
+
+    def describe_problems(self) -> str:
+        """Return the first few reasons why the system has not recovered, as one line."""
+        return "; ".join(self.recovery.problems[:MAX_PROBLEMS_SHOWN])
+
+    def excuse_recovery(self, limit_s: float) -> str:
+        """Return the load that explains why the recovery missed a limit, or an empty string."""
+        history = self.history
+        bounds = self.recovery
+        if bounds.is_late(limit_s):
+            return excuse_delay(history, bounds.at_least_s, limit_s=limit_s)
+        if not self.stays_broken or not bounds.problems or self.is_sticky or self.crashed:
+            return ""
+        return excuse_absence(history, bounds.at_least_s, limit_s=limit_s)
+
+    # -- all together ------------------------------------------------------------------------------
+
+    @property
+    def is_harm_proven(self) -> bool:
+        """Whether there was wrong data, a crash or a hang."""
+        return bool(self.has_wrong_data or self.crashed or self.hung)
+
+    @property
+    def had_visible_effect(self) -> bool:
+        """Whether anything has shown what the faults did."""
+        # A log line is not a rejection: a service may log an error and use the message anyway.
+        was_rejected = any(detection.by != "log" for detection in self.detection.detections)
+        clients = self.clients
+        return bool(
+            was_rejected
+            or self.crashed
+            or clients.lost
+            or clients.hung
+            or self.recovery.problems
+            or self.spread.all_damage
+        )

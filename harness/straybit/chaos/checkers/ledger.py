@@ -1,0 +1,172 @@
+"""Whether every acknowledged write is still there, and whether reads were fresh.
+
+After the recovery, every replica must show every acknowledged write.
+Other nodes hold only some of the data, so a write is also lost if no node shows it.
+A read that fails shows nothing either way. A changed value is wrong whenever it was read.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterable, Sequence
+
+import msgspec
+
+from straybit.chaos.durations import format_duration
+from straybit.chaos.history.records import TrialHistory
+from straybit.chaos.workload.operations import DataRead, DataWrite, StoreHistory
+from straybit.chaos.workload.values import value_of
+
+
+class LedgerFindings(msgspec.Struct, frozen=True, kw_only=True):
+    """What became of the acknowledged writes to one store."""
+
+    acknowledged: int
+    lost: tuple[DataWrite, ...] = ()
+    changed: tuple[DataWrite, ...] = ()
+    """This includes failed writes, which may be missing, but must not have another value."""
+    lost_on: tuple[str, ...] = ()
+    """The replicas that lack a write."""
+    changed_on: tuple[str, ...] = ()
+    """The nodes that returned a changed one."""
+    unverified: tuple[DataWrite, ...] = ()
+    """The writes that no node has shown, and that may be behind a read that failed."""
+    has_fewer_copies: bool = False
+    """Whether fewer nodes show some write than before. A deposed leader may be about to drop it."""
+    read_through: tuple[str, ...] = ()
+    unreadable: dict[str, str] = {}
+    """The error of each node whose last read failed."""
+
+    @property
+    def wrong_nodes(self) -> list[str]:
+        """The nodes on which a write is missing or changed."""
+        return sorted({*self.lost_on, *self.changed_on})
+
+    @property
+    def has_wrong_data(self) -> bool:
+        """Whether a write is missing or changed."""
+        return bool(self.lost or self.changed)
+
+
+def check_ledger(store: StoreHistory) -> LedgerFindings:
+    """Compare the acknowledged writes with the last reading of each node, in linear time."""
+    audit = store.audit.values()
+    changed: set[str] = set()
+    lost: set[str] = set()
+    changed_on = set()
+    lost_on = set()
+    for read in (*store.reads, *audit):
+        if read.changed:
+            changed.update(read.changed)
+            changed_on.add(read.node)
+
+    not_shown: Counter[str] = Counter()
+    unread: set[str] = set()
+    for read in audit:
+        not_shown.update((*read.missing, *read.unread))
+        unread.update(read.unread)
+        if read.missing and read.node in store.replicas:
+            lost.update(read.missing)
+            lost_on.add(read.node)
+    shown_nowhere = {key for key, count in not_shown.items() if count == len(audit)}
+    lost |= shown_nowhere - unread
+    unverified = shown_nowhere - lost
+
+    writes = [*store.older_writes, *store.acknowledged]
+    attempts = [*store.older_writes, *store.writes]
+    return LedgerFindings(
+        acknowledged=len(writes),
+        lost=tuple(write for write in writes if write.key in lost),
+        changed=tuple(write for write in attempts if write.key in changed),
+        lost_on=tuple(sorted(lost_on)),
+        changed_on=tuple(sorted(changed_on)),
+        unverified=tuple(write for write in writes if write.key in unverified),
+        has_fewer_copies=len(audit) - max(not_shown.values(), default=0) < store.copies,
+        read_through=tuple(read.node for read in audit if not read.unread),
+        unreadable={read.node: read.error for read in audit if read.unread},
+    )
+
+
+def stale_reads(store: StoreHistory) -> list[DataRead]:
+    """Return the reads in which a replica missed a write that was acknowledged before."""
+    return [read for read in store.reads if read.missing and read.node in store.replicas]
+
+
+def telling_reads(store: StoreHistory, since: float, until: float) -> list[DataRead]:
+    """Return the successful reads of replicas in a period that had to show a write from it."""
+    ends = (write.ended for write in store.acknowledged if write.began >= since)
+    first_end = min(ends, default=until)
+    reads = [read for read in store.reads if read.node in store.replicas and not read.error]
+    return [read for read in reads if first_end <= read.began < until]
+
+
+def fault_began_at(history: TrialHistory) -> float:
+    """Return when the first fault began."""
+    return min((period.began for period in history.periods), default=history.start)
+
+
+def describe_problems(ledger: LedgerFindings, fault_at: float) -> list[str]:
+    """Return a line for the lost writes, the changed ones, and those that could not be read."""
+    lost_on = ", ".join(ledger.lost_on) or "every node"
+    changed_on = ", ".join(ledger.changed_on)
+    error = next(iter(ledger.unreadable.values()), "")
+    changed = [write for write in ledger.changed if write.is_acknowledged]
+    lines = []
+    if failed := [write for write in ledger.changed if not write.is_acknowledged]:
+        origin = _describe_origin(failed, fault_at)
+        lines.append(f"a failed write is stored with another value on {changed_on}: {origin}")
+    for writes, fate in (
+        (ledger.lost, f"missing on {lost_on}"),
+        (changed, f"changed on {changed_on}"),
+        (ledger.unverified, f"unreadable ({error})"),
+    ):
+        if writes:
+            verb = "is" if len(writes) == 1 else "are"
+            lines.append(
+                f"{len(writes)} of {ledger.acknowledged} acknowledged writes {verb} {fate}: "
+                f"{_describe_origin(writes, fault_at)}"
+            )
+    return lines
+
+
+def describe_data(history: TrialHistory) -> str:
+    """Say what was checked, such as `212 acknowledged writes are intact, read through 3 nodes`."""
+    if not history.data:
+        return f"no data was checked: {history.why_no_data or 'add `write` and `read`'}"
+    ledgers = [check_ledger(store) for store in history.data if store.audit]
+    fault_at = fault_began_at(history)
+    lines = [line for ledger in ledgers for line in describe_problems(ledger, fault_at)]
+    count = sum(ledger.acknowledged for ledger in ledgers)
+    if not count:
+        return "no data was checked: nothing was read back"
+    if not lines:
+        subject = "write is" if count == 1 else "writes are"
+        nodes = _name_nodes(sorted({node for ledger in ledgers for node in ledger.read_through}))
+        lines.append(f"{count:,} acknowledged {subject} intact, read through {nodes}")
+        if shards := [node for store in history.data for node in _shards_of(store)]:
+            lines.append(f"not checked as replicas: {', '.join(shards)}")
+    for ledger in ledgers:
+        lines += [f"{node} was not read: {error}" for node, error in ledger.unreadable.items()]
+    return "; ".join(lines)
+
+
+def _shards_of(store: StoreHistory) -> list[str]:
+    return [node for node in store.readers if node not in store.replicas]
+
+
+def _name_nodes(nodes: Sequence[str]) -> str:
+    return nodes[0] if len(nodes) == 1 else f"{len(nodes)} nodes"
+
+
+def _describe_origin(writes: Iterable[DataWrite], fault_at: float) -> str:
+    in_order = sorted(writes, key=lambda write: write.ended)
+    nodes = ", ".join(sorted({write.node for write in in_order}))
+    first = _describe_moment(in_order[0].ended - fault_at)
+    last = _describe_moment(in_order[-1].ended - fault_at)
+    when = first if first == last else f"from {first.removesuffix(' after')} to {last}"
+    example = value_of(in_order[0].key).decode()
+    return f"written through {nodes}, {when} the fault began; the first is {example}"
+
+
+def _describe_moment(seconds: float) -> str:
+    return f"{format_duration(abs(seconds))} {'after' if seconds > 0 else 'before'}"

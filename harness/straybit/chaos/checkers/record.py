@@ -1,0 +1,263 @@
+"""Judge a history, and return its record: facts, one outcome, and the reason for it.
+
+This module does no I/O.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from typing import Any
+
+import msgspec
+
+from straybit.chaos.checkers.findings import TrialFindings
+from straybit.chaos.checkers.recovery import unnoticed_outages
+from straybit.chaos.checkers.validity import blame_host, describe_inherited, why_invalid
+from straybit.chaos.durations import format_duration
+from straybit.chaos.history.records import TrialHistory
+from straybit.journal import records
+from straybit.journal.records import Detection, Local, TrialKind, TrialPhases
+from straybit.outcome import Evidence, by_luck, judge
+from straybit.target import Answer
+from straybit_faults.receipt import Receipt
+
+NO_STATE = "the system has no state() to compare"
+
+
+def judge_history(history: TrialHistory) -> records.Trial:
+    """Return the record of a trial. The same history always gives the same record."""
+    return make_record(TrialFindings(history))
+
+
+def make_record(findings: TrialFindings) -> records.Trial:
+    """Return the record of the history that these findings are about."""
+    history = findings.history
+    spread = findings.spread
+    clients = findings.clients
+    doubt = why_invalid(findings)
+    evidence = _evidence(findings, is_valid=not doubt)
+    reached = (*findings.reached, *_links_with_wrong_answers(findings))
+    inherited = dict.fromkeys(map(describe_inherited, clients.inherited))
+    believed_s = {
+        server: round(at - history.start, 6) for server, at in spread.first_wrong_at.items()
+    }
+    is_timed = bool(history.receipts or not history.links) and not unnoticed_outages(history)
+    return trial_record(
+        evidence,
+        findings.delivery.receipts,
+        detections=findings.detections,
+        start=history.start,
+        reverted=history.reverted,
+        recovered_s=findings.recovery.at_most_s if is_timed else None,
+        id=history.id,
+        title=history.title,
+        replay=history.replay,
+        budgets=dict(history.budgets),
+        host=bool(doubt) and _is_host_to_blame(findings),
+        kind=TrialKind.CONTROL if history.is_control else TrialKind.FAULT,
+        why=doubt or _explain(findings, evidence),
+        flips=history.flips,
+        host_faults=history.host_faults,
+        unread=findings.delivery.unconfirmed,
+        unattributed=(*findings.detection.unattributed, *inherited),
+        local=_effect_on_receiver(findings, evidence),
+        blast_radius=len(reached),
+        reached=reached,
+        believed_s=believed_s,
+        depth=spread.depth,
+        sticky=findings.is_sticky if history.sticky is None else history.sticky,
+        half_life=spread.half_life,
+        survives_restart=findings.survives_aftershock,
+        requests=len(clients.reread),
+        requests_lost=sum(answer.lost for answer in clients.reread),
+    )
+
+
+def trial_record(
+    evidence: Evidence,
+    receipts: Sequence[Receipt],
+    *,
+    detections: Sequence[Detection],
+    start: float,
+    reverted: float | None,
+    recovered_s: float | None,
+    **other_fields: Any,  # noqa: ANN401 - passed on to the record
+) -> records.Trial:
+    """Judge the evidence and return the record, with times that count from `start`."""
+    sent_at = min((receipt.sent for receipt in receipts if receipt.sent is not None), default=None)
+    read_times = [receipt.felt for receipt in receipts if receipt.felt is not None]
+    detection_times = [detection.at_s for detection in detections if detection.at_s is not None]
+    relative_detections = tuple(
+        msgspec.structs.replace(detection, at_s=_since(start, detection.at_s))
+        for detection in detections
+    )
+    return records.Trial(
+        outcome=judge(evidence),
+        at_s=_since(start, sent_at),
+        receipts=tuple(receipt.relative_to(start) for receipt in receipts),
+        detected_by=evidence.detected_by,
+        detections=relative_detections,
+        by_luck=by_luck(evidence.detected_by),
+        phases=TrialPhases(
+            felt_s=_since(sent_at, max(read_times, default=None)),
+            detected_s=_since(sent_at, min(detection_times, default=None)),
+            reverted_s=_since(sent_at, reverted),
+            recovered_s=recovered_s,
+        ),
+        **other_fields,
+    )
+
+
+def _evidence(findings: TrialFindings, *, is_valid: bool) -> Evidence:
+    clients = findings.clients
+    limit_s = findings.recovery_limit_s
+    detected_by = sorted({detection.by for detection in findings.detections})
+    exceeded_budgets = []
+    # A detection stands if only the machine may have made the recovery late.
+    is_excused = detected_by and findings.excuse_recovery(limit_s)
+    if findings.recovery.is_late(limit_s) and not is_excused:
+        exceeded_budgets.append(
+            f"recovered after {findings.recovery.at_most_s:.2f} s, over the budget of {limit_s:g} s"
+        )
+    return Evidence(
+        delivered=findings.delivery.is_complete,
+        golden_ok=is_valid,
+        spread=0 if findings.is_latent else len(findings.reached),
+        latent=findings.is_latent,
+        adopted=findings.spread.adopted or bool(clients.stored) or findings.has_lost_writes,
+        served=bool(clients.misled or findings.rot_harm or findings.history.sent_on),
+        detected_by=tuple(detected_by),
+        crashed=findings.crashed,
+        hung=bool(findings.hung or clients.hung),
+        lost=bool(clients.lost),
+        degraded=tuple(exceeded_budgets),
+        recovered=not findings.stays_broken,
+    )
+
+
+def _is_host_to_blame(findings: TrialFindings) -> bool:
+    return bool(blame_host(findings)) or any(doubt.host for doubt in findings.history.doubts)
+
+
+def _links_with_wrong_answers(findings: TrialFindings) -> list[str]:
+    """Return the client links that served wrong data, not counting the flipped reply itself."""
+    flipped = {(receipt.proxy, receipt.identity) for receipt in findings.delivery.receipts}
+    links = set()
+    for answer in findings.clients.misled:
+        if answer.request and (answer.link, answer.request) not in flipped:
+            links.add(answer.link)
+    return sorted(links)
+
+
+def describe_harm(findings: TrialFindings) -> Iterator[str]:
+    """Yield a line for each piece of wrong data, crash and hang, worst first."""
+    clients = findings.clients
+    if findings.spread.all_damage:
+        yield findings.spread.example()
+    yield from findings.rot_harm
+    yield from map(str, findings.history.sent_on)
+    for answer in clients.misled:
+        yield f"{answer.request} {answer.wrong}".strip()
+    for stored in (*clients.stored, *clients.after_aftershock):
+        yield f"{stored.request} {stored.damage}"
+    if findings.has_lost_writes:
+        yield findings.data_problems[0]
+    if findings.crashed or findings.unresponsive:
+        yield _describe_failed_services(findings)
+    for answer in clients.hung:
+        yield f"{answer.request or 'a client'} waited for an answer until it was killed"
+
+
+def _explain(findings: TrialFindings, evidence: Evidence) -> str:
+    files = [rot.describe() for rot in findings.rots]
+    return "; ".join([next(_reasons(findings, evidence)), *files])
+
+
+def _reasons(findings: TrialFindings, evidence: Evidence) -> Iterator[str]:
+    """Yield the reasons for a valid outcome, worst first. Only the first one is reported."""
+    yield from describe_harm(findings)
+    yield from evidence.degraded
+    if not evidence.recovered:
+        yield f"did not recover: {findings.describe_problems()}"
+    if evidence.detected_by:
+        reason = f"detected by {', '.join(evidence.detected_by)}, and no wrong value was accepted"
+        if excuse := findings.excuse_recovery(findings.recovery_limit_s):
+            reason += f"; the recovery was late, but {excuse}"
+        yield "; ".join((reason, *findings.history.left_out))
+    for answer in findings.clients.lost:
+        yield _describe_unanswered(answer, findings.history)
+    if findings.rots:
+        yield "no check reported damage, and every read was right"
+    if not findings.delivery.receipts:
+        yield _describe_recovery(findings)
+    yield _describe_no_effect(findings)
+
+
+def _describe_unanswered(answer: Answer, history: TrialHistory) -> str:
+    own = [operation.answer for operation in history.operations if operation.is_tests_own]
+    if answer not in own:
+        return f"{answer.request or 'a client'} got no answer"
+    return (
+        f"{sum(other.lost for other in own)} of {len(own)} requests of the test got no answer "
+        f"or a server error; the first was {answer.request}"
+    )
+
+
+def _describe_failed_services(findings: TrialFindings) -> str:
+    history = findings.history
+    silent = findings.unresponsive
+    lagging = [service for service in silent if service in history.states[-1].lagging]
+    if lagging and not findings.crashed:
+        return f"{', '.join(lagging)} fell behind and did not catch up"
+    parts = []
+    if findings.crashed:
+        parts.append(f"{', '.join(findings.crashed)} exited")
+    if silent:
+        parts.append(f"{', '.join(silent)} stopped responding")
+    if exit := next((exit for exit in history.exits if exit.words), None):
+        parts.append(f'the last log line of {exit.service}: "{exit.words}"')
+    return "; ".join(parts)
+
+
+def why_untimed(history: TrialHistory) -> str:
+    """Return why the probes say nothing about the recovery from an outage, or an empty string."""
+    if services := unnoticed_outages(history):
+        names = ", ".join(services)
+        return f"nothing went wrong without {names}, so there is no recovery to measure"
+    return ""
+
+
+def _describe_recovery(findings: TrialFindings) -> str:
+    took_s = findings.recovery.at_most_s
+    if reason := why_untimed(findings.history):
+        return reason
+    if took_s is None:
+        return findings.describe_problems()
+    faults = ", ".join(findings.history.host_faults) or "the fault"
+    return f"the system worked again {format_duration(took_s)} after {faults} ended"
+
+
+def _describe_no_effect(findings: TrialFindings) -> str:
+    comparison = "nothing differs" if findings.history.compared else NO_STATE
+    description = f"no check detected the flip, and {comparison}"
+    if receivers := findings.delivery.unconfirmed:
+        description += f"; acknowledged by {', '.join(receivers)}, but possibly not read"
+    return description
+
+
+def _effect_on_receiver(findings: TrialFindings, evidence: Evidence) -> Local:
+    is_receiver = findings.spread.is_receiver
+    if any(map(is_receiver, evidence.crashed)):
+        return Local.CRASHED
+    if any(map(is_receiver, findings.hung)):
+        return Local.HUNG
+    if findings.clients.stored or (findings.has_lost_writes and not findings.spread.all_damage):
+        return Local.STORED
+    if evidence.wrong:
+        return Local.ADOPTED
+    return Local.REFUSED if evidence.detected_by else Local.IGNORED
+
+
+def _since(start: float | None, moment: float | None) -> float | None:
+    """Return the seconds from `start` to `moment`, or None if either did not happen."""
+    return None if start is None or moment is None else round(moment - start, 6)

@@ -1,0 +1,211 @@
+"""Whether a node met the damage on its disk, and what it did about it.
+
+Damage that nobody read proves nothing. The evidence of a read is a wrong answer, a check's notice,
+the kernel's word that the damaged page was read, or a read of the file that led to its repair.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from functools import cached_property
+
+import msgspec
+
+from straybit.chaos.checkers.recovery import RecoveryBounds
+from straybit.chaos.history.records import TrialHistory
+from straybit.chaos.history.rot import ReadResult, RotHistory, RotRead, RotRound
+from straybit.journal.records import Detection
+
+REPAIR = "repair"
+"""The name of the detection if a read makes a node repair its file, and no check logs that."""
+
+
+class RotFindings:
+    """What a history says about one damaged file."""
+
+    def __init__(self, rot: RotHistory, history: TrialHistory) -> None:
+        self.rot = rot
+        self.node = rot.receipt.node
+        self.latest = rot.rounds[-1] if rot.rounds else RotRound(began=0.0, ended=0.0)
+        self._history = history
+
+    # -- harm --------------------------------------------------------------------------------------
+
+    @cached_property
+    def wrong(self) -> list[str]:
+        """A line for each wrong answer. A node that is still starting may lack data."""
+        lines: list[str] = []
+        for probes in self.rot.rounds:
+            lines += map(str, probes.reads_with(ReadResult.WRONG))
+            is_final = probes is self.latest and self._history.recovery is not None
+            if is_final or not (probes.unhealthy or self.rot.is_control):
+                lines += map(str, probes.reads_with(ReadResult.MISSING))
+        if text := self.rot.rotten_text:
+            damages = [damage for state in self._history.states for damage in state.wrong]
+            lines += [str(damage) for damage in damages if text in damage.value]
+        return lines
+
+    @cached_property
+    def reached(self) -> dict[str, str]:
+        """The evidence for each healthy node that has the damage, and does not just forward it."""
+        evidence = {}
+        for read in self.rot.reads_without_node or ():
+            if read.result in (ReadResult.WRONG, ReadResult.MISSING):
+                evidence[read.node] = f"{read} while {self.node} was stopped"
+        for node, path in self.rot.copies.items():
+            evidence[node] = f"{node} has the damaged bytes in {path}"
+        damaged = {rot.receipt.node for rot in self._history.rot}
+        return {node: line for node, line in evidence.items() if node not in damaged}
+
+    @property
+    def harm(self) -> list[str]:
+        """A line for each piece of wrong data, worst first."""
+        return [*self.reached.values(), *self.wrong]
+
+    # -- detection and repair ----------------------------------------------------------------------
+
+    @cached_property
+    def detections(self) -> tuple[Detection, ...]:
+        """The first notice of each check on each node, or else the repair that a read caused."""
+        first: dict[tuple[str, str], Detection] = {}
+        for detection in self._logged():
+            first.setdefault((detection.by, detection.service), detection)
+        if first or self.repaired_at is None or not self.latest.file.file_was_read:
+            return tuple(first.values())
+        if any(map(self._served_before_reading, self.rot.rounds)):
+            return (Detection(by=REPAIR, service=self.rot.service, at_s=self.repaired_at),)
+        return ()
+
+    def _served_before_reading(self, probes: RotRound) -> bool:
+        """Rule out a node that loads a file and replaces it at every start, without any check."""
+        is_up = not probes.problems or RotRead(self.node, ReadResult.RIGHT) in probes.reads
+        return is_up and not probes.file.file_was_read and not probes.file.is_repaired
+
+    def _logged(self) -> Iterator[Detection]:
+        rot = self.rot
+        if self.latest.file.is_untouched:
+            return
+        also_damaged = {other.service for other in self._history.rot} - {rot.service}
+        for notice in sorted(self._history.notices, key=lambda notice: notice.at):
+            is_about_it = notice.by in rot.checks and rot.about in ("", notice.about)
+            if is_about_it and notice.at >= rot.receipt.at and notice.service not in also_damaged:
+                yield Detection(
+                    by=notice.by,
+                    service=notice.service,
+                    at_s=notice.at,
+                    detail=notice.about,
+                    algorithm=notice.algorithm,
+                )
+
+    @property
+    def readable_since(self) -> float:
+        """When the node was back, so that reads could lead it to the damage."""
+        healthy = [probes for probes in self.rot.rounds if not probes.unhealthy]
+        working = [probes for probes in healthy if not probes.problems]
+        return [*working, *healthy, self.latest][0].ended
+
+    def detected_after_s(self, by: str | None = None) -> float | None:
+        """Return the seconds from `readable_since` until a check (default: any) noticed it."""
+        for detection in self.detections:
+            if by in (None, detection.by, detection.algorithm):
+                return max(0.0, (detection.at_s or 0.0) - self.readable_since)
+        return None
+
+    @cached_property
+    def repaired_at(self) -> float | None:
+        """When the node was first seen to have the right data for good, and to serve it."""
+        repaired_at = None
+        for probes in self.rot.rounds:
+            is_wrong = probes.reads_with(ReadResult.WRONG, ReadResult.MISSING)
+            if is_wrong or probes.is_down or not probes.file.is_repaired or self.rot.is_control:
+                repaired_at = None
+            elif repaired_at is None and not probes.problems:
+                repaired_at = probes.ended
+        return repaired_at
+
+    @property
+    def has_named_damage(self) -> bool:
+        """Whether a check of the damaged node itself has logged it. Its exit is then no crash."""
+        return any(detection.service == self.rot.service for detection in self._logged())
+
+    @property
+    def refusal(self) -> str:
+        """How the node refuses to use the damage that it has named, or an empty string."""
+        latest = self.latest
+        if not self.has_named_damage:
+            return ""
+        if latest.is_down:
+            return f"{self.node} refuses to start"
+        if latest.unhealthy or latest.reads_with(ReadResult.UNANSWERED):
+            return ""
+        return f"{self.node} refuses to return the data" if latest.problems else ""
+
+    # -- validity ----------------------------------------------------------------------------------
+
+    @property
+    def was_met(self) -> bool:
+        """Whether the node is known to have read the damage."""
+        file = self.latest.file
+        was_rewritten = file.file_was_read and file.is_repaired
+        return bool(self.harm or self.detections or file.page_was_read or was_rewritten)
+
+    @property
+    def doubt(self) -> str:
+        """Why the absence of harm proves nothing, or an empty string."""
+        rot = self.rot
+        if rot.is_control:
+            checks = [detection.by for detection in self.detections]
+            return f"{checks[0]} reported damage, although nothing was changed" if checks else ""
+        if not self.was_met:
+            advice = "Make the node read it inside the `with` block, for example with a scrub"
+            if rot.other_paths:
+                advice += f", or aim at another copy with path={rot.other_paths[0]!r}"
+            return f"nothing shows that the damage in {rot.receipt} was read. {advice}"
+        return "" if self.refusal else rot.why_unchecked
+
+    def describe(self) -> str:
+        """Say what was damaged, and what became of it."""
+        if self.rot.is_control:
+            return f"nothing was changed in {self.rot.receipt.path} of {self.node}"
+        fate = self.refusal
+        if self.repaired_at is not None:
+            fate = f"{self.node} has the right data again"
+        return "; ".join(filter(None, [f"the damage was in {self.rot.receipt}", fate]))
+
+
+def with_restarts(
+    bounds: RecoveryBounds, rots: Sequence[RotFindings], history: TrialHistory
+) -> RecoveryBounds:
+    """Include the time that damaged nodes took to work again, which passed inside the block."""
+    for findings in rots:
+        if problems := findings.latest.problems:
+            lines = (findings.refusal or problems[0], *bounds.problems)
+            bounds = msgspec.structs.replace(bounds, at_most_s=None, problems=lines)
+        elif findings.rot.rounds and history.traits.time_scale:
+            bounds = _with_restart(bounds, findings.rot, history)
+    return bounds
+
+
+def _with_restart(bounds: RecoveryBounds, rot: RotHistory, history: TrialHistory) -> RecoveryBounds:
+    if bounds.at_most_s is None or bounds.since is None:
+        return bounds
+    since = rot.receipt.at
+    turn = next(index for index, probes in enumerate(rot.rounds) if not probes.problems)
+    broken_at = rot.rounds[turn - 1].began if turn else since
+    working_at = rot.rounds[turn].ended
+    last_problem = rot.rounds[turn - 1].problems[0] if turn else ""
+
+    has_other_faults = len(history.periods) > len(history.rot)
+    if has_other_faults and bounds.at_most_s >= working_at - since:
+        return bounds
+    if bounds.last_problem and not has_other_faults:  # it was still broken after the block
+        broken_at = bounds.since + bounds.at_least_s
+        working_at = bounds.since + bounds.at_most_s
+        last_problem = bounds.last_problem
+    return RecoveryBounds(
+        at_least_s=round(broken_at - since, 6),
+        at_most_s=round(working_at - since, 6),
+        since=since,
+        why_vague="The probes and reads after the damage are too slow; use a longer budget.",
+        last_problem=last_problem,
+    )

@@ -1,0 +1,45 @@
+"""The uploads that a faulty balancer changed, and whose fate nobody knows."""
+
+from __future__ import annotations
+
+from straybit.chaos.checkers.attribution import object_of
+from straybit.chaos.checkers.findings import TrialFindings
+from straybit_faults.receipt import Receipt
+from straybit_faults.wire import Direction
+
+
+def unjudged_uploads(findings: TrialFindings) -> list[str]:
+    """Return the path of each changed upload that may have been stored without anyone seeing it.
+
+    Reading it back decides. If nobody tried that, a rejection of this very upload is enough.
+    """
+    if not findings.history.changes_uploads:
+        return []
+    tried = {answer.about for answer in findings.clients.reread}
+    read_back = {answer.about for answer in findings.clients.reread if not answer.lost}
+    paths = []
+    for receipt in filter(_is_changed_upload, findings.detection.receipts):
+        path = object_of(receipt)
+        notices = findings.detection.by_receipt[receipt.seq]
+        is_rejected = any(not notice.is_sure for notice in notices)
+        if path not in read_back and (path in tried or not is_rejected):
+            paths.append(path)
+    return list(dict.fromkeys(paths))
+
+
+def describe_unjudged(findings: TrialFindings) -> str:
+    """Return why the detections of a finished trial do not cover all its uploads, or ""."""
+    if findings.history.ended is None or findings.is_harm_proven or findings.stays_broken:
+        return ""
+    paths = unjudged_uploads(findings)
+    if not paths or not findings.detection.detections:
+        return ""
+    return (
+        f"cannot tell whether the changed upload of {paths[0]} was stored. If it is the test's, "
+        "send it with cluster.s3, or name the server's rejection in `checks`"
+    )
+
+
+def _is_changed_upload(receipt: Receipt) -> bool:
+    is_upload = receipt.direction is Direction.UP and (receipt.identity or "").startswith("PUT ")
+    return is_upload and bool(receipt.bytes) and not receipt.control

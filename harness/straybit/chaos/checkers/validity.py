@@ -1,0 +1,179 @@
+"""Whether a trial proves anything, and if not, whether the machine is to blame."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterator
+
+from straybit.backends.stalls import describe_stall
+from straybit.chaos.checkers.clients import describe_damage
+from straybit.chaos.checkers.findings import TrialFindings
+from straybit.chaos.checkers.load import has_stalled
+from straybit.chaos.checkers.uploads import describe_unjudged
+from straybit.chaos.errors import Retry
+from straybit.chaos.history.records import TrialHistory, TrialStage
+from straybit.outcome import Outcome
+from straybit.target import Answer
+from straybit_faults.receipt import undone
+
+
+def why_invalid(findings: TrialFindings) -> str:
+    """Return why the trial proves nothing, or an empty string if it is valid."""
+    return next(filter(None, _reasons(findings)), "")
+
+
+def _reasons(findings: TrialFindings) -> Iterator[str]:
+    """Yield each possible reason, the most important one first; "" if it does not apply."""
+    history = findings.history
+    yield "; ".join(host_problems(history))
+    if history.unsteady:
+        yield f"the system was not steady before the flip: {history.unsteady[0]}"
+    for doubt in history.doubts:
+        yield doubt.why
+    if _may_hide_damage(history) and not findings.is_harm_proven:
+        yield f"cannot tell whether there is damage: {'; '.join(history.away)}"
+    yield from _delivery_problems(findings)
+    if history.ended is not None:
+        yield doubt_about_rot(findings)
+    yield from _earlier_damage(findings)
+    yield blame_host(findings)
+    yield describe_unjudged(findings)
+
+
+def doubt_about_rot(findings: TrialFindings) -> str:
+    """Return why a damaged file that did no harm proves nothing, or an empty string."""
+    has_ended = findings.history.ended is not None
+    if findings.is_harm_proven or (has_ended and findings.stays_broken):
+        return ""
+    return next(filter(None, (rot.doubt for rot in findings.rots)), "")
+
+
+def host_problems(history: TrialHistory) -> list[str]:
+    """Describe each problem of the machine that affected a service or the evidence."""
+    exits = [exit for exit in history.exits if exit.host]
+    if history.is_repair:  # a test may restart services with its own tools
+        exits = [exit for exit in exits if not exit.was_signalled]
+    problems = [f"{exit.service}: {exit.host}" for exit in exits]
+    problems += history.gaps
+    if not problems and history.clock_jump:
+        problems.append(history.clock_jump)
+    return problems
+
+
+def _may_hide_damage(history: TrialHistory) -> bool:
+    """Return whether a service that the test left down may have been harmed."""
+    if not history.away:
+        return False
+    if history.compared:
+        return bool(history.last_state(TrialStage.RECOVERY).down)
+    # Without a state, only a good probe can show that the receivers still respond.
+    rounds = history.rounds(TrialStage.RECOVERY)
+    return not rounds or bool(rounds[-1].problems)
+
+
+def _delivery_problems(findings: TrialFindings) -> Iterator[str]:
+    delivery = findings.delivery
+    for period in delivery.missed:
+        yield period.why_missed or f"there is no receipt for {period.name}"
+    if not delivery.is_complete:
+        yield "a flip was sent, but its receiver never acknowledged it"
+    if undone(delivery.receipts):
+        yield "the flips cancel each other: every byte arrived as it was sent"
+    if findings.history.delivery_timed_out:
+        yield "a flip was delivered too late to observe its effect"
+
+    # Damage proves that the message was read, and a service that is down cannot report it.
+    receivers = delivery.denied_by - {*findings.crashed, *findings.hung}
+    if receivers and not findings.has_damage:
+        yield f"{', '.join(sorted(receivers))} acknowledged the flipped message but never read it"
+
+
+def _earlier_damage(findings: TrialFindings) -> Iterator[str]:
+    """Yield the damage from earlier trials behind which the same damage could hide."""
+    history = findings.history
+    if history.ended is None or findings.is_harm_proven or findings.stays_broken:
+        return
+    yield history.tainted_baseline
+    if findings.clients.is_ambiguous and not history.is_repair:
+        yield (
+            f"{describe_inherited(findings.clients.inherited[-1])}. "
+            "This trial may have caused the same damage; run it on a new system"
+        )
+
+
+def describe_inherited(answer: Answer) -> str:
+    """Describe an answer whose damage an earlier trial had already found."""
+    return f"{answer.request} {describe_damage(answer)}, as it did after an earlier trial"
+
+
+def blame_host(findings: TrialFindings) -> str:
+    """Return how the machine may have hidden or caused the result, or an empty string.
+
+    A crash and wrong data count, however busy the machine was.
+    """
+    history = findings.history
+    if history.clock_jump:
+        return history.clock_jump
+    if findings.crashed or history.is_repair:  # a repair's own time limit considers the load
+        return ""
+    stall = describe_stall(history.load.late_s) if has_stalled(history) else ""
+    if findings.has_wrong_data:
+        is_excused = stall and history.traits.stalls_change_state
+        return f"{stall}, which may have caused the damage" if is_excused else ""
+
+    is_broken = findings.stays_broken and bool(findings.recovery.problems)
+    only_lasting_damage_counts = all(period.is_disruptive for period in history.faults)
+    if stall and not is_broken and not only_lasting_damage_counts:
+        return f"{stall}, which may have hidden a short-lived wrong value"
+    cause = findings.excuse_recovery(findings.recovery_limit_s)
+    if cause and (is_broken or history.asserts_recovery):
+        return f"{cause}, which may have delayed the recovery"
+    return ""
+
+
+def excuse_outcome(findings: TrialFindings, outcome: Outcome, expected: Collection[Outcome]) -> str:
+    """Return the load without which a harmless outcome could have been an expected one, or ""."""
+    if outcome is Outcome.DEGRADED and findings.clients.lost:
+        return findings.history.load.excuse
+    if Outcome.DEGRADED in {outcome, *expected}:
+        return findings.excuse_recovery(findings.recovery_limit_s)
+    return ""
+
+
+def find_timing_doubt(
+    findings: TrialFindings, limit_s: float, *, failure: str
+) -> tuple[str, Retry] | None:
+    """Return why a recovery has neither met nor missed a limit, or None if it has a verdict.
+
+    `failure` is the message for a missed limit.
+    """
+    bounds = findings.recovery
+    load = findings.history.load
+    if bounds.meets(limit_s):
+        return None
+    if bounds.at_most_s is not None and not bounds.is_late(limit_s):
+        retry = Retry.SLOWER if load.excuse or load.overload else Retry.NEVER
+        return bounds.describe_gap(limit_s), retry
+    if excuse := findings.excuse_recovery(limit_s):
+        return f"{excuse}; {failure}", Retry.SLOWER
+    return None
+
+
+def choose_retry(findings: TrialFindings) -> Retry:
+    """Return whether an invalid trial may be tried again."""
+    history = findings.history
+    if findings.crashed:
+        return Retry.NEVER
+    if has_stalled(history) or history.clock_jump:
+        did_badly = findings.is_harm_proven or findings.recovery.problems or findings.clients.hung
+        return Retry.SLOWER if did_badly else Retry.AGAIN
+    if _is_aim_wrong(findings):
+        return Retry.NEVER
+    return Retry.SLOWER if history.load.excuse or history.load.overload else Retry.NEVER
+
+
+def _is_aim_wrong(findings: TrialFindings) -> bool:
+    """Return whether no flip found its message, although the system served its traffic."""
+    delivery = findings.delivery
+    if delivery.receipts or not delivery.missed or findings.history.unsteady:
+        return False
+    return not any(answer.lost for answer in findings.clients.driven)

@@ -1,0 +1,1 @@
+"""The faults that a test can apply. `fault.py` has their interface."""

@@ -1,0 +1,141 @@
+"""The interface of every fault, and the log through which faults are applied."""
+
+from __future__ import annotations
+
+from abc import ABC, abstractmethod
+from collections import deque
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import AbstractContextManager, contextmanager, nullcontext
+
+from straybit.chaos.history.records import FaultPeriod
+from straybit.chaos.workload.runner import Workload
+from straybit.target import Time
+from straybit_faults.receipt import Receipt
+
+MAX_PERIODS = 1_000
+"""How many faults a log remembers."""
+
+
+class Fault(ABC):
+    """Something that goes wrong for a while, once, in one running system."""
+
+    name: str
+    """The fault as a test writes it, such as `Pause(host='db')`, or the id of a flip."""
+    description = ""
+    """The fault in a sentence, such as `the pause of db`. The default is its name."""
+    services: tuple[str, ...] = ()
+    """The services that it hits. Damage in any other service has spread."""
+    links: tuple[str, ...] = ()
+    """The links on which a trial must send traffic until there is a receipt."""
+    is_disruptive = True
+    """Whether nodes may rightly see each other differently because of it."""
+    is_outage = False
+    """Whether it takes `services` away. A recovery is only timed if a probe has noticed that."""
+    only_delays = False
+    """Whether the messages in its receipts are unchanged, so that nobody needs to read them."""
+    is_control = False
+    """Whether it goes through every step, but changes nothing."""
+    comes_last = False
+    """Whether a trial applies it at the end of its block, instead of at the beginning."""
+    selects_messages = False
+    """Whether it is waiting for some message, which the workload must not send."""
+
+    @abstractmethod
+    def apply(self) -> None:
+        """Begin the fault. If this raises, it must leave nothing behind."""
+
+    @abstractmethod
+    def receipts(self) -> Sequence[Receipt | str]:
+        """Return the proof so far that the fault reached the system, also after `revert`.
+
+        That is the proxy's receipt for a message, or a line such as `12 packets were dropped`.
+        """
+
+    @abstractmethod
+    def revert(self) -> None:
+        """End the fault, without waiting for the system to recover."""
+
+    def provoke(self, workload: Workload | None) -> bool:
+        """Send the traffic that the fault waits for. Return False to leave that to the trial."""
+        return False
+
+    def explain_miss(self) -> str:
+        """Return why there is no receipt."""
+        return f"{self.name} did not reach the system"
+
+
+class FaultLog:
+    """Applies and reverts faults, and records their periods.
+
+    `before_change` is called before a disruptive fault begins or ends.
+    """
+
+    def __init__(self, clock: Time, before_change: Callable[[], None] = lambda: None) -> None:
+        self._clock = clock
+        self._before_change = before_change
+        self.active: dict[Fault, FaultPeriod] = {}
+        self.periods: deque[FaultPeriod] = deque(maxlen=MAX_PERIODS)
+        self.without_workload: Callable[[], AbstractContextManager[None]] = nullcontext
+
+    def apply(self, fault: Fault) -> FaultPeriod:
+        """Begin a fault, and return its period."""
+        if fault.is_disruptive:
+            self._before_change()
+        period = FaultPeriod(
+            name=fault.name,
+            description=fault.description or fault.name,
+            began=self._clock.now(),
+            services=fault.services,
+            links=fault.links,
+            is_disruptive=fault.is_disruptive,
+            is_outage=fault.is_outage,
+            only_delays=fault.only_delays,
+        )
+        with self.without_workload() if fault.selects_messages else nullcontext():
+            fault.apply()
+            self.active[fault] = period
+        period.applied = self._clock.now()
+        self.periods.append(period)
+        return period
+
+    def revert(self, fault: Fault) -> None:
+        """End a fault, unless it has ended. The time that this takes is part of the recovery."""
+        if fault in self.active:
+            try:
+                self.end(fault)
+            finally:
+                fault.revert()
+
+    def end(self, fault: Fault) -> None:
+        """Record the end of an active fault that the caller is about to remove."""
+        if fault.is_disruptive:
+            self._before_change()
+        self.active.pop(fault).ended = self._clock.now()
+
+    @contextmanager
+    def lasting(self, fault: Fault) -> Iterator[None]:
+        """Apply a fault for the duration of the block."""
+        self.apply(fault)
+        try:
+            yield
+        finally:
+            self.revert(fault)
+
+    def cut_off(self) -> set[str]:
+        """Return the services that an active fault takes away."""
+        outages = [fault for fault in tuple(self.active) if fault.is_outage]
+        return {service for fault in outages for service in fault.services}
+
+    def disruptions_since(self, moment: float) -> list[FaultPeriod]:
+        """Return the disruptive faults that were active at `moment`, or have begun since."""
+        disruptions = []
+        for period in tuple(self.periods):
+            has_lasted = period.ended is None or period.ended > moment
+            if period.is_disruptive and (has_lasted or period.began >= moment):
+                disruptions.append(period)
+        return disruptions
+
+    def clear(self) -> None:
+        """Forget all faults."""
+        self.active.clear()
+        self.periods.clear()

@@ -1,0 +1,80 @@
+"""The fault of June 2008: a load balancer that changes one byte of each upload that it forwards."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Mapping
+from typing import Protocol
+
+import msgspec
+
+from straybit.chaos.faults.flips import Toxic
+from straybit.chaos.workload.balancer_uploads import (
+    MIN_RATE,
+    S3_DOWNLOAD,
+    S3_UPLOAD,
+    find_changed_bodies,
+)
+from straybit_faults.flip import Flip, FlipIdError
+from straybit_faults.names import suggest_alternatives
+from straybit_faults.wire import Direction
+
+
+class Balancers(Protocol):
+    """The load balancers of a cluster."""
+
+    def balancer_links(self) -> Mapping[str, Collection[str]]:
+        """Return the HTTP links on which each balancer forwards requests."""
+
+
+class FaultyBalancer(msgspec.Struct, frozen=True, repr_omit_defaults=True):
+    """A load balancer, such as `lb-2`, that changes one random byte in the body of every upload.
+
+    In a trial, it expands to one toxic on each link from the balancer to a server behind it.
+    On a link whose TLS the proxy ends, the byte changes inside TLS, as in a balancer that ends it.
+    With a `rate` from 0.0001 to 1, it changes only that share of them, chosen by their paths.
+    With `downloads`, it changes the bodies of downloads instead.
+    """
+
+    name: str
+    rate: float = 1.0
+    downloads: bool = False
+
+    def __post_init__(self) -> None:
+        if not isinstance(self.rate, int | float) or not MIN_RATE <= self.rate <= 1:
+            raise FlipIdError(f"rate must be a number from {MIN_RATE} to 1, not {self.rate!r}")
+
+    def flips(self, topology: Balancers, *, identity: str | None = None) -> tuple[Flip, ...]:
+        """Return the toxics for the requests that match `identity`; by default, those for objects.
+
+        Raises FlipIdError if the cluster has no such balancer.
+        """
+        balancers = topology.balancer_links()
+        if self.name not in balancers:
+            hint = (
+                "no service was seen to forward plain HTTP/1 requests. "
+                "For HTTPS, name the server behind the balancer: `tls: {SERVICE: {}}` in x-straybit"
+            )
+            if balancers:
+                hint = suggest_alternatives(self.name, balancers, "there are")
+            raise FlipIdError(f"there is no load balancer {self.name!r}; {hint}")
+        if self.downloads:
+            direction, message, usual_identity = "down", "reply", S3_DOWNLOAD
+        else:
+            direction, message, usual_identity = "up", "request", S3_UPLOAD
+        share = {"every": 1} if self.rate == 1 else {"rate": self.rate}
+        aim = {"message": message, "identity": identity or usual_identity, "field": "body", **share}
+        links = balancers[self.name]
+        return tuple(Toxic("setbyte", link, direction=direction, **aim) for link in links)
+
+
+def faulty_balancers(flips: Collection[Flip], topology: Balancers) -> list[str]:
+    """Return the balancers in front of S3 servers whose toxics are all among the flips.
+
+    A replay command lists these toxics instead of the `FaultyBalancer` itself.
+    """
+    changed = [set(find_changed_bodies(flips, direction).links) for direction in Direction]
+    return [
+        name
+        for name, links in topology.balancer_links().items()
+        if links and any(changed_links.issuperset(links) for changed_links in changed)
+    ]

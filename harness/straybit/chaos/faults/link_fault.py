@@ -1,0 +1,114 @@
+"""A flip or a toxic as the fault of a trial."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from contextlib import suppress
+
+import msgspec
+
+from straybit.chaos.faults.fault import Fault
+from straybit.chaos.faults.flips import AttachedLinks, toxic_of
+from straybit.chaos.slow_motion import slow_down_toxic
+from straybit.target import System
+from straybit_faults.client import ProxyError
+from straybit_faults.flip import Flip, ToxicAim
+from straybit_faults.receipt import Receipt
+from straybit_faults.toxics import TOXICS
+from straybit_faults.toxics.content import Content
+from straybit_faults.wire import Direction
+
+
+def selects_messages(kind: str, attributes: Mapping[str, object]) -> bool:
+    """Return whether a toxic acts on chosen messages, and not on a connection as a whole."""
+    return "message" in attributes or issubclass(TOXICS.get(kind, object), Content)
+
+
+class LinkFault(Fault):
+    """A toxic on the proxy of one link. Methods raise ProxyError.
+
+    `toxic_name` is used only once in the life of a system, so a receipt belongs to one fault.
+    """
+
+    is_disruptive = False
+
+    def __init__(self, system: System, flip: Flip, toxic_name: str) -> None:
+        toxic = toxic_of(flip, system.backend.links)
+        attributes = slow_down_toxic(toxic.kind, toxic.attributes, system.slow_motion)
+        self.name = toxic.flip
+        self.services = (flip.receiver,)
+        self.links = (toxic.link,)
+        self.only_delays = toxic.kind in ("stall", "hold")
+        self.selects_messages = self.only_delays or selects_messages(toxic.kind, attributes)
+        self._system = system
+        self._flip = flip
+        self._proxy = system.backend.proxy
+        self._toxic = msgspec.structs.replace(toxic, attributes=attributes)
+        self._toxic_name = toxic_name
+        self._has_matched = False
+        self._read_errors = ""
+
+    def apply(self) -> None:
+        """See Fault."""
+        try:
+            self._toxic.arm(self._proxy, self._toxic_name)
+        except BaseException:
+            with suppress(ProxyError):  # the proxy may add a toxic even if the request times out
+                self.revert()
+            raise
+
+    def receipts(self) -> list[Receipt]:
+        """See Fault."""
+        on_link = self._proxy.receipts(self._toxic.link)
+        receipts = [receipt for receipt in on_link if receipt.toxic == self._toxic_name]
+        self._has_matched = bool(receipts)
+        if receipts and not isinstance(self._flip.aim, ToxicAim):  # a flip hits only once
+            self.selects_messages = False
+        return list(map(self._without_ack_of_front_proxy, receipts))
+
+    def revert(self) -> None:
+        """See Fault."""
+        if not self._has_matched:
+            # Ask now, because the proxy forgets a toxic when it is removed.
+            self._read_errors = self._fetch_read_errors()
+        self._proxy.remove_toxic(self._toxic.link, self._toxic_name)
+
+    def explain_miss(self) -> str:
+        """See Fault."""
+        lines = [self._why_missed()]
+        links = self._system.backend.links
+        if isinstance(links, AttachedLinks):
+            with suppress(ProxyError):
+                lines.append(links.suggest_flip(self._flip))
+        return "\n".join(filter(None, lines))
+
+    def _why_missed(self) -> str:
+        with suppress(ProxyError):  # not every proxy can tell
+            if reason := self._proxy.missed(self._toxic_name) or self._read_errors:
+                return reason
+        reason = f"no message matched {self.name}"
+        if messages_seen := self._system.came(self._toxic.link):
+            reason += f"; messages seen on that link: {messages_seen}"
+        return reason
+
+    def _without_ack_of_front_proxy(self, receipt: Receipt) -> Receipt:
+        """Remove an acknowledgement that came from a second proxy in front of the caller.
+
+        That acknowledgement does not prove that the reply reached the caller.
+        """
+        if not self._system.backend.fronted or receipt.direction == Direction.UP:
+            return receipt
+        return msgspec.structs.replace(receipt, delivered=None)
+
+    def _fetch_read_errors(self) -> str:
+        """Return why the proxy could not parse the traffic for the toxic, or an empty string."""
+        try:
+            proxies = self._proxy.proxies()
+        except ProxyError:  # not every proxy can tell
+            return ""
+        reasons: dict[str, int] = {}
+        for proxy in proxies.values():
+            for toxic in proxy.toxics:
+                if toxic.name == self._toxic_name:
+                    reasons |= toxic.unread
+        return "; ".join(reasons)

@@ -1,0 +1,107 @@
+"""A flip that changes one of the workload's writes on its way to another node.
+
+It first looks for the beginning of the values that it writes itself. Older values do not count,
+because nodes also exchange those to repair each other.
+If several writes pass unseen, the link is encrypted, or uses an unknown encoding. The flip then
+takes a byte of what is sent during a write. It tries large pieces first, because heartbeats are
+usually smaller than data.
+"""
+
+from __future__ import annotations
+
+import logging
+from collections import deque
+
+import msgspec
+
+from straybit.chaos.errors import UnsupportedError
+from straybit.chaos.faults.link_fault import LinkFault
+from straybit.chaos.instruments import InstrumentedSystem
+from straybit.chaos.workload.runner import Workload
+from straybit_faults.flip import Flip
+from straybit_faults.receipt import Receipt
+
+_LOG = logging.getLogger("straybit.targets")
+"""pytest prints the warnings of this logger at once."""
+
+SEARCHED_WRITES = 12
+SEARCH_S = 3.0
+"""How many acknowledged writes, and how much time, show that the values cannot be seen."""
+BURST_SIZES = (4_096, 1_024, 512, 256, 128, 64, 16)
+WRITES_PER_BURST = 3
+BURST_S = 0.5
+"""The same for each size of a burst."""
+WRITE_INTERVAL_S = 0.1
+
+
+class WriteFlip(LinkFault):
+    """`BitFlip(link, write=True)`. Nothing is read while it waits, since a reply could take it."""
+
+    def __init__(self, system: InstrumentedSystem, flip: Flip, toxic_name: str) -> None:
+        super().__init__(system, flip, toxic_name)
+        self._clock = system.backend.clock
+        self._checksum = system.checksum
+        self._is_armed = False
+        self._sizes = deque(BURST_SIZES)
+        self._writes_left = SEARCHED_WRITES
+        self._seconds_left = SEARCH_S
+
+    def provoke(self, workload: Workload | None) -> bool:
+        """See Fault. Raises UnsupportedError if there is no workload."""
+        if self._has_matched:
+            return False
+        if workload is None:
+            raise UnsupportedError(
+                "write=True needs a workload: add `s3`, or `write` and `read`, to x-straybit"
+            )
+        if not self._is_armed:
+            workload.use_checksum(self._checksum)
+            self._arm({**self._toxic.attributes, "text": workload.mark_new_writes()})
+        elif self._writes_left <= 0 and self._seconds_left <= 0 and self._sizes:
+            self._take_next_aim()
+        began = self._clock.now()
+        before = _count_acknowledged(workload)
+        workload.write_for_flip()
+        self._clock.pause(WRITE_INTERVAL_S)
+        self._writes_left -= _count_acknowledged(workload) - before
+        self._seconds_left -= self._clock.now() - began
+        return True
+
+    def apply(self) -> None:
+        """See Fault. The toxic is only added with the first write."""
+
+    def _arm(self, attributes: dict[str, object]) -> None:
+        self._toxic = msgspec.structs.replace(self._toxic, attributes=attributes)
+        self._is_armed = True
+        super().apply()
+
+    def receipts(self) -> list[Receipt]:
+        """See Fault. The flip hits only once, so the workload may then go on by itself."""
+        receipts = super().receipts()
+        self.selects_messages = not receipts
+        return receipts
+
+    def revert(self) -> None:
+        """See Fault."""
+        if self._is_armed:
+            self._is_armed = False
+            super().revert()
+
+    def _take_next_aim(self) -> None:
+        self.revert()
+        if self.receipts():  # it has hit at the last moment
+            return
+        if len(self._sizes) == len(BURST_SIZES):
+            _LOG.warning(
+                "straybit: No write can be seen on %s, which may be encrypted, "
+                "or may carry no writes. "
+                "Flipping a byte of what is sent during a write instead.",
+                self._flip.link,
+            )
+        self._writes_left = WRITES_PER_BURST
+        self._seconds_left = BURST_S
+        self._arm({"burst": self._sizes.popleft(), "bit": 0, "control": self._flip.control})
+
+
+def _count_acknowledged(workload: Workload) -> int:
+    return sum(len(history.acknowledged) for history in workload.histories)

@@ -1,0 +1,1 @@
+"""What a trial did and saw. Trials write these records, and checkers read them."""

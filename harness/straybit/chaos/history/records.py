@@ -1,0 +1,305 @@
+"""The history of a trial: everything that was done and seen, and nothing that was concluded.
+
+An `Observer` writes it, and the functions in `checkers/` read it.
+Times are seconds on the system's clock. Events also name their stage,
+because a virtual clock gives many of them the same time.
+"""
+
+from __future__ import annotations
+
+from enum import StrEnum
+
+import msgspec
+
+from straybit.chaos.history.rot import RotHistory
+from straybit.chaos.workload.operations import StoreHistory
+from straybit.target import Answer, Exit, Notice, Step
+from straybit_faults.receipt import Receipt
+
+SCHEMA = 1
+"""The version of stored histories."""
+TESTS_OWN_PROBE = "straybit_steady"
+"""The name of the probe with which a test replaces those of the system."""
+WORKLOAD_PROBE = "workload"
+"""The name of the probe that reports how the workload has felt a fault."""
+AUDIT_PROBE = "read"
+"""The name of the probe that reads all writes of the workload."""
+
+
+class TrialStage(StrEnum):
+    """The part of a trial in which something was seen."""
+
+    FAULT = "fault"
+    RECOVERY = "recovery"
+    AFTERSHOCK = "aftershock"
+
+
+class FaultPeriod(msgspec.Struct, kw_only=True):
+    """One fault from its beginning to its end. `Fault` describes the members that it has, too."""
+
+    name: str
+    began: float
+    applied: float = 0.0
+    """When it was in full effect."""
+    ended: float | None = None
+    description: str = ""
+    services: tuple[str, ...] = ()
+    links: tuple[str, ...] = ()
+    is_disruptive: bool = False
+    is_outage: bool = False
+    only_delays: bool = False
+    receipts: tuple[Receipt | str, ...] = ()
+    why_missed: str = ""
+    """Why there is no receipt."""
+
+
+class ClientOperation(msgspec.Struct, frozen=True):
+    """A request and its answer. After the stage FAULT, clients only read back what they wrote."""
+
+    stage: TrialStage
+    answer: Answer
+    is_tests_own: bool = False
+    """Whether the test sent it with `cluster.s3`."""
+
+
+class ProbeResult(msgspec.Struct, frozen=True):
+    """What one probe found, at some moment between `began` and `ended`."""
+
+    name: str
+    began: float
+    ended: float
+    problems: tuple[str, ...] = ()
+
+
+class ProbeRound(msgspec.Struct, frozen=True):
+    """One attempt to show that the system works. It has at least one result."""
+
+    stage: TrialStage
+    results: tuple[ProbeResult, ...]
+
+    @property
+    def problems(self) -> tuple[str, ...]:
+        """The problems that any of its probes found."""
+        return tuple(problem for result in self.results for problem in result.problems)
+
+
+class Damage(msgspec.Struct, frozen=True, order=True):
+    """A `value` at `service` that differs from the baseline value, `was` (empty if none).
+
+    If `is_missing` is true, `value` is what the service should hold and does not.
+    """
+
+    service: str
+    fact: str
+    value: str
+    was: str = ""
+    is_missing: bool = False
+
+    def __str__(self) -> str:
+        if self.is_missing:
+            return f"{self.service} has lost {self.fact}: {self.value}"
+        description = f"{self.service} holds {self.fact} = {self.value}"
+        if self.was:
+            description += f" instead of {self.was}"
+        return description
+
+
+class SentOn(msgspec.Struct, frozen=True, kw_only=True):
+    """A wrong value in a later message. `receipt` is the number of the flip that made it."""
+
+    receipt: int
+    sender: str
+    receiver: str
+    value: str
+
+    def __str__(self) -> str:
+        return f"{self.sender} sent {self.value} on to {self.receiver}"
+
+
+class StateReading(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
+    """How the state of all services differed from the baseline at one time."""
+
+    stage: TrialStage
+    at: float
+    step: Step = None
+    wrong: tuple[Damage, ...] = ()
+    missing: tuple[Damage, ...] = ()
+    """What services lack, but may still get back from their peers."""
+    silent: tuple[str, ...] = ()
+    """The services whose values are unknown, because they do not answer or are behind."""
+    lagging: tuple[str, ...] = ()
+    """The subset of `silent` that answers, but is behind."""
+    down: tuple[str, ...] = ()
+    """The subset of `silent` that the test itself has stopped or cut off."""
+
+    @property
+    def unresponsive(self) -> tuple[str, ...]:
+        """The services that should have answered, and did not."""
+        return tuple(service for service in self.silent if service not in self.down)
+
+    @property
+    def problems(self) -> tuple[str, ...]:
+        """A line for each reason why a system with this state has not recovered."""
+        lines = [str(damage) for damage in (*self.wrong, *self.missing)]
+        for service in self.unresponsive:
+            problem = "is behind" if service in self.lagging else "does not answer"
+            lines.append(f"{service} {problem}")
+        return tuple(lines)
+
+
+class RecoveryStart(msgspec.Struct, frozen=True, kw_only=True):
+    """The removal of the faults, or the test's own repair. The recovery counts from `began`."""
+
+    began: float
+    ended: float
+    budget: str = "recovered"
+    """The name of the budget for the recovery."""
+
+
+class MachineLoad(msgspec.Struct, frozen=True, kw_only=True):
+    """The worst that the machine's `Watch` has seen."""
+
+    late_s: float = 0.0
+    taken: float = 0.0
+    excuse: str = ""
+    overload: str = ""
+
+
+class Doubt(msgspec.Struct, frozen=True):
+    """A reason from the caller why the trial proves nothing. `host` blames the machine."""
+
+    why: str
+    host: bool = False
+
+
+class DamagedAnswer(msgspec.Struct, frozen=True):
+    """Damage that clients found in a trial, and whether that trial had written the resource."""
+
+    request: str
+    damage: str
+    was_written: bool
+
+
+class SystemTraits(msgspec.Struct, frozen=True, kw_only=True):
+    """What the checkers must know about a system to interpret its history."""
+
+    slow_motion: int = 1
+    time_scale: float = 1.0
+    """How much time passes for the system in a second: 0 if it only advances when it is called."""
+    is_shared: bool = False
+    """Whether other trials may run at the same time, so that a notice may be about theirs."""
+    collapses_under_load: bool = False
+    """Whether a busy machine can break it for good. It then needs slower motion, not more time."""
+    stalls_change_state: bool = False
+    """Whether a stall alone can change its state, for example by an election."""
+
+
+class TrialHistory(msgspec.Struct, kw_only=True):
+    """The history of one trial, or of one `expect_recovery`."""
+
+    schema: int = SCHEMA
+
+    # What was asked for
+    id: str = "t1"
+    title: str = ""
+    replay: str = ""
+    budgets: dict[str, float]
+    flips: tuple[str, ...] = ()
+    host_faults: tuple[str, ...] = ()
+    is_control: bool = False
+    is_repair: bool = False
+    """Whether this is an `expect_recovery`, which has no faults of its own."""
+    asserts_recovery: bool = True
+    """False in a test, where the time of the recovery is left to `expect_recovered`."""
+    available_within_s: float | None = None
+    """The limit of `expect_available`."""
+
+    # The system before the faults
+    start: float = 0.0
+    """The zero point of the times in the record."""
+    traits: SystemTraits = SystemTraits()
+    compared: tuple[str, ...] = ()
+    """The services that have a state to compare."""
+    servers: dict[str, str] = {}
+    """The machine of each service."""
+    application_replicas: tuple[str, ...] | None = None
+    """See `System`."""
+    unsteady: tuple[str, ...] = ()
+    """What was already wrong."""
+    earlier_damage: tuple[DamagedAnswer, ...] = ()
+    tainted_baseline: str = ""
+    """The damage from an earlier test or run that has become part of the baseline."""
+
+    # What was done
+    faults: list[FaultPeriod] = []
+    """The faults of the trial itself. Each of them needs a receipt."""
+    side_faults: list[FaultPeriod] = []
+    """The faults that the test applied by other means, such as `cluster.kill`."""
+    changes_uploads: bool = False
+    """Whether a faulty balancer changes S3 uploads, each of which needs a verdict."""
+    left_out: tuple[str, ...] = ()
+    """A line for each kind of upload that was not tested."""
+    delivery_timed_out: bool = False
+    reverted: float | None = None
+    recovery: RecoveryStart | None = None
+    had_aftershock: bool = False
+    audited_aftershock: bool = False
+    """Whether the workload's data was intact before the aftershock, and read again after it."""
+    ended: float | None = None
+
+    # What was seen
+    reads: dict[int, float | None] = {}
+    """When each receiver says that it read its message, by receipt; None if it says it did not."""
+    operations: list[ClientOperation] = []
+    data: list[StoreHistory] = []
+    """The operations of the workload."""
+    why_no_data: str = ""
+    """Why there was no workload, although the system has a store."""
+    rot: list[RotHistory] = []
+    probes: list[ProbeRound] = []
+    states: list[StateReading] = []
+    sent_on: tuple[SentOn, ...] = ()
+    notices: list[Notice] = []
+    other_messages: dict[str, bool] = {}
+    """The noticed messages that other trials changed, and whether that was during this one."""
+    exits: tuple[Exit, ...] = ()
+    away: tuple[str, ...] = ()
+    """A line for each service that the test left paused, stopped or killed."""
+    load: MachineLoad = MachineLoad()
+    gaps: tuple[str, ...] = ()
+    """Evidence that was lost, such as log lines."""
+    clock_jump: str = ""
+
+    # What the caller adds
+    doubts: list[Doubt] = []
+    sticky: bool | None = None
+    """Whether damage had stayed before the caller repaired the system."""
+
+    @property
+    def periods(self) -> list[FaultPeriod]:
+        """All faults."""
+        return [*self.faults, *self.side_faults]
+
+    @property
+    def links(self) -> list[str]:
+        """The links on which the trial's faults wait for traffic."""
+        return sorted({link for period in self.faults for link in period.links})
+
+    @property
+    def receipts(self) -> list[Receipt]:
+        """The proxy's receipts for the trial's faults, in order."""
+        receipts: list[Receipt] = []
+        for period in self.faults:
+            receipts += [receipt for receipt in period.receipts if isinstance(receipt, Receipt)]
+        return sorted(receipts, key=lambda receipt: receipt.seq)
+
+    def rounds(self, stage: TrialStage) -> list[ProbeRound]:
+        """Return the rounds of probes in a stage."""
+        return [probes for probes in self.probes if probes.stage is stage]
+
+    def last_state(self, stage: TrialStage) -> StateReading:
+        """Return the last reading of a stage, or one without differences if there is none."""
+        for reading in reversed(self.states):
+            if reading.stage is stage:
+                return reading
+        return StateReading(stage=stage, at=self.start)

@@ -1,0 +1,48 @@
+"""The last stage of a trial: an ordinary event, such as a restart, that reveals latent damage."""
+
+from __future__ import annotations
+
+from straybit.chaos.checkers.findings import TrialFindings
+from straybit.chaos.history.records import TrialStage
+from straybit.chaos.steady import EVERY_S, await_no_problems
+from straybit.chaos.trial.audit import audit_data
+from straybit.chaos.trial.observer import Observer
+from straybit.chaos.trial.prober import Prober
+
+
+def run_aftershock(observer: Observer) -> None:
+    """Cause the system's aftershock, unless the faults have shown their effect and left none."""
+    history = observer.history
+    system = observer.subject.system
+    clock = observer.subject.clock
+
+    observer.fetch_all()  # a restart erases what the services have read, and their gaps
+    findings = TrialFindings(history)
+    is_sticky = findings.is_sticky
+    had_hung = bool(findings.hung)
+    if not is_sticky and findings.had_visible_effect:
+        return
+
+    history.had_aftershock = True
+    observer.stage = TrialStage.AFTERSHOCK
+    for step in system.aftershock():
+        observer.read_state(step)
+
+    def has_crashed() -> bool:
+        observer.fetch_exits()
+        return bool(TrialFindings(history).crashed)
+
+    def is_state_known() -> bool:
+        return not observer.read_state().unresponsive or has_crashed()
+
+    timeout_s = system.restart_within_s * history.traits.time_scale
+    if history.last_state(TrialStage.AFTERSHOCK).silent and not had_hung:
+        clock.wait_until(is_state_known, timeout_s, every_s=EVERY_S)
+    if history.traits.time_scale:  # otherwise, nothing can change after the last step
+        await_no_problems(Prober(observer).check_health, clock, timeout_s, give_up=has_crashed)
+        if not is_sticky:
+            history.audited_aftershock = True
+            audit_data(observer, since=clock.now(), budget_s=timeout_s)
+        observer.reread()
+    if is_sticky:
+        observer.read_state()

@@ -1,0 +1,113 @@
+"""What a test can expect of the workload during a fault."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+from straybit.chaos.checkers.availability import check_availability, spared_nodes
+from straybit.chaos.checkers.ledger import fault_began_at, stale_reads, telling_reads
+from straybit.chaos.checkers.load import excuse_absence, excuse_delay, patience_s
+from straybit.chaos.durations import format_duration
+from straybit.chaos.errors import InvalidTrial, Retry, TrialFailed, UnsupportedError
+from straybit.chaos.history.records import TrialHistory
+from straybit.chaos.trial.observer import Observer
+from straybit.chaos.workload.operations import StoreHistory
+
+
+def require_workload(history: TrialHistory, method: str) -> None:
+    """Raise UnsupportedError if the trial has no workload."""
+    if not history.data:
+        reason = history.why_no_data or (
+            "add `s3`, or `write` and `read`, to x-straybit, or define the fixture straybit_clients"
+        )
+        raise UnsupportedError(f"{method} needs a workload; {reason}")
+
+
+def await_available(observer: Observer, within_s: float, *, meanwhile: Callable[[], None]) -> None:
+    """Call `meanwhile` until writes succeed steadily, or cannot have begun to in time."""
+    history = observer.history
+    clock = observer.subject.clock
+
+    def is_decided(store: StoreHistory) -> bool:
+        limit_s = patience_s(history, within_s)
+        availability = check_availability(history, store, until=clock.now())
+        if availability.after_s is None:
+            return clock.now() - fault_began_at(history) > limit_s
+        return availability.is_steady or availability.after_s > limit_s
+
+    if observer.workload is not None and observer.workload.must_wait():
+        raise UnsupportedError(
+            "the workload pauses while a toxic chooses messages, so expect_available cannot tell"
+        )
+    observer.fetch_conditions()
+    stores = _stores_with_spared_nodes(history)
+    while not all(map(is_decided, stores)):
+        meanwhile()
+        observer.fetch_load()
+
+
+def check_available(history: TrialHistory, within_s: float, *, until: float) -> None:
+    """Raise TrialFailed or InvalidTrial unless writes succeeded from `within_s` to `until`."""
+    lasted_s = until - fault_began_at(history)
+    for store in _stores_with_spared_nodes(history):
+        availability = check_availability(history, store, until=until)
+        after_s = availability.after_s
+        nodes = " or ".join(spared_nodes(history, store))
+        if after_s is not None and after_s > within_s:
+            failure = (
+                f"writes through {nodes} kept succeeding only after {format_duration(after_s)}"
+            )
+            excuse = excuse_delay(history, after_s, limit_s=within_s)
+        elif after_s is None and lasted_s > within_s:
+            failure = f"writes through {nodes} did not succeed after {format_duration(lasted_s)}"
+            excuse = excuse_absence(history, lasted_s, limit_s=within_s)
+        elif availability.is_steady:
+            continue
+        else:
+            raise InvalidTrial(
+                "INVALID: the fault ended before writes had succeeded for long enough; "
+                "call expect_available at the end of the `with` block"
+            )
+        failure += f", expected within {within_s:g} s of the fault"
+        if availability.last_error:
+            failure += f"\nThe last error: {availability.last_error}"
+        if excuse:
+            raise InvalidTrial(f"INVALID: {excuse}; {failure}", retry=Retry.SLOWER)
+        raise TrialFailed(failure)
+
+
+def _stores_with_spared_nodes(history: TrialHistory) -> list[StoreHistory]:
+    if not history.periods:
+        raise UnsupportedError("a Restart comes after its block; use Kill with expect_available")
+    stores = [store for store in history.data if spared_nodes(history, store)]
+    if not stores:
+        raise UnsupportedError(
+            "expect_available needs a node that the fault spares, and it hits all of "
+            f"{', '.join(history.data[0].writers)}; use expect_recovered"
+        )
+    return stores
+
+
+def check_fresh_reads(history: TrialHistory) -> None:
+    """Raise TrialFailed for a stale read, and InvalidTrial if no read could have been one."""
+    fault_at = fault_began_at(history)
+    for store in history.data:
+        if stale := stale_reads(store):
+            count = sum(not read.error for read in store.reads)
+            nodes = ", ".join(sorted({read.node for read in stale}))
+            first_s = max(0.0, stale[0].began - fault_at)
+            raise TrialFailed(
+                f"{len(stale)} of {count} reads missed a write that was acknowledged before they "
+                f"began: through {nodes}, first {format_duration(first_s)} after the fault began"
+            )
+    for store in history.data:
+        if not store.replicas:
+            raise InvalidTrial(
+                "INVALID: no node showed all writes before the fault, "
+                "so a stale read looks like a read of another shard"
+            )
+        if not telling_reads(store, fault_at, history.reverted or fault_at):
+            raise InvalidTrial(
+                "INVALID: no write was acknowledged and then read during the fault; "
+                "hold it for longer, with trial.expect_available or trial.watch"
+            )

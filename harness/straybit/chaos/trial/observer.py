@@ -1,0 +1,317 @@
+"""Ask a running system what has happened, and write the answers into a history."""
+
+from __future__ import annotations
+
+import math
+from collections import deque
+from collections.abc import Iterator
+from contextlib import ExitStack, contextmanager
+from dataclasses import dataclass
+
+import msgspec
+
+from straybit.chaos.checkers.attribution import names_of
+from straybit.chaos.checkers.clients import describe_damage, first_sent_at
+from straybit.chaos.checkers.damage import receivers_of
+from straybit.chaos.checkers.delivery import find_read_times, is_in_proxy, needs_reading
+from straybit.chaos.checkers.findings import TrialFindings
+from straybit.chaos.checkers.uploads import unjudged_uploads
+from straybit.chaos.checkers.validity import host_problems
+from straybit.chaos.faults.fault import Fault, FaultLog
+from straybit.chaos.history.records import (
+    ClientOperation,
+    FaultPeriod,
+    MachineLoad,
+    StateReading,
+    TrialHistory,
+    TrialStage,
+)
+from straybit.chaos.trial.states import compare_states
+from straybit.chaos.trial.subject import Subject
+from straybit.chaos.trial.workloads import WorkloadStart
+from straybit.chaos.workload.runner import Workload
+from straybit.target import Answer, Backend, State, Step, Watch
+from straybit_faults.receipt import Receipt
+
+MAX_CLOCK_ERROR_S = 5.0
+"""A receipt from this long before or after its trial is on a clock that was never measured."""
+MAX_SAMPLES = 1_000
+"""How many different states from the background are kept between two comparisons."""
+
+
+@dataclass(frozen=True)
+class Checkpoint:
+    """A moment before a fault. Only what happens after it counts as evidence."""
+
+    at: float
+    exit_count: int
+    baseline: State
+
+    @classmethod
+    def take(cls, backend: Backend, baseline: State) -> Checkpoint:
+        """Return a checkpoint for the present moment."""
+        return cls(backend.clock.now(), len(backend.exits()), baseline)
+
+
+class Observer:
+    """Writes the history of one trial from `checkpoint` on. It never waits, and judges nothing."""
+
+    def __init__(
+        self, subject: Subject, history: TrialHistory, *, log: FaultLog, checkpoint: Checkpoint
+    ) -> None:
+        self.subject = subject
+        self.history = history
+        self.stage = TrialStage.FAULT
+        self.workload: Workload | None = None
+        self._system = subject.system
+        self._backend = subject.backend
+        self._log = log
+        self._checkpoint = checkpoint
+        self._clock_offset = subject.backend.proxy.clock.adjust()
+        self._periods: dict[Fault, FaultPeriod] = {}
+        self._samples: deque[tuple[float, State]] = deque()
+        self._last_sample: State = {}
+        self._watch: Watch | None = None
+        answered_at = [answer.at or 0.0 for answer in subject.requests.answers]
+        self._next_request = sum(at <= checkpoint.at for at in answered_at)
+
+        replicas = subject.system.application_replicas
+        history.application_replicas = None if replicas is None else tuple(replicas)
+        history.traits = subject.traits
+        history.compared = tuple(checkpoint.baseline)
+        history.earlier_damage = tuple(subject.earlier.damage)
+        history.tainted_baseline = subject.system.tainted_baseline
+        history.changes_uploads = subject.system.changes_uploads
+        history.left_out = tuple(subject.system.left_out)
+
+    def use_workload(self, start: WorkloadStart) -> None:
+        """Let the history follow a workload."""
+        self.workload = start.workload
+        self.history.why_no_data = start.why_none
+        if start.workload is not None:
+            self.history.data = start.workload.histories
+        if start.is_doubt:
+            self.history.unsteady += (start.why_none,)
+
+    @contextmanager
+    def watching(self) -> Iterator[None]:
+        """Run the workload, and watch the machine and the state, during the block."""
+        with ExitStack() as stack:
+            if self.workload is not None:
+                stack.callback(self.workload.stop)
+                self.workload.start()
+            if self.history.traits.time_scale:  # otherwise, nothing happens between two calls
+                self._watch = self._backend.watch_host()
+                stack.enter_context(self._watch)
+                stack.enter_context(self._system.sampling_in_background(self._keep_sample))
+            yield
+
+    # -- faults ------------------------------------------------------------------------------------
+
+    def apply(self, fault: Fault) -> None:
+        """Begin one of the trial's own faults."""
+        if self.workload is not None and fault.is_outage and not self.cut_off():
+            self.workload.write_unless_waiting()  # the latest writes are the easiest to lose
+        self._periods[fault] = self._log.apply(fault)
+        self.history.faults.append(self._periods[fault])
+
+    def fetch_receipts(self) -> None:
+        """Update the receipts that are due. Raises ProxyError."""
+        for fault, period in self._periods.items():
+            if period.links or period.ended is not None:
+                period.receipts = tuple(fault.receipts())
+
+    def fetch_side_faults(self) -> None:
+        """Update the faults that the test has applied by other means."""
+        disruptions = self._log.disruptions_since(self._checkpoint.at)
+        own = self.history.faults
+        self.history.side_faults = [period for period in disruptions if period not in own]
+
+    def fetch_reads(self) -> None:
+        """Ask the receivers about each changed message that they are not known to have read."""
+        read_times = find_read_times(self.history)
+        for period in self.history.faults:
+            for receipt in period.receipts:
+                if not isinstance(receipt, Receipt) or receipt.seq in read_times:
+                    continue
+                if needs_reading(receipt, period) and not is_in_proxy(receipt):
+                    self._fetch_read(receipt)
+
+    def _fetch_read(self, receipt: Receipt) -> None:
+        read_at = self._system.felt(receipt)
+        if read_at is None:
+            self.history.reads.pop(receipt.seq, None)
+        else:
+            self.history.reads[receipt.seq] = None if read_at == math.inf else read_at
+
+    # -- clients and notices -----------------------------------------------------------------------
+
+    def drive(self, link: str) -> None:
+        """Send a little traffic over `link`."""
+        for answer in self._system.drive(link):
+            self._add_operation(TrialStage.FAULT, answer, link)
+
+    def reread(self) -> None:
+        """Read back what was written."""
+        for answer in self._read_back():
+            self._add_operation(self.stage, answer, "")
+
+    def _read_back(self) -> Iterator[Answer]:
+        yield from self._system.reread()
+        self._fetch_own_requests()
+        operations = self.history.operations
+        used = [operation.answer.about for operation in operations if operation.is_tests_own]
+        yield from self.subject.requests.reread(used)
+        if used or self.history.changes_uploads:
+            self.fetch_receipts()
+        receipts = self.history.receipts
+        changes = {(before, after) for receipt in receipts for _, before, after in receipt.bytes}
+        yield from self.subject.requests.find_damaged_uploads(used, changes)
+        if self.history.changes_uploads:
+            self.fetch_notices()
+            yield from self._system.confirm_absent(unjudged_uploads(TrialFindings(self.history)))
+
+    def _fetch_own_requests(self) -> None:
+        for answer in self.subject.requests.answers[self._next_request :]:
+            self._next_request += 1
+            operation = ClientOperation(TrialStage.FAULT, answer, is_tests_own=True)
+            self.history.operations.append(operation)
+
+    def _add_operation(self, stage: TrialStage, answer: Answer, link: str) -> None:
+        at = self.subject.clock.now() if answer.at is None else answer.at
+        # A user's client may pass None for an empty field, which a stored history cannot hold.
+        answer = Answer(
+            request=answer.request or "",
+            wrong=str(answer.wrong or ""),
+            noticed_by=answer.noticed_by or "",
+            lost=bool(answer.lost),
+            hung=bool(answer.hung),
+            link=answer.link or link,
+            at=at,
+        )
+        self.history.operations.append(ClientOperation(stage, answer))
+
+    def fetch_notices(self) -> None:
+        """Add the new notices, and find out which of them name the messages of other trials."""
+        history = self.history
+        self._fetch_own_requests()
+        notices = self._system.notices()
+        history.notices += [notice for notice in notices if notice.at >= self._checkpoint.at]
+        answers = (operation.answer for operation in history.operations)
+        named = {notice.about for notice in history.notices}
+        named.update(answer.about for answer in answers if answer.noticed_by)
+        named.difference_update(*map(names_of, history.receipts))
+        history.other_messages = {}
+        for receipt in self._backend.proxy.receipts() if named else ():
+            is_recent = receipt.sent is not None and receipt.sent >= self._checkpoint.at
+            for name in named & names_of(receipt):
+                history.other_messages[name] = is_recent or history.other_messages.get(name, False)
+
+    # -- state -------------------------------------------------------------------------------------
+
+    def read_state(self, step: Step = None) -> StateReading:
+        """Compare the state with the baseline."""
+        state = self._system.state()
+        baseline = self._checkpoint.baseline
+        while self._samples and self.history.ended is None:
+            at, sample = self._samples.popleft()
+            self.history.states.append(compare_states(baseline, sample, stage=self.stage, at=at))
+
+        now = self.subject.clock.now()
+        reading = compare_states(baseline, state, stage=self.stage, at=now, step=step)
+        if reading.silent and self.stage is not TrialStage.FAULT:
+            down = self.subject.stopped().union(self.cut_off()).intersection(reading.silent)
+            reading = msgspec.structs.replace(reading, down=tuple(sorted(down)))
+        if self.history.ended is None:
+            self.history.states.append(reading)
+        return reading
+
+    def cut_off(self) -> set[str]:
+        """Return the services that an active fault takes away."""
+        return self._log.cut_off()
+
+    def _keep_sample(self, state: State) -> None:
+        """Keep a state for the next comparison. Another thread calls this."""
+        is_new = not self._samples or state != self._last_sample
+        if is_new and len(self._samples) < MAX_SAMPLES:
+            self._samples.append((self.subject.clock.now(), state))
+        self._last_sample = state
+
+    # -- the services and the machine --------------------------------------------------------------
+
+    def fetch_exits(self) -> None:
+        """Update the exits."""
+        self.history.exits = self._backend.exits()[self._checkpoint.exit_count :]
+
+    def fetch_away(self) -> None:
+        """Update the services that the test has left down or cut off."""
+        cut_off = tuple(f"{service} is cut off" for service in sorted(self.cut_off()))
+        self.history.away = self._backend.away() or cut_off
+
+    def fetch_load(self) -> None:
+        """Update the load of the machine."""
+        if (watch := self._watch) is None:
+            return
+        earlier = self.history.load
+        self.history.load = MachineLoad(
+            excuse=watch.excuse or earlier.excuse,
+            overload=watch.overload or earlier.overload,
+            late_s=max(watch.late_s, earlier.late_s),
+            taken=max(watch.taken, earlier.taken),
+        )
+
+    def fetch_conditions(self) -> None:
+        """Update the exits, the load and the clocks. This takes nothing from another observer."""
+        history = self.history
+        self.fetch_side_faults()
+        self.fetch_exits()
+        self.fetch_load()
+        if not host_problems(history):  # otherwise the proxy may be out of reach
+            history.clock_jump = self._backend.proxy.clock.explain_jump(self._clock_offset)
+        services = receivers_of(history).union(history.compared)
+        services.update(exit.service for exit in history.exits)
+        history.servers = {service: self._backend.server(service) for service in sorted(services)}
+
+    def fetch_all(self) -> None:
+        """Update everything that the system only has to be asked for."""
+        history = self.history
+        self.fetch_receipts()
+        missed = [fault for fault, period in self._periods.items() if not period.receipts]
+        # Explaining a flip is slow, and only the first reason is reported.
+        later_flips = [fault for fault in missed if fault.links][1:]
+        for fault, period in self._periods.items():
+            needs_reason = fault in missed and fault not in later_flips
+            period.why_missed = fault.explain_miss() if needs_reason else ""
+        self.fetch_reads()
+        self.fetch_notices()
+        self.fetch_conditions()
+        # A restart makes a service forget its gaps, so the first ones are kept.
+        history.gaps = history.gaps or tuple(self._system.lost()) or self._clock_errors()
+
+    def _clock_errors(self) -> tuple[str, ...]:
+        sent_at = first_sent_at(self.history)
+        if sent_at == math.inf or self.history.clock_jump:
+            return ()
+        outside_s = max(self._checkpoint.at - sent_at, sent_at - self.subject.clock.now())
+        if outside_s * self.history.traits.time_scale <= MAX_CLOCK_ERROR_S:
+            return ()
+        return (f"the proxy's clock is {outside_s:.0f} s off; use a current image of the proxy",)
+
+    def end(self) -> TrialFindings:
+        """Complete the history, and remember what later trials on this system must know."""
+        history = self.history
+        self.fetch_all()
+        history.ended = self.subject.clock.now()
+        findings = TrialFindings(history)
+
+        earlier = self.subject.earlier
+        earlier.damage += (*findings.clients.stored, *findings.clients.after_aftershock)
+        damaged = filter(describe_damage, findings.clients.reread)
+        self.subject.requests.forget(answer.about for answer in damaged)
+        if findings.is_sticky:
+            self._system.remember_damage()
+        if not history.traits.is_shared and not findings.detection.detections:
+            for receipt in history.receipts:
+                if receipt.is_about_content and not receipt.control:
+                    earlier.unnoticed_flips.append(receipt.flip)
+        return findings

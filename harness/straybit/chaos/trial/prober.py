@@ -1,0 +1,178 @@
+"""Probe a system until a fault shows, or until it has recovered. The history gets every result."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Iterable, Sequence
+from contextlib import suppress
+from functools import partial
+
+from straybit.chaos.checkers.damage import excused_span
+from straybit.chaos.checkers.load import patience_s
+from straybit.chaos.history.records import TESTS_OWN_PROBE, ProbeResult, ProbeRound, TrialStage
+from straybit.chaos.instruments import HealthProbe
+from straybit.chaos.steady import EVERY_S, NotSteadyError, await_steady
+from straybit.chaos.trial.audit import audit_data, symptom_probes, write_probes
+from straybit.chaos.trial.budgets import wait_for
+from straybit.chaos.trial.observer import Observer
+
+PROBLEM_TIMEOUT_S = 10.0
+"""How long to wait for a fault to cause a visible problem, unless the budget is longer.
+
+Gossip notices a silent peer only after several heartbeats.
+"""
+OVERDUE_S = 0.001
+"""A probe that fails this soon after the end of a budget proves that it was missed."""
+OVERRUN_FACTOR = 2
+"""How many budgets to wait, so that a failure can say how long the recovery really took."""
+
+
+class Prober:
+    """Runs the probes of an observer's system, and then any `extra` ones."""
+
+    def __init__(self, observer: Observer, extra: Sequence[HealthProbe] = ()) -> None:
+        self._observer = observer
+        self._history = observer.history
+        self._subject = observer.subject
+        self._clock = observer.subject.clock
+        self._every_s = EVERY_S * observer.subject.traits.slow_motion
+        self._extra = extra
+        self._state = HealthProbe("state", lambda: observer.read_state().problems)
+
+    # -- during a fault ----------------------------------------------------------------------------
+
+    @property
+    def symptom_timeout_s(self) -> float:
+        """How long to wait for a fault to show."""
+        timeout_s = PROBLEM_TIMEOUT_S * self._subject.traits.slow_motion
+        return max(timeout_s, self._history.budgets["recovered"])
+
+    def look_for_symptom(self) -> tuple[str, ...]:
+        """Run one round of the probes that can notice a fault, and return its problems."""
+        probes = self._subject.system.health_probes(is_disrupted=True)
+        symptoms = [probe for probe in probes if probe.is_symptom]
+        if symptoms[0].name != TESTS_OWN_PROBE:  # that one alone says what is broken
+            symptoms = [*self._with_state(symptoms), *symptom_probes(self._observer)]
+        return self._run_round(symptoms)
+
+    def await_symptom(self) -> str:
+        """Wait until a fault shows, and return its first symptom; "" if there is none in time."""
+        is_broken = self._clock.wait_until(
+            lambda: bool(self.look_for_symptom()), self.symptom_timeout_s, every_s=self._every_s
+        )
+        return self._history.probes[-1].problems[0] if is_broken else ""
+
+    # -- after it ----------------------------------------------------------------------------------
+
+    def await_recovery(self, within_s: float | None = None) -> None:
+        """Probe until the system is steady and undamaged, or until the time is up; then audit it.
+
+        `within_s` counts from the start of the recovery; the default depends on the budget.
+        A busy machine gets more, in proportion.
+        """
+        self._observer.stage = TrialStage.RECOVERY
+        self._observer.fetch_side_faults()
+        start = self._history.recovery
+        assert start is not None, "the faults have been removed"
+        if within_s is None:
+            budget_s = self._history.budgets[start.budget]
+            timeout_s = self._default_timeout_s() if self._subject.traits.time_scale else 0.0
+            since = self._clock.now()
+        else:
+            budget_s = timeout_s = within_s
+            since = start.began
+        self._await_steady(since, timeout_s, due=start.began + budget_s)
+        audit_data(self._observer, since=start.began, budget_s=budget_s)
+
+    def _await_steady(self, since: float, timeout_s: float, *, due: float) -> None:
+        time_scale = self._subject.traits.time_scale
+        with suppress(NotSteadyError):  # the history has its problems
+            await_steady(
+                self.check_recovered,
+                self._clock,
+                budget_s=math.inf,
+                probes=self._subject.steady_rounds,
+                every_s=self._every_s,
+                for_s=self._subject.system.steady_s * time_scale,
+                also_at=due + OVERDUE_S,
+                give_up=partial(self._should_give_up, since, timeout_s * time_scale),
+            )
+        if self._history.probes[-1].results[-1].name != self._state.name:
+            self._observer.read_state()
+
+    def check_recovered(self) -> tuple[str, ...]:
+        """Run one round of all probes, and return its problems."""
+        probes = self._with_state([*self._health_probes(), *self._extra])
+        return self._run_round(probes, always_state=self._counts_passing_damage())
+
+    def check_health(self) -> tuple[str, ...]:
+        """Run one round without the state, and return its problems."""
+        return self._run_round(self._subject.system.health_probes(is_disrupted=False))
+
+    def _health_probes(self) -> Sequence[HealthProbe]:
+        # A trial does not wait for the return of a service that its test has left down.
+        is_disrupted = self._history.is_repair or (
+            self._was_disrupted() and not self._observer.cut_off()
+        )
+        probes = self._subject.system.health_probes(is_disrupted=is_disrupted)
+        if probes[0].name == TESTS_OWN_PROBE:
+            return probes
+        return [*probes, *write_probes(self._observer)]
+
+    def _was_disrupted(self) -> bool:
+        return any(period.is_disruptive for period in self._history.periods)
+
+    def _counts_passing_damage(self) -> bool:
+        """Return False if only the final state matters. Reading others would delay the probes."""
+        excused_from, excused_until = excused_span(self._history)
+        return not excused_from <= self._clock.now() < excused_until
+
+    def _default_timeout_s(self) -> float:
+        history = self._history
+        assert history.recovery is not None, "the faults have been removed"
+        budget = history.recovery.budget
+        if not self._counts_passing_damage():
+            return OVERRUN_FACTOR * wait_for(history.budgets, budget, history.traits.slow_motion)
+        if self._observer.read_state().wrong:  # the outcome is known
+            return history.budgets[budget]
+        return OVERRUN_FACTOR * self._subject.timeout_s(history.budgets, budget)
+
+    def _should_give_up(self, began: float, timeout_s: float) -> bool:
+        """Return whether the round that has just failed is the last one."""
+        history = self._history
+        if any(rot.rounds[-1].is_down for rot in history.rot):
+            return True
+        wrong = history.last_state(TrialStage.RECOVERY).wrong
+        is_everywhere = wrong and {damage.service for damage in wrong} == set(history.compared)
+        if is_everywhere and self._subject.system.is_beyond_recovery():
+            return True
+        self._observer.fetch_exits()
+        self._observer.fetch_load()
+        has_crashed = any(not exit.host for exit in history.exits)
+        if not has_crashed and not (wrong and self._counts_passing_damage()):
+            timeout_s = patience_s(history, timeout_s)
+        return history.probes[-1].results[0].began >= began + timeout_s
+
+    # -- one round ---------------------------------------------------------------------------------
+
+    def _with_state(self, probes: Sequence[HealthProbe]) -> list[HealthProbe]:
+        """Add the state just before the probes that could repair it."""
+        readers = [probe for probe in probes if not probe.overwrites]
+        writers = [probe for probe in probes if probe.overwrites]
+        return [*readers, self._state, *writers]
+
+    def _run_round(
+        self, probes: Iterable[HealthProbe], *, always_state: bool = False
+    ) -> tuple[str, ...]:
+        """Run probes until one fails. With `always_state`, the state is read even then."""
+        results = []
+        problems: tuple[str, ...] = ()
+        for probe in probes:
+            if problems and not (always_state and probe is self._state):
+                continue
+            began = self._clock.now()
+            lines = tuple(map(str, probe.run()))
+            results.append(ProbeResult(probe.name, began, self._clock.now(), lines))
+            problems += lines
+        self._history.probes.append(ProbeRound(self._observer.stage, tuple(results)))
+        return problems

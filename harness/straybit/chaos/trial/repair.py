@@ -1,0 +1,124 @@
+"""The block of `expect_recovery`: a trial whose faults the test applies and repairs by itself."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager
+
+from straybit.chaos.checkers.findings import TrialFindings
+from straybit.chaos.checkers.record import describe_harm
+from straybit.chaos.checkers.validity import find_timing_doubt, host_problems, why_invalid
+from straybit.chaos.durations import format_duration
+from straybit.chaos.errors import InvalidTrial, Retry, TrialFailed
+from straybit.chaos.history.records import RecoveryStart
+from straybit.chaos.instruments import HealthProbe
+from straybit.chaos.trial.observer import Observer
+from straybit.chaos.trial.prober import Prober
+from straybit.journal.records import Recovery
+
+
+class Repair:
+    """Times and judges one repair. `extra` probes must pass, too.
+
+    If `is_in_trial` is true, the surrounding trial collects the notices and judges any harm.
+    `began` and `ended` are the times of the block. `recovery` is set if its time has a verdict.
+    """
+
+    def __init__(
+        self, observer: Observer, extra: Sequence[HealthProbe] = (), *, is_in_trial: bool = False
+    ) -> None:
+        self.history = observer.history
+        self.began: float | None = None
+        self.ended: float | None = None
+        self.recovery: Recovery | None = None
+        self._observer = observer
+        self._prober = Prober(observer, extra)
+        self._is_in_trial = is_in_trial
+
+    @contextmanager
+    def timed(self, fault_ended: Callable[[], float | None] = lambda: None) -> Iterator[None]:
+        """Measure the time from the start of the block until the system works steadily.
+
+        If `fault_ended` returns an earlier time after the block, the measurement counts from then.
+        Raises TrialFailed for any harm, and if the system recovers too late or not at all.
+        Raises InvalidTrial if nothing is wrong before the block, or if the time has no verdict.
+        """
+        observer = self._observer
+        clock = observer.subject.clock
+        problem = self._await_symptom()
+        with observer.watching():
+            self.began = clock.now()
+            yield
+            self.ended = clock.now()
+            ended_at = fault_ended()
+            since = self.began if ended_at is None else min(self.began, ended_at)
+            self.history.recovery = RecoveryStart(began=since, ended=self.ended)
+            findings = self._observe_recovery()
+        self._judge(findings, problem)
+
+    def _await_symptom(self) -> str:
+        if problem := self._prober.await_symptom():
+            return problem
+        self._observer.fetch_conditions()
+        if harm := self._describe_harm(TrialFindings(self.history)):
+            raise TrialFailed(harm)
+        advice = self._observer.subject.system.probe_advice
+        reason = f"so there is no recovery to measure. {advice}".strip()
+        raise InvalidTrial(
+            f"INVALID: nothing went wrong within {self._prober.symptom_timeout_s:g} s, "
+            f"{reason} Also check that the fault begins before `expect_recovery`, "
+            "and is repaired inside the block."
+        )
+
+    def _observe_recovery(self) -> TrialFindings:
+        observer = self._observer
+        if self._is_in_trial:
+            self._prober.await_recovery()
+            observer.fetch_conditions()
+            return TrialFindings(self.history)
+        with observer.subject.system.turn():
+            self._prober.await_recovery()
+            observer.reread()
+            return observer.end()
+
+    def _judge(self, findings: TrialFindings, problem: str) -> None:
+        bounds = findings.recovery
+        limit_s = findings.recovery_limit_s
+        is_in_time = bounds.meets(limit_s)
+        if reason := why_invalid(findings):
+            retry = Retry.NEVER
+            if host_problems(self.history) and not findings.is_harm_proven:
+                retry = Retry.AGAIN if is_in_time else Retry.SLOWER
+            raise InvalidTrial(f"INVALID: {reason}", retry=retry)
+
+        harm = self._describe_harm(findings)
+        overrun = "" if is_in_time else _describe_overrun(findings)
+        if doubt := find_timing_doubt(findings, limit_s, failure=overrun):
+            if harm:
+                raise TrialFailed(harm)
+            reason, retry = doubt
+            raise InvalidTrial(f"INVALID: {reason}", retry=retry)
+        self.recovery = Recovery(
+            test=self.history.title, problem=problem, took_s=bounds.at_most_s, budget_s=limit_s
+        )
+        if findings.has_lost_writes and harm in overrun:
+            raise TrialFailed(harm)
+        if failures := [line for line in (harm, overrun) if line]:
+            raise TrialFailed(overrun if harm in overrun else "\n".join(failures))
+
+    def _describe_harm(self, findings: TrialFindings) -> str:
+        if self._is_in_trial or not (findings.has_wrong_data or findings.crashed):
+            return ""
+        return next(describe_harm(findings))
+
+
+def _describe_overrun(findings: TrialFindings) -> str:
+    bounds = findings.recovery
+    budget = format_duration(findings.recovery_limit_s)
+    if (slow_motion := findings.history.traits.slow_motion) > 1:
+        budget += f" in slow motion by {slow_motion}"
+    if bounds.at_most_s is not None:
+        took = format_duration(bounds.at_most_s)
+        return bounds.with_cause(f"recovery took {took}; the budget is {budget}")
+    waited = format_duration(bounds.at_least_s)
+    return f"did not recover within {waited}; the budget is {budget}: {bounds.problems[0]}"

@@ -1,0 +1,60 @@
+"""Compare the state of a system with its baseline. This module does no I/O."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from straybit.chaos.history.records import Damage, StateReading, TrialStage
+from straybit.target import Late, State, Step
+
+
+class Lacking(dict[str, object]):
+    """The state of a service that lacks these facts. They are lost unless it gets them back."""
+
+
+def differences(baseline: State, current: State) -> Iterator[Damage]:
+    """Yield every fact that differs from the baseline. New and silent services are skipped."""
+    for service, facts in current.items():
+        expected = baseline.get(service)
+        if facts is None or expected is None or facts == expected or isinstance(facts, Late):
+            continue
+        if isinstance(facts, Lacking):
+            for fact, value in facts.items():
+                yield Damage(service, fact, str(value), is_missing=True)
+            continue
+        for fact in facts.keys() | expected.keys():
+            value = facts.get(fact)
+            was = expected.get(fact)
+            if value != was:
+                value_text = "nothing" if value is None else str(value)
+                was_text = "" if was is None else str(was)
+                yield Damage(service, str(fact), value_text, was_text)
+
+
+def silent_services(baseline: State, current: State) -> tuple[str, ...]:
+    """Return the services that do not answer or are behind."""
+    return tuple(service for service in baseline if isinstance(current.get(service), Late | None))
+
+
+def compare_states(
+    baseline: State,
+    current: State,
+    *,
+    stage: TrialStage = TrialStage.FAULT,
+    at: float = 0.0,
+    step: Step = None,
+) -> StateReading:
+    """Return how a state differs from the baseline."""
+    damages = sorted(differences(baseline, current))
+    silent = silent_services(baseline, current)
+    if not damages and not silent:
+        return StateReading(stage=stage, at=at, step=step)
+    return StateReading(
+        stage=stage,
+        at=at,
+        step=step,
+        wrong=tuple(damage for damage in damages if not damage.is_missing),
+        missing=tuple(damage for damage in damages if damage.is_missing),
+        silent=silent,
+        lagging=tuple(service for service in silent if current.get(service) is not None),
+    )

@@ -1,0 +1,153 @@
+"""The trials of one test."""
+
+from __future__ import annotations
+
+import shlex
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from dataclasses import KW_ONLY, dataclass, field
+from functools import partial
+from typing import Any
+
+from straybit.chaos.errors import TrialFailed
+from straybit.chaos.faults.fault import Fault, FaultLog
+from straybit.chaos.faults.flips import AT_WRITE, require_flips
+from straybit.chaos.history.records import TrialHistory
+from straybit.chaos.instruments import Tracer
+from straybit.chaos.trial.budgets import replay_options
+from straybit.chaos.trial.repair import Repair
+from straybit.chaos.trial.trial import Trial
+from straybit.chaos.trial.with_blocks import WithBlocks
+from straybit.chaos.trial.workloads import Workloads
+from straybit.chaos.workload.own_requests import OwnRequests
+from straybit.journal.records import Recovery
+from straybit.target import System
+from straybit_faults.flip import Flip
+
+
+@dataclass(eq=False)
+class Trials:
+    """Creates the trials of one test on a running system.
+
+    `on_trial` is called with the replay command of each new trial.
+    """
+
+    system: System
+    _: KW_ONLY
+    id: str = ""
+    budgets: dict[str, float] | None = None
+    on_trial: Callable[[str], None] = lambda _: None
+    options: Mapping[str, Any] = field(default_factory=dict)
+    """Arguments of `Trial` with which a command replaces those of a test."""
+    made: tuple[Trial, ...] = ()
+    """Every trial, in order. A trial that was ended by an exception has no record."""
+    unnamed: dict[Trial, TrialFailed] | None = None
+    """Failures that are raised at the end of the test, unless it calls `expect_outcome` first.
+
+    None means that failures are raised at once.
+    """
+    repairs: tuple[Repair, ...] = ()
+    """Every `expect_recovery`, in order."""
+    with_blocks: WithBlocks = field(default_factory=WithBlocks)
+    """The context managers that the cluster returned to the test."""
+    requests: OwnRequests = field(default_factory=OwnRequests)
+    """What the test has sent with `cluster.s3`."""
+
+    def __call__(
+        self,
+        *flips: Flip,
+        title: str = "",
+        aftershock: bool = False,
+        on: System | None = None,
+        other_faults: Sequence[Fault] = (),
+        fault_log: FaultLog | None = None,
+        workloads: Workloads | None = None,
+        tracer: Tracer | None = None,
+    ) -> Trial:
+        """Return a trial of these flips.
+
+        `on` is a variant of the system, for example with other traffic.
+        Raises FlipIdError for an impossible flip, and says what is possible.
+        """
+        require_flips(flips)
+        system = on or self.system
+        has_replayable_workload = workloads is not None and workloads.is_replayable
+        if other_faults or tracer:
+            replay = ""  # these have no id, so only the whole test repeats them
+        elif any(flip.aim == AT_WRITE for flip in flips) and not has_replayable_workload:
+            replay = ""
+        else:
+            replay = replay_command(system, flips, self.budgets or {}, aftershock=aftershock)
+        self.on_trial(replay)
+        make_trial = partial(
+            Trial,
+            system,
+            *flips,
+            id=f"t{len(self.made) + 1}",
+            budgets=self.budgets,
+            aftershock=aftershock,
+            title=title or self.id,
+            replay=replay,
+            other_faults=other_faults,
+            fault_log=fault_log,
+            workloads=workloads,
+            tracer=tracer,
+            asserts_recovery=False,
+        )
+        trial = make_trial(**self.options)
+        self.made += (trial,)
+        return trial
+
+    @property
+    def recoveries(self) -> tuple[Recovery, ...]:
+        """Every recovery that the test measured with `expect_recovery`, in order."""
+        return tuple(repair.recovery for repair in self.repairs if repair.recovery)
+
+    @property
+    def histories(self) -> list[TrialHistory]:
+        """The history of each trial and repair that has begun, in order."""
+        histories = [trial.history for trial in self.made if trial.begun]
+        histories += [repair.history for repair in self.repairs]
+        return sorted(histories, key=lambda history: history.start)
+
+    @property
+    def is_running(self) -> bool:
+        """Whether a trial has begun and not ended."""
+        return any(trial.begun and trial.released_at is None for trial in self.made)
+
+
+def replay_command(
+    system: System,
+    flips: Sequence[Flip],
+    budgets: Mapping[str, float],
+    *,
+    aftershock: bool = False,
+    provoke: str = "",
+) -> str:
+    """Return the command that replays these flips, or an empty string if there is none."""
+    if system.found_as:
+        seed = getattr(system.backend, "seed", 0)
+        return target_command(
+            system.found_as, flips, seed, budgets, aftershock=aftershock, provoke=provoke
+        )
+    command = system.replay_command(flips, budgets)
+    if command and aftershock:
+        command += " --aftershock"
+    return command
+
+
+def target_command(
+    name: str,
+    flips: Iterable[Flip],
+    seed: int,
+    budgets: Mapping[str, float],
+    *,
+    aftershock: bool,
+    provoke: str = "",
+) -> str:
+    """Return the command that replays these flips on the target `name`."""
+    words = ["straybit", "replay", *map(str, flips), "--target", name]
+    if provoke:
+        words += ["--provoke", provoke]
+    if aftershock:
+        words.append("--aftershock")
+    return shlex.join([*words, *replay_options("", seed, budgets)])

@@ -1,0 +1,120 @@
+"""The one workload that runs at a time during a test."""
+
+from __future__ import annotations
+
+import threading
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager
+from dataclasses import dataclass
+
+from straybit.chaos.checkers.ledger import check_ledger
+from straybit.chaos.faults.fault import FaultLog
+from straybit.chaos.workload.runner import Workload
+from straybit.chaos.workload.session import WorkloadClock
+from straybit.chaos.workload.stores import DataStore
+
+SEED_TIMEOUT_S = 15.0
+"""How long a system without a fault may take to store the first data, and again to copy it."""
+
+
+@dataclass(frozen=True)
+class WorkloadStart:
+    """A workload that is running, or why there is none. With `is_doubt`, there is no verdict."""
+
+    workload: Workload | None = None
+    why_none: str = ""
+    is_doubt: bool = False
+
+
+class Workloads:
+    """Creates a workload for each trial and each timed recovery, once there are `stores`."""
+
+    def __init__(self, clock: WorkloadClock, log: FaultLog, slow_motion: int) -> None:
+        self.clock = clock
+        self._log = log
+        self._slow_motion = slow_motion
+        self.stores: Callable[[], Sequence[DataStore]] = tuple
+        self.current: Workload | None = None
+        self.is_replayable = False
+        """Whether `straybit replay` runs the same workload."""
+        self._reservation = threading.Lock()
+        log.without_workload = self._paused
+
+    @contextmanager
+    def reserved(self) -> Iterator[Callable[[], WorkloadStart]]:
+        """End the current workload for a new trial, and yield what begins the trial's own."""
+        if not self._reservation.acquire(blocking=False):
+            yield lambda: WorkloadStart(why_none="that is left to the surrounding trial")
+            return
+        try:
+            self.end()
+            yield self.begin
+        finally:
+            self._reservation.release()
+
+    def begin(self) -> WorkloadStart:
+        """Replace the current workload by one that has stored some data."""
+        self.end()
+        if not (stores := self.stores()):
+            return WorkloadStart()
+        if self._must_wait():
+            return WorkloadStart(why_none="a toxic was waiting for other requests")
+        must_work = not self._log.active
+        workload = self._create(stores)
+        for session in workload.sessions:
+            session.leave_out(self._log.cut_off())
+        if problems := workload.seed(SEED_TIMEOUT_S * self._slow_motion if must_work else 1.0):
+            return WorkloadStart(why_none=problems[0], is_doubt=must_work)
+        return self._start(workload)
+
+    def resume(self) -> WorkloadStart:
+        """Replace the current workload by one that takes over its intact writes.
+
+        This is for a system that is broken already, and so cannot store any first data.
+        """
+        earlier = self.current
+        self.end()
+        if earlier is None:
+            reason = "straybit did not see the fault begin" if self.stores() else ""
+            return WorkloadStart(why_none=reason)
+        workload = self._create([session.store for session in earlier.sessions])
+        for session, history in zip(workload.sessions, earlier.histories, strict=True):
+            ledger = check_ledger(history)
+            session.take_over(history, without={*ledger.lost, *ledger.changed})
+        return self._start(workload)
+
+    def end(self) -> None:
+        """Stop the current workload, and forget its writes."""
+        workload, self.current = self.current, None
+        if workload is not None:
+            workload.stop()
+
+    def _create(self, stores: Sequence[DataStore]) -> Workload:
+        return Workload(
+            stores,
+            self.clock,
+            must_wait=self._must_wait,
+            has_fault=lambda: bool(self._log.active),
+            slow_motion=self._slow_motion,
+        )
+
+    def _start(self, workload: Workload) -> WorkloadStart:
+        self.current = workload
+        workload.start()
+        return WorkloadStart(workload)
+
+    def _must_wait(self) -> bool:
+        """Return whether a request could take a fault that is meant for another one."""
+        return any(fault.selects_messages for fault in tuple(self._log.active))
+
+    @contextmanager
+    def _paused(self) -> Iterator[None]:
+        workload = self.current
+        if workload is None or not workload.is_running:
+            yield
+            return
+        workload.stop()
+        try:
+            yield
+        finally:
+            workload.start()

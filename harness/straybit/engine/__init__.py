@@ -1,0 +1,1 @@
+"""What `search` and `apps` share: the experiment loop, captured traffic, and stored data."""

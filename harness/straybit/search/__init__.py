@@ -1,0 +1,1 @@
+"""Commands that choose the faults for a cluster by themselves."""

@@ -1,0 +1,212 @@
+"""A compose application: its files, its model and its containers."""
+
+from __future__ import annotations
+
+import json
+import os
+from collections import Counter
+from collections.abc import Collection, Sequence
+from contextlib import suppress
+from pathlib import Path
+
+from straybit.backends.containers.containers import ONE_OFF, SERVICE, Containers, service_of
+from straybit.backends.containers.engine import Engine, EngineError, ask_docker, compose_version
+from straybit.backends.containers.guardian import ComposeCall
+from straybit.backends.containers.owner import RUN
+from straybit.inputs.advice import file_option
+from straybit.quoting import gate
+from straybit.targets.compose.containers.group import STARTED, ContainerGroup, Summary, addresses_of
+from straybit.targets.compose.description.env_files import read_env_file
+from straybit.targets.compose.description.files import default_override, main_file
+from straybit.targets.compose.description.hints import KEY
+from straybit.targets.compose.description.links import ComposeLink, Model, settings_of
+from straybit_faults.attach.sockets import TABLES, outgoing, parse_sockets
+
+# Labels of the containers that compose creates.
+PROJECT = "com.docker.compose.project"
+CONFIG_FILES = f"{PROJECT}.config_files"
+WORKING_DIR = f"{PROJECT}.working_dir"
+ENV_FILES = f"{PROJECT}.environment_file"
+
+COMPOSE_TIMEOUT_S = 900.0
+"""Timeout for a compose command, which may have to download and build images."""
+
+
+class Application(ContainerGroup):
+    """A compose application, running or not. If `files` is empty, compose uses its defaults.
+
+    If containers are running from these files, they are the application,
+    whatever project name, profiles and variables they were started with.
+    Secrets in the application's settings are registered for redaction.
+    """
+
+    def __init__(self, engine: Engine, files: Sequence[str] = ()) -> None:
+        compose_version()
+        self.engine = engine
+        self._given_files = [Path(file).resolve() for file in files]
+        self._main_file = main_file(files)
+        self.files = self._given_files or [path for path in [self._main_file] if path]
+        """The compose files, as far as they are known."""
+        self._options = [f"--file={file}" for file in files]
+        _learn_env_files([Path.cwd() / ".env", self._folder() / ".env"])
+
+        self.project = self._find_running_project()
+        if not self.project:
+            self.model = self._read_model()
+            self.project = str(self.model["name"])
+        self.label = f"{PROJECT}={self.project}"
+        self.adopt_running_files()
+
+    def members(self) -> list[Summary]:
+        """See ContainerGroup."""
+        return self.engine.containers(self.label)
+
+    def service_in(self, summary: Summary) -> str:
+        """See ContainerGroup. One-off containers and straybit's own proxies are not services."""
+        labels = summary["Labels"]
+        if labels.get(ONE_OFF) != "False" or labels.get(RUN) == self.run_label:
+            return ""
+        return str(labels[SERVICE])
+
+    def compose(self, *arguments: str, added: str = "") -> ComposeCall:
+        """Build a `docker compose` command. `added` is the content of an override file."""
+        options = tuple(self._options)
+        return ComposeCall(arguments, options=options, added=added, budget_s=COMPOSE_TIMEOUT_S)
+
+    def ask_compose(self, *arguments: str) -> str:
+        """Return the output of a compose command that only reads the files."""
+        words = ["compose", *self._options, *arguments]
+        return ask_docker(words, what="the compose file cannot be read")
+
+    def omitted_override(self) -> Path | None:
+        """Return the override file that a plain `docker compose up` would add to `files`."""
+        override = default_override(self._given_files[0]) if self._given_files else None
+        return None if override is None or override.resolve() in self.files else override
+
+    # -- the running application -------------------------------------------------------------------
+
+    def _find_running_project(self) -> str:
+        """Return the project that is running from the main file, or an empty string."""
+        projects = set()
+        for summary in self.engine.containers(CONFIG_FILES):
+            labels = summary["Labels"]
+            is_running = summary["State"] in STARTED and labels.get(ONE_OFF) == "False"
+            if is_running and self._main_file in _existing_files(labels[CONFIG_FILES]):
+                projects.add(str(labels[PROJECT]))
+        if chosen := os.environ.get("COMPOSE_PROJECT_NAME"):
+            projects &= {chosen}
+        if len(projects) <= 1:
+            return "".join(projects)
+        with suppress(EngineError):
+            if (default := str(self._read_model()["name"])) in projects:
+                return default
+        raise EngineError(
+            f"Several projects are running from this compose file: {', '.join(sorted(projects))}. "
+            "Choose one with COMPOSE_PROJECT_NAME."
+        )
+
+    def adopt_running_files(self) -> None:
+        """Also use the files from which the running containers were created, if there are any."""
+        running = self.summaries(*STARTED)
+        if not running:
+            return
+        all_labels = [summary["Labels"] for summary in running]
+        labels = max(all_labels, key=lambda labels: labels[CONFIG_FILES].count(","))
+        config_files = _existing_files(labels[CONFIG_FILES])
+        env_files = _existing_files(labels.get(ENV_FILES, ""))
+        local_dir = self._folder()
+        running_dir = Path(labels[WORKING_DIR]).resolve()
+        is_same_tree = local_dir.is_relative_to(running_dir) or running_dir.is_relative_to(
+            local_dir
+        )
+        if self._main_file not in config_files and not (config_files and is_same_tree):
+            raise EngineError(
+                f"Another project named {self.project} is running, from {running_dir}. "
+                "Stop it, or set COMPOSE_PROJECT_NAME."
+            )
+        _learn_env_files([running_dir / ".env", *env_files])
+        self.files = list(dict.fromkeys(config_files + self._given_files))
+        self._options = ["--project-directory", labels[WORKING_DIR], "--project-name", self.project]
+        self._options += [f"--file={path}" for path in self.files]
+        self._options += [f"--env-file={path}" for path in env_files]
+        self.model = self._read_running_model(set(map(self.service_in, running)))
+
+    def _folder(self) -> Path:
+        return self._given_files[0].parent if self._given_files else Path.cwd()
+
+    # -- the model ---------------------------------------------------------------------------------
+
+    def _read_running_model(self, running: Collection[str]) -> Model:
+        """Return a model with an entry for each running service, even if the files have none."""
+        try:
+            model = self._read_model()
+        except EngineError:
+            # A variable may have been set only for `docker compose up`.
+            raw = json.loads(self.ask_compose("config", "--no-interpolate", "--format", "json"))
+            model = {"name": self.project, "services": {}, KEY: raw.get(KEY)}
+        services = dict(model["services"])
+        missing = [service for service in running if service not in services]
+        in_profiles: Model = {}
+        if missing:
+            with suppress(EngineError):
+                in_profiles = self._read_model("--profile=*")["services"]
+        services |= {service: in_profiles.get(service, {}) for service in missing}
+        return {**model, "services": services}
+
+    def _read_model(self, *options: str) -> Model:
+        model: Model = json.loads(self.ask_compose(*options, "config", "--format", "json"))
+        if not model.get("services"):
+            raise EngineError(
+                f"The compose file has no services. Choose another one with {file_option()}."
+            )
+        gate.learn_public_names(model["services"])
+        for service in model["services"].values():
+            gate.learn_environment(settings_of(service).items())
+        return model
+
+    # -- a look at the connections, without attaching ----------------------------------------------
+
+    def containers(self) -> Containers:
+        """Return all containers of the project, as they are now."""
+        containers = Containers(self.engine, self.label)
+        containers.find()
+        return containers
+
+    def connections(self) -> Counter[ComposeLink]:
+        """Count the connections that are open or were closed in the last minute.
+
+        Connections to proxies are ignored. An external callee is identified by its address.
+        """
+        owners = {
+            address: summary for summary in self.members() for address in addresses_of(summary)
+        }
+        services = set(map(self.service_in, self.summaries("running")))
+        containers = self.containers()
+        counts: Counter[ComposeLink] = Counter()
+        for name in containers:
+            caller = service_of(name)
+            if caller not in services:
+                continue
+            tables = ""
+            with suppress(EngineError):  # the container has exited
+                tables = containers.execute(name, ["cat", *map(str, TABLES)], check=False)
+            for sock in outgoing(parse_sockets(tables)):
+                labels = owners[sock.peer]["Labels"] if sock.peer in owners else {}
+                callee = labels.get(SERVICE, sock.peer)
+                if callee != caller and labels.get(RUN) != self.run_label:
+                    counts[ComposeLink(caller, callee, sock.peer_port)] += 1
+        return counts
+
+
+def _existing_files(paths: str) -> list[Path]:
+    """Return the files in a comma-separated list that still exist."""
+    return [Path(name).resolve() for name in paths.split(",") if os.path.isfile(name)]  # noqa: PTH113 - it ignores files that this user may not see
+
+
+def _learn_env_files(paths: Sequence[Path]) -> None:
+    """Register the secrets in `.env` files for redaction.
+
+    A compose file may pass a secret to a service under a name that does not look sensitive.
+    """
+    for path in paths:
+        gate.learn_environment(read_env_file(path))

@@ -1,0 +1,76 @@
+"""Whether the containers of an application are healthy right now.
+
+The engine's own verdict is as old as the interval of the `healthcheck`, by default 30 s, and
+takes several failures to change. That is too slow to time a recovery, so the commands run here.
+"""
+
+from __future__ import annotations
+
+from functools import partial
+
+from straybit.backends import BackendError
+from straybit.backends.clock import LIVE
+from straybit.backends.containers.containers import service_of
+from straybit.targets.compose.containers.services import ComposeServices
+from straybit.targets.compose.containers.shells import UserCommand
+
+MAX_COMMANDS_AT_ONCE = 8
+"""The Docker SDK keeps ten connections to the engine."""
+HEALTH_TIMEOUT_S = 10.0
+"""The time limit of `healthy`, and of a `healthcheck` without a `timeout`."""
+
+
+class ContainerHealth:
+    """Runs each container's `healthy` command, or else its `healthcheck`."""
+
+    def __init__(self, services: ComposeServices) -> None:
+        self._services = services
+        self._commands: dict[str, UserCommand] = {}
+        # A node that is meant to be healthy counts even if it has exited before the first test.
+        for name in dict.fromkeys([*services.names, *services.hints.healthy]):
+            if command := self._find_command(name):
+                self._commands[name] = command
+
+    def absent(self) -> list[str]:
+        """Return a line for each container that is not running. Raises BackendError."""
+        lines = []
+        for name in self._services.names:
+            status = self._services.inspect(name)["State"]["Status"]
+            if status != "running":
+                lines.append(f"{name} is {status}")
+        return lines
+
+    def failures(self) -> list[str]:
+        """Return a line for each command that fails or times out."""
+        calls = [partial(self._run, name) for name in self._commands]
+        results = LIVE.together(calls, at_once=MAX_COMMANDS_AT_ONCE)
+        return [failure for failure in results if failure]
+
+    def _run(self, name: str) -> str:
+        services = self._services
+        if name not in services.names and service_of(name) not in services.hints.healthy:
+            return ""  # a job that has finished
+        try:
+            services.shells.run(name, self._commands[name])
+        except BackendError as error:
+            if not services.running(name):
+                return f"{name} is not running"
+            return f"{name} is unhealthy: {error}"
+        return ""
+
+    def _find_command(self, name: str) -> UserCommand | None:
+        services = self._services
+        config = services.inspect(name)["Config"] if name in services.names else {}
+        healthcheck = config.get("Healthcheck") or {}
+        timeout_ns = healthcheck.get("Timeout") or 0
+        timeout_s = timeout_ns / 1e9 or HEALTH_TIMEOUT_S
+        if script := services.hints.healthy.get(service_of(name)):
+            # A short `timeout` was chosen for another command, which may do much less.
+            return UserCommand("healthy", script, max(timeout_s, HEALTH_TIMEOUT_S))
+        match healthcheck.get("Test"):
+            case ["CMD", *words]:
+                return UserCommand("healthcheck", words, timeout_s)
+            case ["CMD-SHELL", line]:
+                shell = config.get("Shell") or ["/bin/sh", "-c"]
+                return UserCommand("healthcheck", [*shell, line], timeout_s)
+        return None

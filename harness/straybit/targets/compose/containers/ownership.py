@@ -1,0 +1,80 @@
+"""Reserve an application for one run of straybit, and start it if it is not running."""
+
+from __future__ import annotations
+
+import fcntl
+import os
+from collections.abc import Callable
+from dataclasses import dataclass
+from pathlib import Path
+from tempfile import gettempdir
+from typing import IO
+from zlib import crc32
+
+from straybit.backends.clock import LIVE
+from straybit.backends.containers.engine import EngineError
+from straybit.backends.containers.guardian import Guardian
+from straybit.backends.containers.owner import RUN
+from straybit.targets.compose.containers.application import Application
+from straybit.targets.compose.containers.group import ContainerGroup
+from straybit.targets.compose.disks.volumes import list_volumes
+
+STOP_TIMEOUT = ("--timeout", "3")
+"""The compose option that limits how many seconds a service may take to stop."""
+
+LOCK_TIMEOUT_S = 15.0
+"""How long to wait for another run, which may be cleaning up after it was killed."""
+
+
+@dataclass(frozen=True)
+class CreatedVolumes:
+    """The volumes that straybit has created, and whether it removes all volumes at the end."""
+
+    names: frozenset[str] = frozenset()
+    are_temporary: bool = False
+
+
+def lock(application: ContainerGroup, say: Callable[[str], None]) -> Guardian:
+    """Lock the application, and return a guardian that holds the lock until it has cleaned up."""
+    engine_digest = crc32(application.engine.host.encode())
+    name = f"straybit-{os.getuid()}-{application.project}-{engine_digest:08x}.lock"
+    with Path(gettempdir(), name).open("a") as file:
+        if not _try_lock(file):
+            say("Waiting for another run of straybit.")
+            if not LIVE.wait_until(lambda: _try_lock(file), LOCK_TIMEOUT_S):
+                raise EngineError(
+                    f"{application.project} is in use by another run of straybit. "
+                    "Wait for that run to finish."
+                )
+        if application.engine.containers(f"{RUN}={application.run_label}"):
+            raise EngineError(
+                f"{application.project} has the proxies of another run. "
+                "If that run has finished, run `straybit sweep`."
+            )
+        return Guardian([file.fileno()])
+
+
+def _try_lock(file: IO[str]) -> bool:
+    try:
+        fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
+    except BlockingIOError:
+        return False
+    return True
+
+
+def start(application: Application, guardian: Guardian) -> CreatedVolumes:
+    """Start the application. Cleanup will keep any containers and volumes that already existed."""
+    existing = list_volumes(application.engine).keys()
+    named = {volume.get("name") for volume in application.model.get("volumes", {}).values()}
+    if application.summaries():
+        undo = ["stop"]
+    elif existing & named:
+        undo = ["down"]
+    else:
+        undo = ["down", "--volumes"]
+    guardian.do(
+        application.compose("up", "--detach"), undo=[application.compose(*undo, *STOP_TIMEOUT)]
+    )
+    application.adopt_running_files()
+    created = frozenset(list_volumes(application.engine).keys() - existing)
+    return CreatedVolumes(created, are_temporary="--volumes" in undo)

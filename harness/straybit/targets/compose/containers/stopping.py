@@ -1,0 +1,121 @@
+"""Which of a user's containers can be stopped without destroying anything."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Mapping, Sequence
+from dataclasses import dataclass
+
+from straybit.backends.containers.bindings import PortBinding
+from straybit.backends.containers.containers import service_of
+from straybit.backends.containers.namespaces import is_guest_of
+from straybit.backends.containers.owner import RUN
+from straybit.backends.containers.ports import PortKeeper
+from straybit.inputs import advice
+from straybit.targets.compose.containers.group import STARTED, ContainerGroup, Details
+
+
+@dataclass(frozen=True, kw_only=True)
+class StopEffects:
+    """What happens when a container stops.
+
+    `guests` are the application's containers in its namespaces; `outsiders` are all others there.
+    """
+
+    is_removed: bool = False
+    empties_tmpfs: bool = False
+    lost_ports: Sequence[PortBinding] = ()
+    guests: Sequence[str] = ()
+    outsiders: Sequence[str] = ()
+
+
+@dataclass(frozen=True)
+class StopRefusal:
+    """Why a container must keep running, as words that can follow "because", and what to do."""
+
+    reason: str
+    advice: str
+
+
+@dataclass(frozen=True)
+class StopRules:
+    """Decides by the `effects` of each container. `may_restart` is as in `Hints`."""
+
+    effects: Mapping[str, StopEffects]
+    may_restart: Collection[str] = ()
+
+    def with_guests(self, names: Iterable[str]) -> list[str]:
+        """Return these containers and their guests, each guest after its owner."""
+        ordered: list[str] = []
+        for name in names:
+            group = [name, *self.with_guests(self.effects[name].guests)]
+            ordered = [earlier for earlier in ordered if earlier not in group] + group
+        return ordered
+
+    def refusal(self, names: Collection[str]) -> StopRefusal | None:
+        """Return why these containers must not be stopped, or None if they may."""
+        for name in self.with_guests(names):
+            subject = name if name in names else f"{name}, which shares its namespaces,"
+            if refusal := self._refusal_for(name, subject):
+                return refusal
+        return None
+
+    def _refusal_for(self, name: str, subject: str) -> StopRefusal | None:
+        effects = self.effects[name]
+        if effects.is_removed:
+            return StopRefusal(
+                f"{subject} was started with --rm, so the engine would delete it and its data",
+                "Start it without --rm",
+            )
+        if effects.outsiders:
+            return StopRefusal(
+                f"{effects.outsiders[0]} uses the namespaces of {name}, and would lose them",
+                "Stop that container, or make it part of the application",
+            )
+        service = service_of(name)
+        if service in self.may_restart:
+            return None
+        permission = advice.permission("may_restart", [service])
+        if effects.empties_tmpfs:
+            return StopRefusal(
+                f"{subject} would lose the files in its tmpfs", f"Allow that {permission}"
+            )
+        if effects.lost_ports:
+            return StopRefusal(
+                f"{subject} would publish {effects.lost_ports[0]} at another port, "
+                "and straybit can only keep TCP ports on this machine's loopback",
+                f"Publish it at a fixed port, or allow the move {permission}",
+            )
+        return None
+
+
+def find_stop_effects(
+    application: ContainerGroup, members: Mapping[str, Details], ports: Mapping[str, PortKeeper]
+) -> dict[str, StopEffects]:
+    """Return the effects of stopping each member. Raises EngineError."""
+    others = _other_containers(application, {details["Id"] for details in members.values()})
+    running = {name: details for name, details in members.items() if details["State"]["Running"]}
+    effects = {}
+    for name, details in members.items():
+        effects[name] = StopEffects(
+            is_removed=bool(details["HostConfig"].get("AutoRemove")),
+            empties_tmpfs=application.has_tmpfs(details),
+            lost_ports=ports[name].lost_by_restart(),
+            guests=_guests_among(running, details),
+            outsiders=_guests_among(others, details),
+        )
+    return effects
+
+
+def _guests_among(containers: Mapping[str, Details], owner: Details) -> list[str]:
+    return [name for name, details in containers.items() if is_guest_of(details, owner)]
+
+
+def _other_containers(application: ContainerGroup, ids: Collection[str]) -> dict[str, Details]:
+    """Return the started containers that have none of these ids, apart from straybit's own."""
+    others = {}
+    for summary in application.engine.containers():
+        if summary["Id"] in ids or RUN in summary["Labels"] or summary["State"] not in STARTED:
+            continue
+        if details := application.inspect(summary):
+            others[details["Name"].lstrip("/")] = details
+    return others

@@ -1,0 +1,1 @@
+"""What a compose file says: its services, its `x-straybit`, and the files beside it."""

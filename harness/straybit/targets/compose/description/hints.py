@@ -1,0 +1,238 @@
+"""Parse the `x-straybit` key of a compose file: settings that straybit cannot infer."""
+
+from __future__ import annotations
+
+import json
+import re
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from pathlib import Path
+from typing import TypeVar
+
+import msgspec
+
+from straybit.backends.containers.engine import EngineError
+from straybit.chaos.errors import TargetError
+from straybit.inputs.advice import permission
+from straybit.targets.compose.description.files import find_dropped_key
+from straybit.targets.compose.description.links import Model
+from straybit_faults.names import suggest_alternatives
+
+KEY = "x-straybit"
+
+T = TypeVar("T")
+
+
+class S3Hint(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+    """A service that speaks S3. `port` is inside its container, and must be published.
+
+    With `https`, straybit's client uses TLS, and verifies no certificate.
+    """
+
+    access_key: str = ""
+    secret_key: str = ""
+    port: int | None = None
+    region: str = "us-east-1"
+    https: bool = False
+
+
+class TlsHint(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+    """The paths of a server's PEM files in its container. Without them, a throwaway is used."""
+
+    certificate: str = ""
+    key: str = ""
+
+
+class Hints(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+    """Commands and patterns, most of them by service.
+
+    `reset` has commands that prepare each run of the test.
+    `state` has commands that print the data stored by the test.
+    `notices` has patterns for the lines of a log that report damage.
+    `may_damage` names servers outside the application that may receive corrupted values.
+    `traffic` exercises the application in trials: one command for this machine, or by service.
+    `may_restart` names services that may be restarted although that loses a tmpfs or a port.
+    `s3` describes the services that speak S3.
+    `checks` has, by the name of each check, the pattern of the line that it logs when it fails.
+    `healthy` has commands that succeed while their node works.
+    `groups` has the services of each group. In a file, a group can stand for its services.
+    `tls` names the services whose TLS the proxies end.
+    `sqlite` has the path of each service's SQLite database.
+    `exclude` has the tables that are not compared, with the wildcards of a shell.
+    `write` has commands that store the id `$ID`, and succeed if that was acknowledged.
+    `read` has commands that print every stored id.
+    `leader` has commands that succeed only in the leader.
+    `may_restore` names services whose volumes may be damaged, and rolled back afterwards.
+    """
+
+    reset: dict[str, str] = {}
+    state: dict[str, str] = {}
+    notices: dict[str, str] = {}
+    may_damage: tuple[str, ...] = ()
+    traffic: str | dict[str, str] = ""
+    may_restart: tuple[str, ...] = ()
+    s3: dict[str, S3Hint] = {}
+    checks: dict[str, str] = {}
+    healthy: dict[str, str] = {}
+    groups: dict[str, tuple[str, ...]] = {}
+    tls: dict[str, TlsHint] = {}
+    sqlite: dict[str, str] = {}
+    exclude: dict[str, tuple[str, ...]] = {}
+    write: dict[str, str] = {}
+    read: dict[str, str] = {}
+    leader: dict[str, str] = {}
+    may_restore: tuple[str, ...] = ()
+
+    @property
+    def describes_cluster(self) -> bool:
+        """Whether they are about nodes that talk to each other by themselves."""
+        return bool(self.healthy or self.groups or self.checks or isinstance(self.traffic, dict))
+
+
+_EXAMPLES = {
+    "reset": "{db: COMMAND}",
+    "state": "{db: COMMAND}",
+    "notices": "{worker: PATTERN}",
+    "may_damage": "[HOST]",
+    "traffic": "COMMAND",
+    "may_restart": "[db]",
+    "s3": '{lb: {access_key: "KEY", secret_key: "SECRET"}}',
+    "checks": "{gossip-crc: PATTERN}",
+    "healthy": "{node-1: COMMAND}",
+    "groups": "{eu: [node-1, node-2]}",
+    "tls": "{db: {certificate: PATH, key: PATH}}",
+    "sqlite": "{web: PATH}",
+    "exclude": "{db: [TABLE]}",
+    "write": "{nodes: COMMAND $$ID}",
+    "read": "{nodes: COMMAND}",
+    "leader": "{nodes: COMMAND}",
+    "may_restore": "[db]",
+}
+"""The form of each key's value, for error messages."""
+
+
+def hints_in(model: Model, overrides: Hints) -> Hints:
+    """Return the hints in a compose file, combined with `overrides`. Raises TargetError."""
+    in_file = _read_hints(model)
+    groups = in_file.groups
+    _validate_groups(groups, model)
+    traffic = overrides.traffic or in_file.traffic
+    may_restart = dict.fromkeys(in_file.may_restart + overrides.may_restart)
+    exclude = _by_service(in_file.exclude, groups)
+    for service, tables in _by_service(overrides.exclude, groups).items():
+        exclude[service] = exclude.get(service, ()) + tables
+    hints = Hints(
+        reset=_by_service(in_file.reset, groups) | _by_service(overrides.reset, groups),
+        state=_by_service(in_file.state, groups) | _by_service(overrides.state, groups),
+        notices=_by_service(in_file.notices, groups) | _by_service(overrides.notices, groups),
+        may_damage=in_file.may_damage + overrides.may_damage,
+        traffic=traffic if isinstance(traffic, str) else _by_service(traffic, groups),
+        may_restart=tuple(_by_service(may_restart, groups)),
+        s3=_by_service(in_file.s3, groups),
+        checks=in_file.checks,
+        healthy=_by_service(in_file.healthy, groups),
+        groups=groups,
+        tls=_by_service(in_file.tls, groups) | _by_service(overrides.tls, groups),
+        sqlite=_by_service(in_file.sqlite, groups) | _by_service(overrides.sqlite, groups),
+        exclude=exclude,
+        write=_by_service(in_file.write, groups),
+        read=_by_service(in_file.read, groups),
+        leader=_by_service(in_file.leader, groups),
+        may_restore=tuple(_by_service(dict.fromkeys(in_file.may_restore), groups)),
+    )
+    _validate(hints, model)
+    return hints
+
+
+def _by_service(values: Mapping[str, T], groups: Mapping[str, Sequence[str]]) -> dict[str, T]:
+    """Replace each group by its services. A service's own entry takes precedence."""
+    expanded = {}
+    for name, value in values.items():
+        for service in groups.get(name, [name]):
+            expanded[service] = values.get(service, value)
+    return expanded
+
+
+def ignored_hints(files: Sequence[Path]) -> Iterator[str]:
+    """Yield a warning for each place in the compose files where hints are not read."""
+    for place in find_dropped_key(KEY, files):
+        yield f"{KEY} {place} is not read. Move it to the top level of {files[0].name}."
+
+
+def refuse_hosts(sources: Mapping[str, str]) -> None:
+    """Raise EngineError for these hosts, if there are any. `sources` says where each was found."""
+    if not sources:
+        return
+    host, source = next(iter(sources.items()))
+    raise EngineError(
+        f"{source} {host}, where wrong values could damage data. "
+        f"Allow that {permission('may_damage', sources)}."
+    )
+
+
+def _read_hints(model: Model) -> Hints:
+    # Compose escapes each dollar sign as `$$` in its output, so undo that.
+    unescaped = json.dumps(model.get(KEY) or {}).replace("$$", "$")
+    values = json.loads(unescaped)
+    if not isinstance(values, dict):
+        raise TargetError(f"{KEY} must be a mapping. Its keys are {', '.join(_EXAMPLES)}.")
+    _refuse_unknown_keys(KEY, values, Hints.__struct_fields__)
+    if isinstance(values.get("s3"), dict):
+        for service, settings in values["s3"].items():
+            if isinstance(settings, dict):
+                _refuse_unknown_keys(f"{KEY}.s3.{service}", settings, S3Hint.__struct_fields__)
+    for key, value in values.items():
+        try:
+            # Not strict, because compose turns `port: ${PORT}` into text.
+            msgspec.convert({key: value}, Hints, strict=False)
+        except msgspec.ValidationError as error:
+            raise TargetError(f"{KEY}: {error}. Write `{key}: {_EXAMPLES[key]}`.") from error
+    return msgspec.convert(values, Hints, strict=False)
+
+
+def _refuse_unknown_keys(place: str, keys: Iterable[str], known: Sequence[str]) -> None:
+    for key in keys:
+        if key not in known:
+            suggestion = suggest_alternatives(key, known, "its keys are")
+            raise TargetError(f"{place} has no key {key!r}; {suggestion}.")
+
+
+def _validate_groups(groups: Mapping[str, Sequence[str]], model: Model) -> None:
+    for group, members in groups.items():
+        if group in model["services"]:
+            raise TargetError(f"groups: {group!r} is the name of a service; choose another name.")
+        if not members:
+            raise TargetError(f"groups: {group!r} has no services.")
+        _require_known(members, list(model["services"]))
+
+
+def _validate(hints: Hints, model: Model) -> None:
+    for key, patterns in (("notices", hints.notices), ("checks", hints.checks)):
+        for pattern in patterns.values():
+            try:
+                re.compile(pattern)
+            except re.error as error:
+                message = f"{key}: {pattern!r} is not a regular expression: {error}"
+                raise TargetError(message) from error
+    for check, pattern in hints.checks.items():
+        if re.search(pattern, ""):
+            raise TargetError(f"checks: the pattern of {check}, {pattern!r}, matches any line.")
+
+    if bool(hints.write) != bool(hints.read):
+        missing = "read" if hints.write else "write"
+        raise TargetError(
+            f"`write` and `read` need each other. Add `{missing}: {_EXAMPLES[missing]}`."
+        )
+
+    names = [*hints.reset, *hints.state, *hints.notices, *hints.may_restart]
+    names += [*hints.s3, *hints.healthy, *hints.tls, *hints.sqlite, *hints.exclude]
+    names += [*hints.write, *hints.read, *hints.leader, *hints.may_restore]
+    if not isinstance(hints.traffic, str):
+        names += hints.traffic
+    _require_known(names, [*model["services"], *hints.groups])
+
+
+def _require_known(names: Iterable[str], known: Sequence[str]) -> None:
+    for name in names:
+        if name not in known:
+            suggestion = suggest_alternatives(name, known, "there are")
+            raise TargetError(f"There is no service {name!r}; {suggestion}")

@@ -1,0 +1,61 @@
+"""Find the bind mounts of a compose file that are empty because the engine lacks our files.
+
+An engine looks for the source of a bind mount on its own host, and silently creates a folder there
+if it finds none. The service then fails in a way of its own, or runs without its settings.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from pathlib import Path
+
+from straybit.backends.containers.engine import EngineError, ask_docker
+from straybit.targets.compose.description.links import Model
+
+MAX_SOURCES = 20
+"""No more are checked, since each takes a container."""
+
+
+def explain_missing_mounts(model: Model, image: str) -> str:
+    """Name the first source of a bind mount that the engine lacks; return "" if there is none."""
+    services = dict(_sources_with_content(model))
+    for source in list(services)[:MAX_SOURCES]:
+        if _engine_lacks(source, image):
+            return (
+                f"The Docker engine does not see this machine's files, so {services[source]} gets "
+                f"an empty folder in place of {source}. Copy the files into the image, "
+                "or put them in `configs` with `content`."
+            )
+    return ""
+
+
+def _sources_with_content(model: Model) -> Iterator[tuple[Path, str]]:
+    """Yield the source and the service of each bind mount that is not empty here."""
+    for name, service in model["services"].items():
+        mounts = service.get("volumes") or ()
+        sources = [mount["source"] for mount in mounts if mount["type"] == "bind"]
+        for kind in ("configs", "secrets"):  # compose mounts those that come from a file
+            for reference in service.get(kind) or ():
+                if file := model.get(kind, {}).get(reference["source"], {}).get("file"):
+                    sources.append(file)
+        for source in map(Path, sources):
+            if _has_content(source):
+                yield source, name
+
+
+def _has_content(path: Path) -> bool:
+    try:
+        return path.is_file() or any(path.iterdir())
+    except OSError:
+        return False
+
+
+def _engine_lacks(source: Path, image: str) -> bool:
+    """Return whether a path on the engine's host is missing, or an empty folder."""
+    # Unlike --volume, --mount creates nothing.
+    mount = f'--mount=type=bind,"source={source}",target=/mounted,readonly'
+    run = ["run", "--rm", "--network=none", "--cap-drop=ALL", mount, "--entrypoint=find", image]
+    try:
+        return bool(ask_docker([*run, "/mounted", "-maxdepth", "0", "-type", "d", "-empty"]))
+    except EngineError as error:
+        return "source path does not exist" in error.reason

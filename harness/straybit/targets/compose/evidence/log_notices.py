@@ -1,0 +1,77 @@
+"""Find the detections of a trial in the logs of an application."""
+
+from __future__ import annotations
+
+from msgspec.structs import replace
+
+from straybit.chaos.errors import TargetError
+from straybit.quoting.complaints import SERVICE_LOGS, Complaint, KnownComplaints
+from straybit.target import Notice
+from straybit.targets.compose.containers.services import ComposeServices
+from straybit.targets.compose.evidence.check_advice import without_colours
+
+
+class LogNotices:
+    """Turns new log lines into notices. Methods raise BackendError.
+
+    A line that matches one of the `checks` is a notice by that check.
+    Any other complaint is a notice by its service, unless baseline runs had it too.
+    Once a file names its checks, only its own patterns count: the nodes of a cluster warn about
+    each other all the time.
+    """
+
+    def __init__(self, services: ComposeServices) -> None:
+        self._services = services
+        self._checks = {
+            name: SERVICE_LOGS.with_pattern(pattern)
+            for name, pattern in services.hints.checks.items()
+        }
+        self._baseline = KnownComplaints()
+
+    def learn(self, *, is_last_run: bool) -> None:
+        """Read the logs of a baseline run. Raises TargetError if any flip would seem detected."""
+        rejections, complaints = self._read()
+        if rejections:
+            rejection = rejections[0]
+            raise TargetError(
+                f"The pattern of the check {rejection.by} matches a line of {rejection.service} "
+                f"without any fault ({rejection.about}). Narrow it down in x-straybit."
+            )
+        if complaints and is_last_run:
+            complaint = complaints[0]
+            raise TargetError(
+                f"{complaint.service} complains without any fault ({complaint.brief}). "
+                "Configure its `notices` or name the `checks` in x-straybit."
+            )
+        self._baseline.add(complaints)
+
+    def take(self) -> list[Notice]:
+        """Return the notices since the last call."""
+        rejections, complaints = self._read()
+        return rejections + [_as_notice(complaint, complaint.service) for complaint in complaints]
+
+    def _read(self) -> tuple[list[Notice], list[Complaint]]:
+        """Return the new lines of named checks, and the complaints of unknown kinds."""
+        rejections = []
+        complaints = []
+        for service, logged_at, line in self._services.new_lines():
+            at = self._services.clock.from_unix(logged_at)
+            for check, detector in self._checks.items():
+                if rejection := detector.detect(line, service, at=at):
+                    rejections.append(_as_notice(rejection, check, is_single=True))
+            pattern = self._services.hints.notices.get(service) or None
+            if self._checks and pattern is None:
+                continue
+            if complaint := SERVICE_LOGS.with_pattern(pattern).detect(line, service, at=at):
+                complaints.append(complaint)
+        return rejections, self._baseline.new_among(complaints)
+
+
+def _as_notice(complaint: Complaint, check: str, *, is_single: bool = False) -> Notice:
+    return Notice(
+        by=check,
+        service=complaint.service,
+        at=complaint.at,
+        about=replace(complaint, words=without_colours(complaint.words)).brief,
+        is_single=is_single,
+    )

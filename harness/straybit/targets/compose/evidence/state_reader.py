@@ -1,0 +1,77 @@
+"""What the `state` commands of an application print, compared with its baseline runs."""
+
+from __future__ import annotations
+
+import math
+import time
+from collections.abc import Mapping
+from dataclasses import dataclass
+from functools import partial
+
+from straybit.backends import BackendError
+from straybit.backends.clock import LIVE
+from straybit.chaos.trial.states import Lacking
+from straybit.quoting import gate
+from straybit.target import State
+from straybit.targets.compose.containers.health import MAX_COMMANDS_AT_ONCE
+from straybit.targets.compose.containers.services import ComposeServices
+
+
+@dataclass(frozen=True, kw_only=True)
+class ExpectedLines:
+    """What the traffic so far allows. A line that no baseline run printed is always wrong."""
+
+    all_in_time: bool
+    """Whether a missing line has to come back."""
+    all_now: bool = False
+    """Whether a missing line is wrong at once."""
+    no_more: bool = False
+    """Whether a repeated line is wrong."""
+
+
+class StateReader:
+    """Reads the lines that differ from those of baseline runs, by container."""
+
+    def __init__(self, services: ComposeServices) -> None:
+        self._services = services
+        self.latest: State = {}
+        self._read_at = -math.inf
+
+    @property
+    def age_s(self) -> float:
+        """The age of `latest`; infinity after `invalidate`."""
+        return time.monotonic() - self._read_at
+
+    def invalidate(self) -> None:
+        """Note that the state may have changed."""
+        self._read_at = -math.inf
+
+    def read(self, expected: ExpectedLines) -> State:
+        """Run the commands, and keep the result in `latest`."""
+        self.latest = self.sample(expected)
+        self._read_at = time.monotonic()
+        return self.latest
+
+    def sample(self, expected: ExpectedLines) -> State:
+        """Run the commands. Thread-safe."""
+        names = list(self._services.baseline_states)
+        reads = [partial(self._differences, name, expected) for name in names]
+        results = LIVE.together(reads, at_once=MAX_COMMANDS_AT_ONCE)
+        return dict(zip(names, results, strict=True))
+
+    def _differences(self, name: str, expected: ExpectedLines) -> Mapping[str, object] | None:
+        try:
+            lines = self._services.read_state(name)
+        except BackendError:
+            return None
+        baseline = self._services.baseline_states[name]
+        missing = baseline.lines - lines
+        if not expected.all_now:
+            lines += missing
+        if wrong := baseline.compare(lines, is_exact=expected.no_more):
+            return {fact: gate.mask(line) for fact, line in wrong.items()}
+        if missing and expected.all_in_time:
+            count = missing.total()
+            fact = "a line" if count == 1 else f"{count} lines, such as"
+            return Lacking({fact: gate.mask(min(missing))})
+        return {}

@@ -1,0 +1,1 @@
+"""The links between services, their proxies, and the traffic that these see."""

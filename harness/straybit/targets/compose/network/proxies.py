@@ -1,0 +1,42 @@
+"""What experiments need of the proxies in an application, however they got there."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Sequence
+from typing import Protocol
+
+from straybit.targets.compose.description.links import ComposeLink
+from straybit_faults.client import ProxyServer
+
+
+class ApplicationProxies(Protocol):
+    """The proxies of all links of an application. Methods raise BackendError and ProxyError."""
+
+    @property
+    def server(self) -> ProxyServer:
+        """The API of all links."""
+
+    @property
+    def aims_at_paths(self) -> bool:
+        """Whether a flip can be aimed at the place of a value. Otherwise it needs its bytes."""
+
+    def callers(self) -> Sequence[str]:
+        """Return the services that call others, each after those that it calls."""
+
+    def unproxied_links(self) -> list[ComposeLink]:
+        """Return the links that were used and have no proxy. External callees are addresses."""
+
+    def check_outside(self) -> None:
+        """Raise EngineError if a service has called an external server that may not be damaged."""
+
+    def close_gaps(self) -> Collection[str]:
+        """Close the connections that were opened while a restarted service had no proxy.
+
+        Return the services that had opened them.
+        """
+
+    def bypassing_callers(self) -> Collection[str]:
+        """Return the services that still have such a connection."""
+
+    def gaps(self) -> Collection[str]:
+        """Return the services that may have had unseen traffic since `close_gaps`."""
