@@ -70,6 +70,19 @@ def learn_command(words: Sequence[str]) -> None:
     learn_from_text(_WORD_SEPARATOR.join(words))
 
 
+def learn_shell_command(command: str) -> None:
+    """Learn the secrets in a shell's command, as written and as its programs receive them."""
+    learn_from_text(command)
+    lexer = shlex.shlex(command, posix=True, punctuation_chars=True)
+    lexer.whitespace_split = True
+    lexer.commenters = ""  # a password may contain `#`
+    try:
+        words = list(lexer)
+    except ValueError:  # an open quote, as in a comment
+        words = command.split()
+    mask_command(words)  # unlike `learn_command`, this learns whole values with spaces
+
+
 def known_secrets() -> list[str]:
     """Return all secrets, to pass them to `learn_secret` in another process. Never store them."""
     return sorted(_secrets.values)

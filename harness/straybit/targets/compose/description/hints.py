@@ -13,6 +13,7 @@ import msgspec
 from straybit.backends.containers.engine import EngineError
 from straybit.chaos.errors import TargetError
 from straybit.inputs.advice import permission
+from straybit.quoting import gate
 from straybit.targets.compose.description.files import find_dropped_key
 from straybit.targets.compose.description.links import Model
 from straybit_faults.names import suggest_alternatives
@@ -113,6 +114,8 @@ _EXAMPLES = {
 def hints_in(model: Model, overrides: Hints) -> Hints:
     """Return the hints in a compose file, combined with `overrides`. Raises TargetError."""
     in_file = _read_hints(model)
+    _learn_secrets(in_file)
+    _learn_secrets(overrides)
     groups = in_file.groups
     _validate_groups(groups, model)
     traffic = overrides.traffic or in_file.traffic
@@ -141,6 +144,22 @@ def hints_in(model: Model, overrides: Hints) -> Hints:
     )
     _validate(hints, model)
     return hints
+
+
+def _learn_secrets(hints: Hints) -> None:
+    """Learn the secrets in all commands, because a client may repeat its arguments in an error."""
+    commands = [hints.traffic] if isinstance(hints.traffic, str) else [*hints.traffic.values()]
+    for by_service in (
+        hints.reset,
+        hints.state,
+        hints.healthy,
+        hints.write,
+        hints.read,
+        hints.leader,
+    ):
+        commands += by_service.values()
+    for command in commands:
+        gate.learn_shell_command(command)
 
 
 def _by_service(values: Mapping[str, T], groups: Mapping[str, Sequence[str]]) -> dict[str, T]:
