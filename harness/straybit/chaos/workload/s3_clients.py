@@ -225,8 +225,12 @@ class S3:
 
     def create_bucket(self, bucket: str) -> Reply:
         """Create a bucket if it does not exist."""
+        arguments: dict[str, Any] = {"Bucket": bucket}
+        region = self._client.meta.region_name
+        if region != "us-east-1":  # S3 requires the constraint elsewhere, and refuses it there
+            arguments["CreateBucketConfiguration"] = {"LocationConstraint": region}
         return self._request(
-            S3Request("PUT", bucket), lambda: self._client.create_bucket(Bucket=bucket)
+            S3Request("PUT", bucket), lambda: self._client.create_bucket(**arguments)
         )
 
     def put(self, bucket: str, key: str, body: bytes | str) -> Reply:
