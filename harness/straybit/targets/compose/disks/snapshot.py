@@ -17,7 +17,12 @@ from straybit.backends.containers.revival import Revival, revive
 from straybit.backends.threads import DeferredSignals
 from straybit.targets.compose.containers.group import STARTED, container_name
 from straybit.targets.compose.disks.agent import AgentContainer, VolumeRefusedError
-from straybit.targets.compose.disks.volumes import list_volumes, refuse_other_users, users_of
+from straybit.targets.compose.disks.volumes import (
+    keeps_creation_times,
+    list_volumes,
+    refuse_other_users,
+    users_of,
+)
 from straybit_faults.disk.protocol import CheckSnapshot, RestoreVolumes
 
 CONTENTS = "straybit.snapshot"
@@ -97,15 +102,21 @@ class VolumeSnapshot:
                 f"a run of straybit is still using the snapshot of {self.project}. Wait for it"
             )
 
-    def restore_abandoned(self, image: str) -> None:
-        """Stop the containers of the volumes, restore these, and start the containers again."""
+    def require_same_volumes(self) -> None:
+        """Refuse if a volume is gone, or is known to have been created again."""
+        has_stable_times = keeps_creation_times(self.engine)
         existing = list_volumes(self.engine)
         for volume, created_at in self.contents.items():
-            if existing.get(volume, {}).get("CreatedAt") != created_at:
+            has_other_time = existing.get(volume, {}).get("CreatedAt") != created_at
+            if volume not in existing or (has_stable_times and has_other_time):
                 raise VolumeRefusedError(
                     f"the volume {volume} was removed after the snapshot, and straybit never "
                     "restores only a part of a cluster. Discard the snapshot"
                 )
+
+    def restore_abandoned(self, image: str) -> None:
+        """Stop the containers of the volumes, restore these, and start the containers again."""
+        self.require_same_volumes()
         refuse_other_users(self.engine, self.project, self.contents)
         with DeferredSignals():
             with closing(AgentContainer(image, self.contents, snapshot=self.name)) as agent:

@@ -24,6 +24,16 @@ _ANONYMOUS_NAME = re.compile("[0-9a-f]{64}")
 _WILDCARD = re.compile(r"[*?\[]")
 
 
+def keeps_creation_times(engine: Engine) -> bool:
+    """Return whether `CreatedAt` tells a volume from an earlier one of the same name.
+
+    Before Engine 23, whose API is 1.42, it changes with the volume's contents.
+    """
+    versions = engine.ask(lambda api: api.version(), "the engine's version cannot be read")
+    api_version = tuple(map(int, versions["ApiVersion"].split(".")))
+    return api_version >= (1, 42)
+
+
 def list_volumes(engine: Engine) -> dict[str, dict[str, Any]]:
     """Return the description of each of the engine's volumes, by name."""
     listing = engine.ask(lambda api: api.volumes(), "volumes cannot be listed")

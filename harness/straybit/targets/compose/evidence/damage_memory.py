@@ -22,6 +22,7 @@ from straybit.disk import replace_file
 from straybit.quoting import gate
 from straybit.targets.announce import announce
 from straybit.targets.compose.containers.services import ComposeServices
+from straybit.targets.compose.disks.volumes import keeps_creation_times
 
 
 class _LeftDamage(msgspec.Struct, frozen=True):
@@ -84,6 +85,8 @@ def _path_of(services: ComposeServices, name: str) -> Path:
 
 def _identify_volume(services: ComposeServices, name: str) -> str:
     engine = services.application.engine
+    if not keeps_creation_times(engine):
+        return name
     volume = engine.ask(lambda api: api.inspect_volume(name), f"{name} cannot be inspected")
     return f"{name} {volume.get('CreatedAt')}"
 
