@@ -55,8 +55,16 @@ toxiproxy_image() {
     export STRAYBIT_TOXIPROXY_IMAGE=$image
 }
 
-# The images that examples/ names.
+# The images that tests/ names, and the exact versions that examples/ names.
 public_images() {
+    build_public_images
+    docker tag nginx:alpine nginx:1.22.1-alpine
+    docker tag postgres:16-alpine postgres:16.4-alpine
+    docker tag python:3.12-slim python:3.12.7-slim
+    docker tag redis:7-alpine redis:7.0.15-alpine
+}
+
+build_public_images() {
     local marker
     marker=straybit-stand-ins:$(cat "$ci/stand-ins.Dockerfile" /etc/ssl/certs/ca-certificates.crt | cksum | cut -d' ' -f1)
     have "$marker" && return

@@ -1,4 +1,4 @@
-FROM python:3.12-slim
+FROM python:3.12.7-slim
 COPY admin.py /
 USER nobody
 CMD ["python3", "-u", "/admin.py"]

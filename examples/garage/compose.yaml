@@ -27,7 +27,7 @@ services:
     dns: 127.0.0.1
     init: true
   lb:
-    image: nginx:alpine
+    image: nginx:1.22.1-alpine
     configs: [{source: nginx, target: /etc/nginx/nginx.conf}]
     ports: ["127.0.0.1::80"]
     depends_on: [storage-1, storage-2, storage-3]
@@ -79,6 +79,7 @@ configs: # not bind mounts, because an engine such as docker:dind may not see ou
               location / {
                   proxy_pass http://storage;
                   proxy_http_version 1.1;
+                  proxy_set_header Connection close; # newer versions keep connections by default
                   proxy_set_header Host $$http_host; # S3 signs this header
                   proxy_connect_timeout 1s;
               }

@@ -30,7 +30,7 @@ services:
     stop_grace_period: 1s
     init: true
   lb:
-    image: nginx:alpine
+    image: nginx:1.22.1-alpine
     configs: [{source: nginx, target: /etc/nginx/nginx.conf}]
     ports: ["127.0.0.1::80"]
     networks: [cluster, public]
@@ -75,6 +75,7 @@ configs: # not bind mounts, because an engine such as docker:dind may not see ou
                   set $$storage storage:8333; # without a variable, nginx resolves the name only once
                   proxy_pass http://$$storage;
                   proxy_http_version 1.1;
+                  proxy_set_header Connection close; # newer versions keep connections by default
                   proxy_set_header Host $$http_host; # S3 signs this header
                   proxy_connect_timeout 1s;
               }

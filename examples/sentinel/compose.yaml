@@ -5,7 +5,7 @@
 name: sentinel
 
 x-node: &node
-  image: redis:7-alpine
+  image: redis:7.0.15-alpine
   command: sh /start.sh
   configs: [{source: start, target: /start.sh}]
   dns: 127.0.0.1 # do not look outside for the name of a service that is down

@@ -4,7 +4,7 @@
 name: shop
 services:
   web:
-    build: &app {context: ., args: {BASE: "${BASE:-python:3.12-slim}"}}
+    build: &app {context: ., args: {BASE: "${BASE:-python:3.12.7-slim}"}}
     command: [python3, app.py, web]
     environment: &servers
       SEAL: ${SEAL:-yes}
@@ -23,12 +23,12 @@ services:
     restart: on-failure
     init: true
   queue:
-    image: redis:7-alpine
+    image: redis:7.0.15-alpine
     # With ACK=yes, orders also survive a crash of Redis.
     command: redis-server --appendonly ${ACK:-no} --dir /data --protected-mode no
     healthcheck: {test: [CMD, redis-cli, ping], interval: 1s}
   db:
-    image: postgres:16-alpine
+    image: postgres:16.4-alpine
     environment: {POSTGRES_HOST_AUTH_METHOD: trust}
     healthcheck: {test: [CMD, pg_isready, -h, 127.0.0.1, -U, postgres], interval: 1s, retries: 30}
 x-straybit:

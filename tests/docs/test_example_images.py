@@ -1,0 +1,24 @@
+"""The examples do not depend on what is newest, and the manual says what was run."""
+
+import re
+from pathlib import Path
+
+import pytest
+
+ROOT = Path(__file__).parents[2]
+FILES = sorted(ROOT.glob("examples/*/compose.yaml"))
+
+
+@pytest.mark.parametrize("file", FILES, ids=lambda file: file.parent.name)
+def test_an_example_pins_its_images_and_the_connections_of_nginx(file):
+    """Each public image has more than a major version, and each proxy sets `Connection`."""
+    text = file.read_text()
+    for image in re.findall(r"image: (?!straybit)(\S+)", text):
+        assert re.search(r":v?\d+\.\d+", image)
+    assert text.count("proxy_pass ") == text.count("proxy_set_header Connection ")
+
+
+def test_the_readme_names_the_redis_of_the_example():
+    """Its result is for the version that the command pulls."""
+    version = re.search(r"Redis ([\d.]+) with Sentinel", (ROOT / "README.md").read_text())[1]
+    assert f"image: redis:{version}." in (ROOT / "examples/sentinel/compose.yaml").read_text()
