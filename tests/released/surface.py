@@ -54,11 +54,31 @@ NAMES = {
     "straybit.targets.command": ("Command",),
     "straybit.targets.reference.traffic": ("Traffic",),
     "straybit.targets.s3": ("S3Server",),
+    "straybit.trial.history_file": ("read_histories",),
+    "straybit.trial.record": ("judge_history",),
+    "straybit.workload.object_client": ("require_success",),
     "straybit_faults.about": ("About",),
     "straybit_faults.wires.grammar": ("Session",),
     "straybit_faults.wires.lines": ("LineKind", "Lines"),
 }
 """Modules of which the documentation and the examples show only these names."""
+
+RECIPE_CLASSES = {
+    "straybit.chaos.site.FaultSite": "groups machines network",
+    "straybit.trial.checkers.findings.TrialFindings": (
+        "clients delivery detection ledgers recovery rots spread"
+    ),
+    "straybit.trial.fault.Fault": "apply explain_miss is_outage links receipts revert services",
+    "straybit.trial.history.TrialHistory": (
+        "budgets data exits faults id notices operations probes rot states title"
+    ),
+    "straybit.workload.operations.DataWrite": "began ended",
+    "straybit.workload.operations.StoreHistory": "acknowledged audit older_writes writes",
+    "straybit_faults.draw.Draw": "",
+    "straybit_faults.toxics.content.Change": "mask value",
+    "straybit_faults.toxics.content.Content": "changes field message",
+}
+"""Internal classes that the architecture page of 0.6 imports, with the members that it uses."""
 
 GROUPS = ("straybit.wires", "straybit.targets")
 """The groups in which other packages can register their own."""
@@ -242,12 +262,26 @@ def python_facts() -> Iterator[str]:
             for name in dict.fromkeys([*names, *recorded_names(module)]):
                 if not inspect.ismodule(getattr(found, name, found)):
                     yield from describe(f"{module}.{name}", getattr(found, name))
+    yield from recipe_facts()
     for module in ("hints", "description.hints"):  # until 0.6, and since
         with suppress(ModuleNotFoundError):
             hints = importlib.import_module(f"straybit.targets.compose.{module}")
             yield from describe_keys("x-straybit", hints.Hints)
     for entry in distribution("straybit").entry_points:
         yield f"entry point {entry.group} {entry.name}"
+
+
+def recipe_facts() -> Iterator[str]:
+    """Yield which of `RECIPE_CLASSES` and their members exist. `test_recipes.py` calls them."""
+    for path, members in RECIPE_CLASSES.items():
+        module, _, name = path.rpartition(".")
+        try:
+            found = getattr(importlib.import_module(module), name)
+        except (ModuleNotFoundError, AttributeError):
+            continue
+        yield f"{path} exists"
+        present = {*dir(found), *inspect.get_annotations(found)}
+        yield from (f"{path}.{member} exists" for member in members.split() if member in present)
 
 
 def describe_keys(name: str, annotation: object) -> Iterator[str]:

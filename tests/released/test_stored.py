@@ -81,7 +81,8 @@ def test_a_run_says_the_same_when_its_report_is_written_again(stored):
 
 
 @pytest.mark.parametrize(
-    "folder", ["0.3/pytest", "0.3/system", "0.4/pytest", "0.5/pytest", "0.5/pytest-compose"]
+    "folder",
+    ["0.3/pytest", "0.3/system", "0.4/pytest", "0.5/pytest", "0.5/pytest-compose", "0.6/pytest"],
 )
 def test_a_run_with_findings_fails_again_when_its_report_is_written_again(
     folder, straybit, tmp_path
