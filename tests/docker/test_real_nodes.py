@@ -18,6 +18,9 @@ from straybit.targets.reference.clusters import Clusters
 pytestmark = [pytest.mark.docker, pytest.mark.timeout(400)]
 
 EXAMPLE = Path(__file__).parents[2] / "examples" / "real-cluster"
+TUTORIAL = Path(__file__).parents[2] / "docs" / "tutorial" / "first-suite.md"
+HINTS = re.compile(r"^x-straybit:\n(  .*\n)+", re.MULTILINE)
+HINT_KEY = re.compile(r"^  (\w+):", re.MULTILINE)
 NOT_PASSED = (TrialFailed, InvalidTrial)
 """On a busy machine, a missed time limit has no verdict."""
 
@@ -74,30 +77,34 @@ class TestEachTestCanFail:
 
 
 def test_init_writes_a_suite_that_passes(folder, straybit, tmp_path):
-    """The user only fills in keys and commands. Afterwards, straybit's bucket is gone."""
+    """The tutorial's CI job passes with its hints. Afterwards, straybit's bucket is gone."""
     file = folder / "compose.yaml"
     services, _, _ = file.read_text().partition("x-straybit:")
     file.write_text(services)
-    done = straybit("init", "--file", file, tmp_path / "suite")
+    done = straybit("init", "--file", file, tmp_path / "chaos-tests")
     assert done.returncode == 0, done.stderr
     assert file.read_text() == services
 
-    hints = re.search(r"^x-straybit:\n(  .*\n)+", done.stdout, re.MULTILINE)[0]
-    for word, value in [
-        ("KEY", "chaos"),
-        ("SECRET", "chaos-secret"),
-        ("COMMAND", "serf members -status alive | wc -l | grep -x 3"),
-        ("COMMAND", "serf members | cut -d' ' -f1"),
-        ("COMMAND", "serf event price 19.99"),
-    ]:
-        hints = hints.replace(word, value, 1)
+    tutorial = TUTORIAL.read_text()
+    asked = HINTS.search(done.stdout)[0]
+    hints = HINTS.search(tutorial.partition("## 3.")[2])[0]
+    assert set(HINT_KEY.findall(asked)) <= set(HINT_KEY.findall(hints))
     file.write_text(services + hints)
-    tests = tmp_path / "suite" / "test_chaos.py"
-    tests.write_text(tests.read_text().replace("watch(15)", "watch(1)"))  # Serf elects nobody
-    words = [sys.executable, "-m", "pytest", "suite", "--reruns=2", "--only-rerun=InvalidTrial"]
-    words += ["-k", "not bit_rot"]  # as in the tutorial
-    done = subprocess.run(words, cwd=tmp_path, capture_output=True, text=True, check=False)
-    assert " 4 passed, 1 deselected" in done.stdout, done.stdout
+    tests = tmp_path / "chaos-tests" / "test_chaos.py"
+    tests.write_text(tests.read_text().replace('"peers"', '"gossip"'))  # as step 3 says
+
+    job = re.search(r"- run: (timeout .* pytest .*)", tutorial)[1]
+    assert job in (EXAMPLE.parent / "github-own-nodes.yml").read_text()
+    environment = os.environ | {
+        "PATH": f"{Path(sys.executable).parent}{os.pathsep}{os.environ['PATH']}",
+        "PYTEST_ADDOPTS": "--reruns=2 --only-rerun=InvalidTrial",  # for a busy machine
+    }
+    words = ["sh", "-c", job]
+    done = subprocess.run(
+        words, cwd=tmp_path, env=environment, capture_output=True, text=True, check=False
+    )
+    assert done.returncode == 0, done.stdout
+    assert " 5 passed" in done.stdout, done.stdout
 
     url = f"http://{compose(folder, 'port', 'lb', '80').strip()}"
     session = boto3.Session("chaos", "chaos-secret", region_name="us-east-1")
