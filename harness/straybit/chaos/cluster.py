@@ -28,6 +28,7 @@ from straybit.chaos.trial.workloads import Workloads
 from straybit.chaos.unjudged import UnjudgedFaults
 from straybit.chaos.users_clients import users_store
 from straybit.chaos.workload.own_requests import OwnRequests, S3Route
+from straybit.chaos.workload.runner import MAX_WRITES
 from straybit.chaos.workload.s3_clients import (
     CHECKSUMS,
     DEFAULT_CHECKSUM,
@@ -383,11 +384,14 @@ def restore_volumes(cluster: Cluster) -> None:
 
 
 @contextmanager
-def with_workload(cluster: Cluster, clients: Clients | None = None) -> Iterator[None]:
+def with_workload(
+    cluster: Cluster, clients: Clients | None = None, *, max_writes: int = MAX_WRITES
+) -> Iterator[None]:
     """Run a workload around each fault in the block. Raises TargetError if `clients` fail."""
     workloads = cluster._workloads
+    workloads.max_writes = max_writes
     own_stores = []
-    if clients is not None:
+    if clients is not None and max_writes:
         by_node = clients(cluster) if callable(clients) else clients
         own_stores.append(users_store(by_node, workloads.clock))
         cluster._admit(own_stores[0])

@@ -78,6 +78,11 @@ OPTIONS = (
         "auto",
         "Factor by which the reference cluster and its budgets slow down; auto follows the load.",
     ),
+    (
+        "max-writes",
+        "100000",
+        "Number of writes after which the workload of a trial stops; 0 turns it off.",
+    ),
     ("replay-file", "straybit-out/replay.txt", "File for the commands that repeat failed trials."),
     (
         "report",
@@ -393,6 +398,7 @@ def cluster(
     from straybit.targets.start import cluster_of  # noqa: PLC0415 - as above
 
     starting.advise_pytest_options(request)
+    max_writes = starting.parse_max_writes(setting(request.config, "max-writes"))
     test = ClusterTest(
         {
             "defences": straybit_defences,
@@ -401,6 +407,7 @@ def cluster(
             "budgets": ",".join(format_budgets(straybit_budgets)),
         }
     )
+    test.options.update(_changed_settings(**{"max-writes": str(max_writes)}))
     request.node.stash[CLUSTER_TEST] = test
     tries = attempts.attempts_of(request.node)
     test.earlier_attempts = list(tries.earlier)
@@ -450,7 +457,7 @@ def cluster(
     with (
         starting.restoring(running),
         watch_test(test, running),
-        starting.workload(running, straybit_clients),
+        starting.workload(running, straybit_clients, max_writes),
     ):
         yield running
     request.node.user_properties += _junit_properties(trials)

@@ -126,12 +126,21 @@ def watch_for_starvation(system: System, cluster: Cluster) -> StarvationWatch:
     return StarvationWatch(system.backend, lambda: cluster.last_reply, (NodeSilentError,))
 
 
+def parse_max_writes(text: str) -> int:
+    """Return the limit of the workload, or fail the test."""
+    if not text.strip().isdecimal():
+        pytest.fail(
+            f"--straybit-max-writes {text!r} must be 0 or a positive integer", pytrace=False
+        )
+    return int(text)
+
+
 @contextmanager
-def workload(cluster: Cluster, clients: Clients | None) -> Iterator[None]:
+def workload(cluster: Cluster, clients: Clients | None, max_writes: int) -> Iterator[None]:
     """Run the workload around each fault of a test. Fail the test if its clients do not work."""
     with ExitStack() as stack:
         try:
-            stack.enter_context(with_workload(cluster, clients))
+            stack.enter_context(with_workload(cluster, clients, max_writes=max_writes))
         except TargetError as error:
             raise pytest.fail.Exception(str(error), pytrace=False) from None
         yield

@@ -328,3 +328,26 @@ def test_a_changed_write_carries_the_checksum_of_its_trial(cluster, checksum, ou
     with with_workload(running):
         with running.trial(BitFlip("client:lb-1", write=True), checksum=checksum) as trial:
             trial.expect_outcome(outcome)
+
+
+def test_a_limited_workload_stops_and_says_so(cluster):
+    """The store recovers, and is not blamed for the silence."""
+    running = cluster(Topology.gossip_only())
+    with with_workload(running, {"gossip-2": Node(running.clock)}, max_writes=10):
+        with running.trial(Isolate("gossip-1")) as trial:
+            trial.watch(10)
+        trial.expect_recovered()
+    assert len(trial.history.data[0].writes) < 25
+    assert describe_data(trial.history).endswith("stopped at its limit of 10 writes")
+    with pytest.raises(InvalidTrial, match="so expect_available cannot tell"):
+        trial.expect_available(within_s=1)
+
+
+def test_the_workload_can_be_turned_off(cluster):
+    """Nothing is written, and nothing is claimed."""
+    running = cluster(Topology.gossip_only())
+    node = Node(running.clock)
+    with with_workload(running, {"gossip-2": node}, max_writes=0):
+        trial = during(running, lambda: None)
+    assert node.data == {}
+    assert describe_data(trial.history).startswith("no data was checked: --straybit-max-writes=0")

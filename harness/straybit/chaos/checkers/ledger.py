@@ -31,6 +31,8 @@ class LedgerFindings(msgspec.Struct, frozen=True, kw_only=True):
     """The nodes that returned a changed one."""
     unverified: tuple[DataWrite, ...] = ()
     """The writes that no node has shown, and that may be behind a read that failed."""
+    out_of_reach: int = 0
+    """How many writes could only be read through a node that the test left down."""
     has_fewer_copies: bool = False
     """Whether fewer nodes show some write than before. A deposed leader may be about to drop it."""
     read_through: tuple[str, ...] = ()
@@ -70,9 +72,13 @@ def check_ledger(store: StoreHistory) -> LedgerFindings:
             lost_on.add(read.node)
     shown_nowhere = {key for key, count in not_shown.items() if count == len(audit)}
     lost |= shown_nowhere - unread
-    unverified = shown_nowhere - lost
+    failed = {key for read in audit if read.node not in store.left_down for key in read.unread}
+    unverified = (shown_nowhere - lost) & failed
+    out_of_reach = shown_nowhere - lost - failed
 
-    writes = [*store.older_writes, *store.acknowledged]
+    deleted = set(store.deleted)
+    acknowledged = [*store.older_writes, *store.acknowledged]
+    writes = [write for write in acknowledged if write.key not in deleted]
     attempts = [*store.older_writes, *store.writes]
     return LedgerFindings(
         acknowledged=len(writes),
@@ -81,6 +87,7 @@ def check_ledger(store: StoreHistory) -> LedgerFindings:
         lost_on=tuple(sorted(lost_on)),
         changed_on=tuple(sorted(changed_on)),
         unverified=tuple(write for write in writes if write.key in unverified),
+        out_of_reach=sum(write.key in out_of_reach for write in writes),
         has_fewer_copies=len(audit) - max(not_shown.values(), default=0) < store.copies,
         read_through=tuple(read.node for read in audit if not read.unread),
         unreadable={read.node: read.error for read in audit if read.unread},
@@ -139,12 +146,22 @@ def describe_data(history: TrialHistory) -> str:
     count = sum(ledger.acknowledged for ledger in ledgers)
     if not count:
         return "no data was checked: nothing was read back"
-    if not lines:
+    out_of_reach = sum(ledger.out_of_reach for ledger in ledgers)
+    count -= out_of_reach
+    if count and not lines:
         subject = "write is" if count == 1 else "writes are"
         nodes = _name_nodes(sorted({node for ledger in ledgers for node in ledger.read_through}))
         lines.append(f"{count:,} acknowledged {subject} intact, read through {nodes}")
         if shards := [node for store in history.data for node in _shards_of(store)]:
             lines.append(f"not checked as replicas: {', '.join(shards)}")
+    if out_of_reach:
+        prefix = "" if count else "no data was checked: "
+        lines.append(f"{prefix}{out_of_reach:,} of the acknowledged writes could not be read")
+    for store in history.data:
+        if store.why_stopped:
+            lines.append(store.why_stopped)
+        if store.deleted:
+            lines.append(f"straybit deleted {len(store.deleted):,} of its objects to make room")
     for ledger in ledgers:
         lines += [f"{node} was not read: {error}" for node, error in ledger.unreadable.items()]
     return "; ".join(lines)

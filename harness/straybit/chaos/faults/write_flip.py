@@ -52,7 +52,8 @@ class WriteFlip(LinkFault):
             return False
         if workload is None:
             raise UnsupportedError(
-                "write=True needs a workload: add `s3`, or `write` and `read`, to x-straybit"
+                "write=True needs a workload: add `s3`, or `write` and `read`, to x-straybit, "
+                "and do not set --straybit-max-writes to 0"
             )
         if not self._is_armed:
             workload.use_checksum(self._checksum)

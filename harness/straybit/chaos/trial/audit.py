@@ -58,6 +58,8 @@ def _await_write(observer: Observer, store: StoreHistory) -> list[str]:
         return any(write.is_acknowledged for write in store.writes[first:])
 
     def is_decided() -> bool:
+        if store.why_stopped and observer.workload is not None:
+            observer.workload.write_everywhere()
         tried = store.writes[first:]
         has_all_nodes = len({write.node for write in tried}) == len(store.writers)
         return has_succeeded() or (has_all_nodes and len(tried) >= attempts)

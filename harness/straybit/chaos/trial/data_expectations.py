@@ -50,6 +50,8 @@ def check_available(history: TrialHistory, within_s: float, *, until: float) -> 
     """Raise TrialFailed or InvalidTrial unless writes succeeded from `within_s` to `until`."""
     lasted_s = until - fault_began_at(history)
     for store in _stores_with_spared_nodes(history):
+        if store.why_stopped and store.stopped_at <= until:
+            raise InvalidTrial(f"INVALID: {store.why_stopped}, so expect_available cannot tell")
         availability = check_availability(history, store, until=until)
         after_s = availability.after_s
         nodes = " or ".join(spared_nodes(history, store))

@@ -9,7 +9,7 @@ from dataclasses import dataclass
 
 from straybit.chaos.checkers.ledger import check_ledger
 from straybit.chaos.faults.fault import FaultLog
-from straybit.chaos.workload.runner import Workload
+from straybit.chaos.workload.runner import MAX_WRITES, Workload
 from straybit.chaos.workload.session import WorkloadClock
 from straybit.chaos.workload.stores import DataStore
 
@@ -26,6 +26,9 @@ class WorkloadStart:
     is_doubt: bool = False
 
 
+_TURNED_OFF = WorkloadStart(why_none="--straybit-max-writes=0 turns the workload off")
+
+
 class Workloads:
     """Creates a workload for each trial and each timed recovery, once there are `stores`."""
 
@@ -35,6 +38,8 @@ class Workloads:
         self._slow_motion = slow_motion
         self.stores: Callable[[], Sequence[DataStore]] = tuple
         self.current: Workload | None = None
+        self.max_writes = MAX_WRITES
+        """The limit for each trial and store. With 0, there is no workload."""
         self.is_replayable = False
         """Whether `straybit replay` runs the same workload."""
         self._reservation = threading.Lock()
@@ -55,6 +60,8 @@ class Workloads:
     def begin(self) -> WorkloadStart:
         """Replace the current workload by one that has stored some data."""
         self.end()
+        if not self.max_writes:
+            return _TURNED_OFF
         if not (stores := self.stores()):
             return WorkloadStart()
         if self._must_wait():
@@ -74,6 +81,8 @@ class Workloads:
         """
         earlier = self.current
         self.end()
+        if not self.max_writes:
+            return _TURNED_OFF
         if earlier is None:
             reason = "straybit did not see the fault begin" if self.stores() else ""
             return WorkloadStart(why_none=reason)
@@ -96,6 +105,7 @@ class Workloads:
             must_wait=self._must_wait,
             has_fault=lambda: bool(self._log.active),
             slow_motion=self._slow_motion,
+            max_writes=self.max_writes,
         )
 
     def _start(self, workload: Workload) -> WorkloadStart:

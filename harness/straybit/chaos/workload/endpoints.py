@@ -14,6 +14,7 @@ import msgspec
 import tenacity
 
 from straybit.chaos.workload.object_client import object_store
+from straybit.chaos.workload.quota import Quota
 from straybit.chaos.workload.s3_clients import (
     BAD_SIGNED_HASH,
     CHECKSUMS,
@@ -121,6 +122,7 @@ class S3Endpoints:
         self._rejections: deque[Notice] = deque(maxlen=MAX_REJECTIONS)
         self._probes: dict[str, UploadProbe] = {}
         self._shared_clients: dict[tuple[str, str, bool], S3] = {}
+        self._quota = Quota(self.bucket)
         self._rehearsals = itertools.count()
         self._used: set[str] = set()
         self._stores: list[DataStore] = []
@@ -160,7 +162,9 @@ class S3Endpoints:
         for service in services:
             if service not in self._probes:
                 s3 = self.connect(service, CHECKSUMS["md5"], PROBE_TIMEOUT_S)
-                self._probes[service] = UploadProbe(service, s3, self.bucket, key_count=PROBE_KEYS)
+                self._probes[service] = UploadProbe(
+                    service, s3, self.bucket, key_count=PROBE_KEYS, quota=self._quota
+                )
             if failure := self._probes[service].probe():
                 failures.append(failure)
             if self._probes[service].has_bucket:
@@ -176,7 +180,9 @@ class S3Endpoints:
         connect = partial(self._shared_client, is_aside=True)
         # Each other endpoint is read by itself, so no rotation has to meet it.
         server_count = max(1, self.server_count - (len(nodes) - 1))
-        store = object_store(nodes, connect, bucket=self.bucket, server_count=server_count)
+        store = object_store(
+            nodes, connect, bucket=self.bucket, server_count=server_count, quota=self._quota
+        )
         if len(nodes) > 1:
             survey(store, clock)  # if it finds a problem, so will each trial
         self._stores.append(store)

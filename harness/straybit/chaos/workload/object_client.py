@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Collection
 
 from straybit.chaos.workload.ledger import payload
+from straybit.chaos.workload.quota import Quota
 from straybit.chaos.workload.s3_clients import S3, Reply
 from straybit.chaos.workload.stores import DataStore
 from straybit.chaos.workload.values import value_of
@@ -16,7 +17,10 @@ PADDING_BYTES = (44, 44, 8_000)
 class ObjectClient:
     """See `Client`. Each object is read `server_count` times in a row, to meet every server."""
 
-    def __init__(self, s3: S3, bucket: str, *, server_count: int = 1) -> None:
+    def __init__(
+        self, s3: S3, bucket: str, *, server_count: int = 1, quota: Quota | None = None
+    ) -> None:
+        self._quota = quota
         self._s3 = s3
         self._bucket = bucket
         self._server_count = server_count
@@ -24,11 +28,18 @@ class ObjectClient:
     def write(self, key: str, value: bytes) -> None:
         """See Client."""
         body = value + _padding(key)
+        if self._quota is None:
+            require_success(self._put(key, body))
+        else:
+            require_success(self._quota.upload(self._s3, lambda: self._put(key, body)))
+            self._quota.add(key, body)
+
+    def _put(self, key: str, body: bytes) -> Reply:
         reply = self._s3.put(self._bucket, key, body)
         if reply.code == "NoSuchBucket":
             self._s3.create_bucket(self._bucket)
             reply = self._s3.put(self._bucket, key, body)
-        require_success(reply)
+        return reply
 
     def read(self, keys: Collection[str]) -> dict[str, bytes]:
         """See Client."""
@@ -48,20 +59,28 @@ class ObjectClient:
 
 
 def object_store(
-    nodes: Collection[str], connect: Callable[[str, str], S3], *, bucket: str, server_count: int = 1
+    nodes: Collection[str],
+    connect: Callable[[str, str], S3],
+    *,
+    bucket: str,
+    server_count: int = 1,
+    quota: Quota | None = None,
 ) -> DataStore:
     """Return the store behind some endpoints. `connect` takes one of them, and a checksum."""
 
-    def clients_with(checksum: str) -> dict[str, ObjectClient]:
+    def clients_with(checksum: str, within: Quota | None = None) -> dict[str, ObjectClient]:
         return {
-            node: ObjectClient(connect(node, checksum), bucket, server_count=server_count)
+            node: ObjectClient(
+                connect(node, checksum), bucket, server_count=server_count, quota=within
+            )
             for node in nodes
         }
 
     return DataStore(
         "S3",
-        clients_with("md5"),
-        clients_with=clients_with,
+        clients_with("md5", quota),
+        clients_with=clients_with,  # for flips, whose damage a second attempt could replace
+        quota=quota or Quota(bucket),
         reads_singly=True,
         has_rotation=server_count > 1,
         has_own_probe=True,

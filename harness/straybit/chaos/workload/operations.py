@@ -71,6 +71,13 @@ class StoreHistory(msgspec.Struct, kw_only=True):
     """The reads since the fault began. Their lists of keys are only examples."""
     audit: dict[str, DataRead] = {}
     """The last reading of all acknowledged writes through each node, after the recovery."""
+    left_down: tuple[str, ...] = ()
+    """The nodes that the audit skipped, because the test had left them down."""
+    deleted: tuple[str, ...] = ()
+    """The keys that straybit has deleted to make room."""
+    why_stopped: str = ""
+    """Why the steady writes ended early, at the time `stopped_at`."""
+    stopped_at: float = 0.0
 
     @property
     def acknowledged(self) -> list[DataWrite]:

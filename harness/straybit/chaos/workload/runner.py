@@ -24,7 +24,7 @@ SLOW_WRITE_FACTOR = 4
 MAX_WRITES_IN_FLIGHT = 12
 """The limit for each node."""
 MAX_WRITES = 100_000
-"""The workload of one trial stops writing to a store after this many attempts."""
+"""By default, the workload of one trial stops writing to a store after this many attempts."""
 
 
 class Workload:
@@ -38,7 +38,9 @@ class Workload:
         must_wait: Callable[[], bool] = lambda: False,
         has_fault: Callable[[], bool] = lambda: False,
         slow_motion: int = 1,
+        max_writes: int = MAX_WRITES,
     ) -> None:
+        self._max_writes = max_writes
         self.sessions = [StoreSession(store, clock) for store in stores]
         self.must_wait = must_wait
         self._has_fault = has_fault
@@ -135,13 +137,14 @@ class Workload:
         readers = {node: pacer.lane(1) for node in session.store.readers}
 
         def tick(number: int) -> None:
-            if self.must_wait() or len(history.writes) >= MAX_WRITES:
+            if self.must_wait():
                 return
+            session.check_limits(self._max_writes)
             now = self._clock.now()
             if self._has_fault():
                 self._last_fault_at = now
             hangs_if_begun_by = min(self._last_fault_at, now - slow_s)
-            for node, lane in writers.items():
+            for node, lane in () if history.why_stopped else writers.items():
                 if all(began <= hangs_if_begun_by for began in lane.in_flight):
                     lane.start(partial(session.write, node), now)
             if number % WRITES_PER_READ == 0:

@@ -169,6 +169,13 @@ class Reply(msgspec.Struct, frozen=True):
         return self.code in BAD_CHECKSUM_CODES
 
     @property
+    def is_denied(self) -> bool:
+        """Whether the server does not allow the request, as for a lack of rights or of room."""
+        if self.is_bad_checksum or self.status in (404, 408, 429):  # missing, slow or too frequent
+            return False
+        return 400 <= self.status < 500 or self.status == 507
+
+    @property
     def is_lost(self) -> bool:
         """Whether no reply came, and the client does not know why."""
         return not (self.status or self.noticed_by)

@@ -62,6 +62,7 @@ class StoreSession:
         self._numbers = itertools.count()
         self._acknowledged: list[str] = []
         self._readers = store.readers
+        self._times_full = store.quota.times_full
 
     # -- operations --------------------------------------------------------------------------------
 
@@ -80,6 +81,15 @@ class StoreSession:
         if result is WriteResult.ACKNOWLEDGED:
             self._acknowledged.append(key)
 
+    def check_limits(self, max_writes: int) -> None:
+        """Set `why_stopped` in the history if the steady writes must end."""
+        history = self.history
+        is_full = self.store.quota.times_full > self._times_full
+        if not history.why_stopped and (is_full or len(history.writes) >= max_writes):
+            limit = "the store's quota" if is_full else f"its limit of {max_writes:,} writes"
+            history.stopped_at = self._clock.now()
+            history.why_stopped = f"the workload stopped at {limit}"
+
     def write_everywhere(self) -> None:
         """Write one key through each node."""
         self._on_each(self.write, self.history.writers)
@@ -92,7 +102,9 @@ class StoreSession:
     def audit(self, *, skip: Collection[str] = ()) -> None:
         """Read all acknowledged writes through every node. No write may be in progress."""
         history = self.history
-        for node in set(skip).intersection(self.store.readers):
+        history.left_down = tuple(node for node in self.store.readers if node in skip)
+        history.deleted = tuple(sorted(self.store.quota.deleted.intersection(self._acknowledged)))
+        for node in history.left_down:
             now = self._clock.now()
             unread = tuple(self._acknowledged)
             history.audit[node] = DataRead(node, now, now, unread=unread, error="it was left down")
@@ -164,7 +176,8 @@ class StoreSession:
             failures = 0
             for key in batch:  # it was written once, and acknowledged before this read
                 judged[judge_value(values.get(key), [value_of(key)])].append(key)
-        missing = tuple(judged[ReadVerdict.LOST])
+        deleted = self.store.quota.deleted
+        missing = tuple(key for key in judged[ReadVerdict.LOST] if key not in deleted)
         changed = tuple(judged[ReadVerdict.WRONG])
         return DataRead(node, began, self._clock.now(), missing, changed, tuple(unread), reason)
 
@@ -206,6 +219,7 @@ class StoreSession:
         """Store some data, and see which nodes show it. Return what is wrong, or ""."""
         if problem := self._write_some(SEED_WRITES, timeout_s):
             return problem
+        self._times_full = self.store.quota.times_full  # earlier trials may have filled it
         reads = self._read_until(lambda reads: not self._why_unseen(reads), timeout_s)
         complete = {read.node for read in reads if read.is_complete}
         self.history.replicas = tuple(sorted(self.store.replicas | (complete - self.store.shards)))

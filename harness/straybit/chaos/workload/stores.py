@@ -8,6 +8,7 @@ from dataclasses import KW_ONLY, dataclass, field
 from typing import Protocol
 
 from straybit.chaos.workload.operations import DataWrite
+from straybit.chaos.workload.quota import Quota
 
 OPERATION_TIMEOUT_S = 10.0
 """Time limit for one write or read by a user's command or client."""
@@ -46,6 +47,8 @@ class DataStore:
     new_run: Callable[[], int] = lambda: secrets.randbits(32)
     """Returns a number that no earlier key of this store has."""
 
+    quota: Quota = field(default_factory=lambda: Quota(""))
+    """What was deleted to make room. Only clients of S3 can do that."""
     replicas: set[str] = field(default_factory=set)
     """The nodes that are known to get every write."""
     shards: set[str] = field(default_factory=set)

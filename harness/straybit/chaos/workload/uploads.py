@@ -12,6 +12,7 @@ from typing import Protocol
 from straybit.chaos.workload.answers import as_answer, first_failure, reads_per_object
 from straybit.chaos.workload.checked_client import LedgerClient
 from straybit.chaos.workload.ledger import Ledger, ReadVerdict, payload
+from straybit.chaos.workload.quota import Quota
 from straybit.chaos.workload.s3_clients import S3, Reply
 from straybit.target import Answer
 
@@ -113,12 +114,13 @@ class Uploads:
         """Write an object without a fault, and return what went wrong, or an empty string.
 
         A rejection proves nothing if the unchanged upload is rejected, too.
-        A kind that the store does not support is added to `left_out`.
+        A kind that the store does not support or allow is added to `left_out`.
         """
         if kind in self.left_out:
             return ""
         reply = self._put(key, kind)
-        if _is_unsupported(reply):
+        # Without small uploads, nothing would be left to test.
+        if _is_unsupported(reply) or (reply.is_denied and kind is not UploadKind.SMALL):
             self.left_out[kind] = f"{self._link} answers {reply.code}"
         elif not reply.ok:
             return f"an unchanged {kind} on {self._link} failed: {_describe_error(reply)}"
@@ -172,7 +174,10 @@ class UploadProbe:
     It uses `key_count` keys in turn.
     """
 
-    def __init__(self, service: str, s3: S3, bucket: str, *, key_count: int = 1) -> None:
+    def __init__(
+        self, service: str, s3: S3, bucket: str, *, key_count: int = 1, quota: Quota | None = None
+    ) -> None:
+        self._quota = quota or Quota(bucket)
         self._keys = itertools.cycle([service, *(f"{service}-{n}" for n in range(1, key_count))])
         self._service = service
         self._s3 = s3
@@ -192,7 +197,7 @@ class UploadProbe:
                 self.has_bucket = True
             key = next(self._keys)
             client = LedgerClient(self._s3, Ledger(), bucket=self._bucket)  # no older value counts
-            put = client.put(key, body)
+            put = self._quota.upload(self._s3, lambda: client.put(key, body))
             if not put.ok:
                 return self._describe_failure("put", put)
             fetched = client.get(key)

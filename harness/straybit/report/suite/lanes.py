@@ -25,7 +25,7 @@ def check_data(history: TrialHistory, *, zero: float) -> DataCheck:
         ledger = check_ledger(store)
         lost = {write.key for write in (*ledger.lost, *ledger.changed) if write.is_acknowledged}
         if store.audit:
-            intact += ledger.acknowledged - len(lost) - len(ledger.unverified)
+            intact += ledger.acknowledged - len(lost) - len(ledger.unverified) - ledger.out_of_reach
         began = min((write.began for write in store.writes), default=history.start)
         for write in (*store.older_writes, *store.writes):
             fate = WriteFate.ACKNOWLEDGED if write.is_acknowledged else WriteFate.FAILED

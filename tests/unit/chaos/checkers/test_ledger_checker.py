@@ -137,3 +137,20 @@ def test_a_changed_id_is_found_beside_the_right_one(offset):
     changed[offset] ^= 1
     assert find_changed_values(intact, [key]) == {}
     assert find_changed_values(f"{intact},{changed.decode()}", [key]) == {key: changed}
+
+
+def test_writes_behind_a_node_that_was_left_down_are_named():
+    """They are neither a problem nor intact."""
+    history = history_of(a=UNREAD)
+    history.data[0].left_down = ("a",)
+    assert TrialFindings(history).data_problems == ()
+    assert describe_data(history).startswith("no data was checked: 1 of the acknowledged writes")
+    assert check_data(history, zero=0).intact == 0
+
+
+@pytest.mark.parametrize("b", [MISSING, UNREAD])
+def test_a_node_that_was_left_down_excuses_no_other(b):
+    """A running replica must still show the write."""
+    history = history_of(replicas=("a", "b"), a=UNREAD, b=b)
+    history.data[0].left_down = ("a",)
+    assert TrialFindings(history).data_problems

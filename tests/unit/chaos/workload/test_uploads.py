@@ -18,6 +18,8 @@ def answering(reply):
         (501, "NotImplemented", True),
         (413, "413", True),
         (400, "EntityTooLarge", True),
+        (403, "AccessDenied", True),
+        (429, "SlowDown", False),
         (400, "BadDigest", False),
         (501, "BadDigest", False),
         (500, "InternalError", False),

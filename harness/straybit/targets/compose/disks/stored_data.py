@@ -127,6 +127,7 @@ def _compare_writes(
     session: StoreSession, node: str, keys: Sequence[str], rotten: bytes
 ) -> ReadResult:
     values = session.store.clients[node].read(keys)
+    keys = [key for key in keys if key not in session.store.quota.deleted]
     shown = [key for key in keys if key in values]
     if any(values[key] != value_of(key) for key in shown) or (rotten and rotten in values.values()):
         return ReadResult.WRONG

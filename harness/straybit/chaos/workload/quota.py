@@ -1,0 +1,64 @@
+"""Make room in a bucket that the workload has filled.
+
+Stores have no common error for a quota. The evidence is an upload that is denied twice,
+and accepted once some of the workload's objects are gone.
+"""
+
+from __future__ import annotations
+
+import threading
+from collections.abc import Callable
+
+from straybit.chaos.workload.ledger import ValueDigest, digest
+from straybit.chaos.workload.s3_clients import S3, Reply
+
+MAX_DELETIONS = 200
+"""How many objects are deleted at a time."""
+
+
+class Quota:
+    """The workload's objects in one bucket. Thread-safe."""
+
+    def __init__(self, bucket: str) -> None:
+        self.deleted: set[str] = set()
+        """The keys that may be missing. Each is added before its request is sent."""
+        self.times_full = 0
+        self._bucket = bucket
+        self._objects: dict[str, ValueDigest] = {}
+        self._was_in_vain = False
+        self._lock = threading.Lock()
+
+    def add(self, key: str, body: bytes) -> None:
+        """Allow the deletion of an object."""
+        self._objects[key] = digest(body)
+
+    def upload(self, s3: S3, put: Callable[[], Reply]) -> Reply:
+        """Call `put`. If that is denied, make room and try again."""
+        reply = put()
+        if not reply.is_denied or not self._objects:
+            return reply
+        with self._lock:
+            if self._was_in_vain:
+                return reply
+            reply = put()  # another thread may have made room
+            if reply.is_denied:
+                self._thin_out(s3)
+                reply = put()
+                self._was_in_vain = reply.is_denied
+                self.times_full += reply.ok
+        return reply
+
+    def _thin_out(self, s3: S3) -> None:
+        """Delete every second object, so that some remain from each phase of a trial."""
+        for key in list(self._objects)[1::2][:MAX_DELETIONS]:
+            stored = s3.get(self._bucket, key)
+            if stored.is_lost:
+                return
+            if digest(stored.body) != self._objects.pop(key):
+                continue  # deleting it would hide a loss
+            self.deleted.add(key)
+            reply = s3.delete(self._bucket, key)
+            if reply.is_denied:
+                self.deleted.discard(key)
+            if not reply.ok:
+                return
