@@ -16,7 +16,7 @@ s3() { # PATH [OPTION...]
 }
 
 with_metadata() { # NODE CODE: run Python, with the node's metadata file as `data`
-    docker run --rm --network none --volume "${COMPOSE_PROJECT_NAME}_$1:/node" python:3.12-slim python3 -c "
+    docker run --rm --network none --volume "${COMPOSE_PROJECT_NAME}_$1:/node" python:3.12.7-slim python3 -c "
 import mmap, re
 file = open('/node/meta/db.lmdb/data.mdb', 'r+b')
 data = mmap.mmap(file.fileno(), 0)

@@ -9,7 +9,7 @@ import pytest
 
 pytestmark = [pytest.mark.docker, pytest.mark.timeout(600)]
 
-TOY = Path(__file__).parents[2] / "integration" / "disrupt" / "toy"
+TOY = Path(__file__).parents[2] / "integration" / "apps" / "disrupt" / "toy"
 
 
 def test_the_proxies_know_the_wire_of_another_package(start_application):
