@@ -10,8 +10,8 @@ from pathlib import Path
 from straybit.chaos.checkers.availability import time_to_available
 from straybit.chaos.checkers.record import judge_history
 from straybit.chaos.history.records import FaultPeriod, TrialHistory
-from straybit.chaos.workload.operations import DataRead, DataWrite, StoreHistory, WriteResult
 from straybit.chaos.workload.values import make_key
+from straybit.compat.store_records import DataRead, DataWrite, StoreHistory, WriteResult
 from straybit.journal.head import describe_run
 from straybit.journal.records import PytestResult, SpanKind, TimelineSpan
 from straybit.report.suite.lanes import check_data

@@ -21,7 +21,8 @@ from botocore.config import Config
 from botocore.exceptions import BotoCoreError, ClientError
 
 from straybit import Cluster, Compose, Kill, Pause
-from straybit.targets.start import cluster_of, start_target
+from straybit.targets.cluster import cluster_of
+from straybit.targets.start import start_target
 
 FILE = Path(__file__).parents[1] / "examples" / "real-cluster" / "compose.yaml"
 TOLERANCE_S = 0.5

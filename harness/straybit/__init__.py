@@ -8,7 +8,7 @@ from straybit.compat.modules import install
 
 if TYPE_CHECKING:
     from straybit.chaos.cluster import Cluster
-    from straybit.chaos.errors import InvalidTrial, TrialFailed
+    from straybit.chaos.errors import CommandError, InvalidTrial, TrialFailed
     from straybit.chaos.faults.faulty_balancer import FaultyBalancer
     from straybit.chaos.faults.flips import BitFlip, Toxic
     from straybit.chaos.faults.host_faults import (
@@ -22,6 +22,7 @@ if TYPE_CHECKING:
     )
     from straybit.chaos.faults.packet_loss import PacketLoss
     from straybit.chaos.faults.partition import Isolate, Partition
+    from straybit.chaos.faults.plan import Step
     from straybit.chaos.faults.provoke import Provoke
     from straybit.chaos.trial.trial import Trial
     from straybit.chaos.workload.stores import Client
@@ -38,6 +39,7 @@ __all__ = [
     "BitRot",
     "Client",
     "Cluster",
+    "CommandError",
     "Compose",
     "FaultyBalancer",
     "Flip",
@@ -53,6 +55,7 @@ __all__ = [
     "Restart",
     "Run",
     "SlowDisk",
+    "Step",
     "Toxic",
     "Trial",
     "TrialFailed",
@@ -67,6 +70,7 @@ _MODULE_OF = {
     "Client": "straybit.chaos.workload.stores",
     "Cluster": "straybit.chaos.cluster",
     "Compose": "straybit.targets.compose.target",
+    "CommandError": "straybit.chaos.errors",
     "FaultyBalancer": "straybit.chaos.faults.faulty_balancer",
     "Flip": "straybit_faults.flip",
     "InvalidTrial": "straybit.chaos.errors",
@@ -76,6 +80,7 @@ _MODULE_OF = {
     "Partition": "straybit.chaos.faults.partition",
     "Provoke": "straybit.chaos.faults.provoke",
     "Run": "straybit.search.scenarios.run",
+    "Step": "straybit.chaos.faults.plan",
     "Toxic": "straybit.chaos.faults.flips",
     "Trial": "straybit.chaos.trial.trial",
     "TrialFailed": "straybit.chaos.errors",

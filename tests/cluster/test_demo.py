@@ -12,9 +12,9 @@ from pathlib import Path
 import psutil
 import pytest
 
-from straybit.chaos.workload.checked_client import BUCKET
 from straybit.chaos.workload.s3_clients import MODES
 from straybit.report.write import load_result
+from straybit.search.ledger_client import BUCKET
 from straybit.search.scenarios.july_2008.plan import july_plan
 from straybit.search.scenarios.june_2008.plan import june_plan
 from straybit_nodes.topology import Topology

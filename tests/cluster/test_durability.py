@@ -4,8 +4,9 @@ import threading
 
 import pytest
 
-from straybit.chaos.workload.ledger import Ledger, ReadVerdict
+from straybit.chaos.checkers.register import ReadVerdict
 from straybit.chaos.workload.s3_clients import S3
+from straybit.search.ledger import Ledger
 from straybit.targets.reference.probe import wait_steady
 
 BUCKET = "durability"

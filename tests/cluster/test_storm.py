@@ -16,9 +16,10 @@ import time
 import pytest
 from linearizable import History
 
-from straybit.chaos.faults.host_faults import BitRot, Kill, Pause, apply_fault, heal
-from straybit.chaos.workload.ledger import digest
+from straybit.chaos.faults.host_faults import BitRot, Kill, Pause
 from straybit.chaos.workload.s3_clients import S3
+from straybit.compat.hosts import apply_fault, heal
+from straybit.search.ledger import digest
 from straybit.targets.reference.control import ControlError
 from straybit.targets.reference.probe import wait_steady
 from straybit_nodes.defences import GROUPS

@@ -16,8 +16,9 @@ from straybit.backends import BackendError
 from straybit.report.values import change_of
 from straybit.search.campaign.diff import read_map
 from straybit.target import Answer
+from straybit.targets.cluster import cluster_of
 from straybit.targets.reference.clusters import Clusters
-from straybit.targets.start import cluster_of, start_target
+from straybit.targets.start import start_target
 from straybit_faults.flip import FlipIdError
 
 pytestmark = [pytest.mark.docker, pytest.mark.timeout(300)]
@@ -189,7 +190,8 @@ def test_commands_take_a_compose_file(shop, straybit, tmp_path):
 HOLD = """
 import sys
 from straybit import Compose, Kill, Pause
-from straybit.targets.start import cluster_of, start_target
+from straybit.targets.cluster import cluster_of
+from straybit.targets.start import start_target
 with start_target(Compose("compose.yaml")) as shop, cluster_of(shop).fault(Pause("db")), cluster_of(shop).fault(Kill("queue")):
     print(flush=True)
     sys.stdin.read()

@@ -10,8 +10,8 @@ PROXY = "proxy"
 """The name of the proxy server in the list of processes."""
 
 
-class Services(Protocol):
-    """Controls the processes or containers of one cluster.
+class Machines(Protocol):
+    """The processes or containers of one cluster, as faults need them. Every backend has these.
 
     Each call returns when the operation is complete.
     Every call raises BackendError if it fails.
@@ -29,11 +29,15 @@ class Services(Protocol):
     def terminate(self, name: str) -> None:
         """Ask the service to stop, and kill it if that takes too long."""
 
-    def start(self, name: str) -> None:
+    def start(self, name: str, *, wait: bool = False) -> None:
         """Start a service that has exited, with the same ports and data.
 
-        The service is running when this method returns.
+        The service is running when this method returns. With `wait`, it is also ready.
         """
+
+
+class Services(Machines, Protocol):
+    """Machines that straybit has created, and so also watches and removes."""
 
     def pid(self, name: str) -> int:
         """Return the id of the latest process of a service, or of the proxy server."""

@@ -2,24 +2,22 @@
 
 from __future__ import annotations
 
-import math
-from abc import ABC, abstractmethod
-from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, ExitStack, contextmanager
-from functools import partial
+from typing import Any
 
-from straybit.chaos.errors import UnsupportedError
-from straybit.chaos.faults.bit_rot import BitRot, check_arguments
-from straybit.chaos.faults.fault import Fault, FaultLog
-from straybit.chaos.faults.faulty_balancer import FaultyBalancer
-from straybit.chaos.faults.host_faults import HostFault, HostReceipt, Kill, Pause
+from straybit.backends import BackendError
+from straybit.chaos.by_hand import ManualFaults
+from straybit.chaos.errors import CommandError, UnsupportedError
+from straybit.chaos.faults.fault import FaultLog
+from straybit.chaos.faults.host_faults import Kill, Pause
 from straybit.chaos.faults.partition import Isolate, Partition
-from straybit.chaos.history.records import FaultPeriod
-from straybit.chaos.hosts import ClusterHosts, Machines
-from straybit.chaos.instruments import HealthProbe, Tracer
-from straybit.chaos.network import ClusterNetwork, NetworkToxic
+from straybit.chaos.faults.plan import Step, bind, bind_plan
+from straybit.chaos.history.records import CommandPeriod, FaultPeriod
+from straybit.chaos.instruments import InstrumentedSystem
+from straybit.chaos.network import NetworkToxic
 from straybit.chaos.network_toxics import ListedToxic
-from straybit.chaos.site import FaultDescription, FaultSite
+from straybit.chaos.site import FaultValue, Site
 from straybit.chaos.slow_motion import slow_down_toxic
 from straybit.chaos.trial.budgets import budgets_with, find_budget, to_seconds
 from straybit.chaos.trial.trial import Trial
@@ -27,30 +25,25 @@ from straybit.chaos.trial.trials import Trials
 from straybit.chaos.trial.workloads import Workloads
 from straybit.chaos.unjudged import UnjudgedFaults
 from straybit.chaos.users_clients import users_store
-from straybit.chaos.workload.own_requests import OwnRequests, S3Route
 from straybit.chaos.workload.runner import MAX_WRITES
 from straybit.chaos.workload.s3_clients import (
     CHECKSUMS,
     DEFAULT_CHECKSUM,
     MODES,
     S3,
-    Mode,
     Reply,
     S3Request,
     checksum_name,
 )
-from straybit.chaos.workload.session import WorkloadClock
-from straybit.chaos.workload.stores import Client, DataStore
-from straybit.target import State, System
+from straybit.chaos.workload.stores import Client
+from straybit.chaos.workload.tap import ClientTap
 from straybit_faults.client import Stream
 from straybit_faults.flip import Flip
 
-CHECKSUM_WITH_WORKLOAD = (
-    "checksum= applies only to the default traffic; in straybit_workload, pass it to cluster.s3"
-)
+EXEC_TIMEOUT_S = 60.0
 
 
-class Cluster(ABC):
+class Cluster:
     """A running system: the model of S3, the services of a compose file, or a written target.
 
     Tests get it from the fixture `cluster`.
@@ -66,36 +59,35 @@ class Cluster(ABC):
     last_reply: Reply | None = None
     """The reply to the latest request of any client that `s3` has returned."""
 
-    def __init__(
-        self,
-        machines: Machines,
-        network: ClusterNetwork,
-        *,
-        groups: Mapping[str, Collection[str]],
-        clock: WorkloadClock,
-    ) -> None:
-        self._machines = machines
-        self._read_clock = clock.now
-        self._network = network
-        self._site = FaultSite(machines, network, groups)
-        self._fault_log = FaultLog(clock, self._before_change)
-        self._hosts = ClusterHosts(machines, self._fault_log, groups)
-        self._workloads = Workloads(clock, self._fault_log, self.slow_motion)
-        self._unjudged = UnjudgedFaults(self._fault_log, self._baseline, self._workloads)
+    def __init__(self, site: Site) -> None:
+        self._site = site
+        self._fault_log = FaultLog(site.clock, self._before_change)
+        self._by_hand = ManualFaults(site, self._fault_log)
+        self._workloads = Workloads(site.clock, self._fault_log, self.slow_motion)
+        self._unjudged = UnjudgedFaults(self._fault_log, self._workloads)
+
+    @property
+    def _judged_system(self) -> InstrumentedSystem:
+        assert self._site.system is not None, "straybit has started the system"
+        return self._site.system
+
+    @property
+    def _trials(self) -> Trials:
+        trials = self._judged_system.trials
+        assert isinstance(trials, Trials), "straybit has started the system"
+        return trials
 
     def _before_change(self) -> None:
-        self._unjudged.begin_recording(self._trials)
-        self._note_disturbance()
-
-    def _forget_faults(self) -> None:
-        self._fault_log.clear()
-        self._unjudged.clear()
+        if (system := self._site.system) is not None:
+            self._trials.late_harm.forget()
+            self._unjudged.begin_recording(self._trials, system)
+            system.note_disturbance()
 
     # -- trials and recovery -----------------------------------------------------------------------
 
     def trial(
         self,
-        *flips: Flip | FaultyBalancer | HostFault | FaultDescription,
+        *flips: Flip | FaultValue | Step,
         title: str = "",
         aftershock: bool = False,
         checksum: str | None = DEFAULT_CHECKSUM,
@@ -104,39 +96,27 @@ class Cluster(ABC):
         """Return a trial of these faults, for use in a `with` block.
 
         A fault is a `BitFlip`, a `Toxic`, a `FaultyBalancer`, an `Isolate`, a `PacketLoss`,
-        or a host fault such as `Kill`.
+        or a host fault such as `Kill`. A `Step` gives one of them its own beginning and end.
+        Without any fault, the trial only runs the workload, and judges its data.
         `checksum` is what the trial's own S3 clients send with their uploads, as for `s3`.
         With `aftershock`, the trial ends with an ordinary event that reveals latent damage,
         such as a restart.
         With `trace`, the messages between the nodes of a compose file are recorded,
         and a wrong value that a node sends on is wrong data, even if no `state` shows it.
         """
-        on_links: list[Flip] = []
-        others: list[Fault] = []
-        for fault in flips:
-            if isinstance(fault, FaultyBalancer):
-                on_links += self._flips_of(fault)
-            elif isinstance(fault, BitRot):
-                check_arguments(fault)
-                others.append(self._bind_rot(fault))
-            elif isinstance(fault, HostFault):
-                others += self._hosts.bind(fault)
-            elif isinstance(fault, FaultDescription):
-                others.append(fault.bind(self._site))
-            else:
-                on_links.append(fault)
-        system = self._system_for(checksum_name(checksum))
+        plan = bind_plan(flips, self._site)
+        if trace and self._site.tracer is None:
+            raise UnsupportedError("trace=True is for the nodes of a compose file")
         trial = self._trials(
-            *on_links,
             title=title,
             aftershock=aftershock,
-            on=system,
-            other_faults=others,
+            on=self._judged_system.with_checksum(checksum_name(checksum)),
+            plan=plan,
             fault_log=self._fault_log,
             workloads=self._workloads,
-            tracer=self._tracer() if trace else None,
+            tracer=self._site.tracer if trace else None,
         )
-        self._announce_limits(on_links, aftershock=aftershock)
+        self._judged_system.announce_limits(trial.flips, aftershock=aftershock)
         return trial
 
     def expect_recovery(
@@ -158,16 +138,14 @@ class Cluster(ABC):
 
     @contextmanager
     def _time_recovery(self, budget_s: float) -> Iterator[None]:
+        system = self._judged_system
         repair = self._unjudged.judged_by_repair(
-            self._trials,
-            self._system_for(DEFAULT_CHECKSUM),
-            budget_s=budget_s * self.slow_motion,
-            extra=self._repair_probes(),
+            self._trials, system, budget_s=budget_s * self.slow_motion
         )
-        self._note_disturbance()  # the test may break and repair the system by its own means
-        with repair, self._hosts.timed():
+        system.note_disturbance()  # the test may break and repair the system by its own means
+        with repair, self._by_hand.timed():
             yield
-            self._note_disturbance()
+            system.note_disturbance()
 
     # -- faults of the network ---------------------------------------------------------------------
 
@@ -205,41 +183,85 @@ class Cluster(ABC):
 
         @contextmanager
         def applied() -> Iterator[tuple[ListedToxic, ...]]:
-            on_network = self._network.toxic(kind, attributes, links, stream)
+            on_network = self._site.network.toxic(kind, attributes, links, stream)
             toxic = NetworkToxic(kind, attributes, on_network)
             with self._fault_log.lasting(toxic):
                 yield toxic.listed
 
         return self._trials.with_blocks.track("toxic", applied())
 
-    # -- faults of hosts ---------------------------------------------------------------------------
+    # -- any fault, and hosts ----------------------------------------------------------------------
 
-    def fault(self, fault: HostFault) -> AbstractContextManager[HostReceipt]:
-        """Return a context manager that applies a fault to a host, such as `Pause("gossip-3")`."""
-        return self._trials.with_blocks.track("fault", self._hosts.inject(fault))
+    def fault(self, fault: FaultValue | Flip) -> AbstractContextManager[Any]:
+        """Return a context manager that applies any fault, such as `Pause("gossip-3")`.
+
+        It yields the `HostReceipt` of a fault of a host, and otherwise None.
+        In a trial, this is one more step, with its own symptom and its own recovery.
+        Elsewhere, a fault of messages or files gets a trial of its own, which sends the traffic.
+        Raises InvalidTrial at the end if the fault has not reached the system.
+        """
+        return self._trials.with_blocks.track("fault", self._lasting(fault))
+
+    @contextmanager
+    def _lasting(self, value: FaultValue | Flip) -> Iterator[object]:
+        faults = bind(value, self._site)
+        trial = self._trials.running
+        applied: AbstractContextManager[object]
+        if not any(fault.needs_trial for fault in faults):
+            applied = self._by_hand.lasting(faults)
+        elif trial is None:
+            applied = Cluster.trial(self, value)  # a user's system may have its own `trial`
+        else:
+            applied = trial._with_faults(faults)
+        receipts = self._site.receipts
+        earlier = len(receipts)
+        with applied:
+            yield receipts[-1] if len(receipts) > earlier else None
+            if trial is not None:
+                trial._look_for_symptoms(faults)
 
     def kill(self, name: str) -> None:
         """Kill a service immediately, as SIGKILL does, and wait until it has exited."""
-        self._hosts.interrupt(Kill(name))
+        self._by_hand.begin(Kill(name))
 
     def pause(self, name: str) -> None:
         """Suspend a service; its connections stay open, but it does not answer."""
-        self._hosts.interrupt(Pause(name))
+        self._by_hand.begin(Pause(name))
 
     def unpause(self, name: str) -> None:
         """Resume a paused service."""
-        self._hosts.unpause(name)
+        self._by_hand.unpause(name)
 
     def restart(self, name: str) -> None:
         """Stop a service, whatever its state, and start it again with the same data."""
-        self._hosts.restart(name)
+        self._by_hand.restart(name)
 
     def leader(self) -> str:
         """Return the node in which the command `leader` of x-straybit succeeds.
 
         This waits for an election, and ignores the nodes that a fault has taken away.
         """
-        raise UnsupportedError("only a compose file can say which node is the leader")
+        return self._site.commands.leader(cut_off=self._fault_log.cut_off())
+
+    def exec(
+        self, node: str, command: str | Sequence[str], *, within_s: float | str = EXEC_TIMEOUT_S
+    ) -> str:
+        """Run a command in a container, and return its standard output and standard error.
+
+        `command` is a script for `sh`, or a list of a program and its arguments.
+        The timeline shows when it ran, but not its text, which may contain a password.
+        Raises CommandError if it fails, or takes longer than `within_s` seconds.
+        """
+        timeout_s = to_seconds(within_s)
+        trials = self._trials
+        trials.late_harm.forget()
+        began = self._site.clock.now()
+        try:
+            return self._site.commands.run(node, command, timeout_s)
+        except BackendError as error:
+            raise CommandError(str(error)) from None
+        finally:
+            trials.commands.append(CommandPeriod(node, began, self._site.clock.now()))
 
     # -- S3 ----------------------------------------------------------------------------------------
 
@@ -258,34 +280,31 @@ class Cluster(ABC):
         if mode not in MODES:
             raise ValueError(f"unknown mode {mode!r}; pass a checksum such as checksum='md5'")
         chosen = MODES[mode] if name == DEFAULT_CHECKSUM else CHECKSUMS[name]
-        client = self._connect(balancer, chosen)
-        client.on_reply = self._keep_reply
-        client.send = partial(self._send_own_request, balancer, chosen)
-        return client
+        self._site.s3.endpoint(balancer)  # validates the name
+        routes = self._site.s3.routes(chosen)
 
-    def _send_own_request(
-        self, service: str, mode: Mode, request: S3Request, send: Callable[[], Reply]
-    ) -> Reply:
-        requests = self._own_requests()
-        requests.routes = self._s3_routes(mode)
-        return requests.send(
-            request,
-            send,
-            link=requests.routes[service].link,
-            now=self._read_clock,
-            may_lag=bool(self._fault_log.disruptions_since(-math.inf)),
-        )
+        def send_through_tap(request: S3Request, send: Callable[[], Reply]) -> Reply:
+            if self._site.system is None:
+                return send()
+            tap = self._trials.requests
+            tap.routes = routes
+            return tap.send(balancer, request, send)
+
+        client = routes[balancer].connect()
+        client.on_reply = self._keep_reply
+        client.send = send_through_tap
+        return client
 
     def _keep_reply(self, reply: Reply) -> None:
         self.last_reply = reply
 
-    @abstractmethod
     def endpoint(self, balancer: str) -> str:
         """Return the URL at which your own S3 client reaches a service through the proxy."""
+        return self._site.s3.endpoint(balancer)
 
-    @abstractmethod
     def endpoints(self) -> dict[str, str]:
         """Return the URL of every service that speaks S3."""
+        return self._site.s3.endpoints()
 
     # -- only the model of S3 ----------------------------------------------------------------------
 
@@ -302,65 +321,6 @@ class Cluster(ABC):
             "only the model of S3 can take a balancer out; "
             "do that with your own tools, inside `with cluster.expect_recovery():`"
         )
-
-    # -- what each kind of target supplies ---------------------------------------------------------
-
-    @property
-    @abstractmethod
-    def _trials(self) -> Trials:
-        """The trials of the current test."""
-
-    @abstractmethod
-    def _system_for(self, checksum: str) -> System:
-        """Return the system for one trial, whose uploads carry `checksum`."""
-
-    @abstractmethod
-    def _baseline(self, *, is_undamaged: bool) -> State:
-        """Return the state to which a repair must lead. It may be read now if `is_undamaged`."""
-
-    @abstractmethod
-    def _flips_of(self, balancer: FaultyBalancer) -> tuple[Flip, ...]:
-        """Return the toxics of a faulty balancer."""
-
-    @abstractmethod
-    def _connect(self, service: str, mode: Mode) -> S3:
-        """Return a new S3 client."""
-
-    @abstractmethod
-    def _s3_routes(self, mode: Mode) -> Mapping[str, S3Route]:
-        """Return the route to each service that speaks S3."""
-
-    @abstractmethod
-    def _stores(self) -> Sequence[DataStore]:
-        """Return the stores for the next workload."""
-
-    def _admit(self, store: DataStore) -> None:  # noqa: B027 - optional
-        """Raise TargetError if the workload cannot use a store of the user's."""
-
-    def _tracer(self) -> Tracer:
-        """Return what records the messages between the nodes."""
-        raise UnsupportedError("trace=True is for the nodes of a compose file")
-
-    def _bind_rot(self, rot: BitRot) -> Fault:
-        """Return the fault for a trial. Raises FlipIdError if the cluster cannot have it."""
-        return self._hosts.bind(rot)[0]
-
-    def _restore_volumes(self) -> None:  # noqa: B027 - optional
-        """Undo all bit rot in volumes."""
-
-    def _own_requests(self) -> OwnRequests:
-        """Return what the current test has sent with `s3`."""
-        return self._trials.requests
-
-    def _repair_probes(self) -> Sequence[HealthProbe]:
-        """Return the probes that a repair must pass, besides those of the system."""
-        return ()
-
-    def _announce_limits(self, flips: Sequence[Flip], *, aftershock: bool) -> None:  # noqa: B027 - optional
-        """Tell the user if a new trial will do less than it was asked to."""
-
-    def _note_disturbance(self) -> None:  # noqa: B027 - optional
-        """React to the beginning or the end of a fault."""
 
 
 Clients = Mapping[str, Client] | Callable[[Cluster], Mapping[str, Client]]
@@ -380,7 +340,12 @@ def restore_volumes(cluster: Cluster) -> None:
 
     Whatever was written since the first of these trials began is gone, and no longer expected.
     """
-    cluster._restore_volumes()
+    disks = cluster._site.disks
+    if disks.needs_restore:
+        cluster._workloads.end()
+        cluster._trials.requests = ClientTap(cluster._site.clock.now)
+        cluster._trials.late_harm.forget()
+    disks.restore()
 
 
 @contextmanager
@@ -394,9 +359,9 @@ def with_workload(
     if clients is not None and max_writes:
         by_node = clients(cluster) if callable(clients) else clients
         own_stores.append(users_store(by_node, workloads.clock))
-        cluster._admit(own_stores[0])
+        cluster._site.admit(own_stores[0])
         workloads.is_replayable = False
-    workloads.stores = lambda: [*cluster._stores(), *own_stores]
+    workloads.stores = lambda: [*cluster._site.stores(), *own_stores]
     try:
         yield
     finally:

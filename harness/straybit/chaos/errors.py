@@ -37,6 +37,14 @@ class TrialFailed(_TrialError, AssertionError):
     """An expectation was not met. The message says what happened instead."""
 
 
+class LateHarmError(TrialFailed):
+    """The system had recovered from its last fault, and is broken again."""
+
+
+class CommandError(TrialFailed):
+    """A command of `cluster.exec` has failed or timed out. The message quotes its output."""
+
+
 class InvalidTrial(_TrialError):
     """The trial proves nothing: the flip was not delivered, or the system was not steady before it.
 

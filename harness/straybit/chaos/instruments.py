@@ -7,9 +7,16 @@ from dataclasses import KW_ONLY, dataclass
 from typing import Protocol
 
 from straybit.chaos.history.records import SentOn
+from straybit.chaos.workload.recorder import OperationLog, Recorder
 from straybit.chaos.workload.s3_clients import DEFAULT_CHECKSUM
-from straybit.target import Answer, System
+from straybit.chaos.workload.traffic import GeneratedTraffic
+from straybit.target import System
+from straybit_faults.flip import Flip
 from straybit_faults.receipt import Receipt
+
+CHECKSUM_WITH_WORKLOAD = (
+    "checksum= applies only to the default traffic; in straybit_workload, pass it to cluster.s3"
+)
 
 HealthCheck = Callable[[], Iterable[str]]
 """A function that returns one line for each problem."""
@@ -43,20 +50,48 @@ class InstrumentedSystem(System):
 
     probe_advice = ""
     """How to make a fault visible to the probes."""
+    has_tests_own_probe = False
+    """Whether the fixture `straybit_steady` has replaced all probes."""
     checksum = DEFAULT_CHECKSUM
     """What the trial's uploads carry."""
     tainted_baseline = ""
     """The damage from an earlier test or run that has become part of the baseline."""
     changes_uploads = False
-    """See `TrialHistory`. `prepare` sets this and `left_out`."""
-    left_out: Sequence[str] = ()
+    """See `TrialHistory`. `prepare` sets this and `uploads`."""
+    uploads: GeneratedTraffic | None = None
+    """The S3 requests that `drive` sends. They are in a log, and not among its answers."""
+    probe_log: OperationLog | None = None
+
+    def with_checksum(self, checksum: str) -> System:
+        """Return the system for one trial, whose uploads carry `checksum`. Raises ValueError."""
+        return self
+
+    def add_flips(self, flips: Sequence[Flip]) -> None:
+        """Prepare for more flips, in a trial that is running already."""
+
+    def note_disturbance(self) -> None:
+        """React to the beginning or the end of a fault."""
+
+    def announce_limits(self, flips: Sequence[Flip], *, aftershock: bool) -> None:
+        """Tell the user if a new trial will do less than it was asked to."""
+
+    def is_tampered_with(self) -> bool:
+        """Return whether a test has left something out of order by its own means."""
+        return bool(self.backend.away())
 
     def has_unsent_traffic(self) -> bool:
-        """Return whether `drive` must be called even if every flip has found a message."""
-        return False
+        """Return whether `drive` must be called even if every flip has found a message.
 
-    def confirm_absent(self, paths: Iterable[str]) -> Iterable[Answer]:
-        """Look for S3 objects, and return an answer for each that was not stored."""
+        Without `checksum=`, the test may mean only its own client's uploads.
+        """
+        has_unsent_kinds = self.uploads is not None and self.uploads.has_unsent_kinds
+        return has_unsent_kinds and self.checksum != DEFAULT_CHECKSUM
+
+    def look_for(self, paths: Iterable[str], recorder: Recorder) -> None:
+        """Ask every server for these S3 objects."""
+
+    def read_rotten_objects(self, recorder: Recorder) -> Iterable[str]:
+        """Read the S3 objects that have got bit rot, and return the digests of the bad copies."""
         return ()
 
     def health_probes(self, *, is_disrupted: bool) -> Sequence[HealthProbe]:

@@ -1,28 +1,96 @@
-"""What a fault may use of a cluster, and how a test describes a fault."""
+"""All that a target supplies for a cluster, and the values that bind faults to it."""
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping
-from dataclasses import dataclass
-from typing import Protocol, runtime_checkable
+from collections.abc import Callable, Collection, Mapping, Sequence
+from dataclasses import KW_ONLY, dataclass, field
+from typing import Any, Protocol, runtime_checkable
 
+from straybit.backends.clock import LIVE
+from straybit.backends.services import Machines
+from straybit.chaos.disks import Disks
+from straybit.chaos.errors import UnsupportedError
 from straybit.chaos.faults.fault import Fault
-from straybit.chaos.hosts import Machines
+from straybit.chaos.instruments import InstrumentedSystem, Tracer
 from straybit.chaos.network import ClusterNetwork
+from straybit.chaos.workload.endpoints import S3Endpoints
+from straybit.chaos.workload.s3_clients import Mode, S3Route
+from straybit.chaos.workload.session import WorkloadClock
+from straybit.chaos.workload.stores import DataStore
+from straybit_faults.flip import FlipIdError
+from straybit_faults.names import suggest_alternatives
 
 
-@dataclass(frozen=True)
-class FaultSite:
-    """The services of a running cluster, their groups, and the links between them."""
+class S3Service(Protocol):
+    """The services that speak S3. Methods raise ValueError for any other name."""
+
+    def endpoint(self, service: str, /) -> str:
+        """Return the URL that leads to a service through the proxy."""
+
+    def endpoints(self) -> dict[str, str]:
+        """Return the URL of each service that is in use."""
+
+    def routes(self, mode: Mode) -> Mapping[str, S3Route]:
+        """Return the route to each service, for clients of one mode."""
+
+
+class NodeCommands:
+    """Nodes that run no commands. A target overrides what it can do."""
+
+    def run(self, node: str, command: str | Sequence[str], timeout_s: float) -> str:
+        """Run a command in a node, and return its output. Raises BackendError."""
+        raise UnsupportedError("cluster.exec is for the containers of a compose file")
+
+    def leader(self, *, cut_off: Collection[str]) -> str:
+        """Return the leader among the nodes that are not `cut_off`."""
+        raise UnsupportedError("only a compose file can say which node is the leader")
+
+
+@dataclass(eq=False)
+class Site:
+    """A running target. A part that it lacks raises UnsupportedError when it is used."""
 
     machines: Machines
     network: ClusterNetwork
     groups: Mapping[str, Collection[str]]
+    _: KW_ONLY
+    nodes: Callable[[], Collection[str]] = tuple
+    """Returns the names of all services."""
+    clock: WorkloadClock = LIVE
+    system: InstrumentedSystem | None = None
+    """What trials drive and observe. Without it, faults work, but nothing judges them."""
+    disks: Disks = field(default_factory=Disks)
+    commands: NodeCommands = field(default_factory=NodeCommands)
+    tracer: Tracer | None = None
+
+    s3: S3Service = field(default_factory=S3Endpoints)
+    balancer_links: Callable[[], Mapping[str, Collection[str]]] = dict
+    """Returns the HTTP links on which each load balancer forwards requests."""
+    stores: Callable[[], Sequence[DataStore]] = tuple
+    """Returns the stores for the next workload."""
+    admit: Callable[[DataStore], None] = lambda _: None
+    """Raises TargetError if the workload cannot use a store of the user's."""
+
+    receipts: list[Any] = field(default_factory=list)
+    """The `HostReceipt` of each fault of a host so far."""
+
+    def members(self, name: str) -> list[str]:
+        """Return a service, or the services of a group. Raises FlipIdError for any other name."""
+        nodes = self.nodes()
+        if name in nodes:
+            return [name]
+        if name in self.groups:
+            return list(self.groups[name])
+        suggestion = suggest_alternatives(name, nodes, "there are")
+        raise FlipIdError(f"there is no service {name!r}; {suggestion}")
+
+
+FaultSite = Site  # its name in version 0.6
 
 
 @runtime_checkable
-class FaultDescription(Protocol):
+class FaultValue(Protocol):
     """A value that any number of tests can pass to `cluster.trial`, such as `Isolate("eu")`."""
 
-    def bind(self, site: FaultSite) -> Fault:
-        """Return the fault for one trial. Raises FlipIdError if the cluster cannot have it."""
+    def bind(self, site: Site) -> Fault | Sequence[Fault]:
+        """Return its effects on a cluster. Raises FlipIdError if that cannot have them."""

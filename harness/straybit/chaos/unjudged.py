@@ -3,32 +3,33 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Callable, Iterator, Sequence
-from contextlib import contextmanager
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
 
 from straybit.chaos.checkers.findings import TrialFindings
+from straybit.chaos.errors import TargetError
 from straybit.chaos.faults.fault import FaultLog
 from straybit.chaos.history.records import TrialHistory
-from straybit.chaos.instruments import HealthProbe
+from straybit.chaos.instruments import HealthProbe, InstrumentedSystem
 from straybit.chaos.trial.observer import Checkpoint, Observer
 from straybit.chaos.trial.repair import Repair
+from straybit.chaos.trial.states import silent_services
 from straybit.chaos.trial.subject import Subject
 from straybit.chaos.trial.trials import Trials
 from straybit.chaos.trial.workloads import Workloads, WorkloadStart
+from straybit.chaos.workload.s3_clients import DEFAULT_CHECKSUM
 from straybit.target import State, System
 
 
 class UnjudgedFaults:
-    """Keeps a checkpoint from before the first fault since the last trial or repair.
+    """Keeps a checkpoint from before the first fault since the last trial or repair."""
 
-    `baseline` is `Cluster._baseline`.
-    """
-
-    def __init__(self, log: FaultLog, baseline: Callable[..., State], workloads: Workloads) -> None:
+    def __init__(self, log: FaultLog, workloads: Workloads) -> None:
         self._workloads = workloads
         self._workload_start = WorkloadStart()
         self._log = log
-        self._baseline = baseline
+        self.first_state: State | None = None
+        """The state at the start of the test, if the test can change it."""
         self._checkpoint: Checkpoint | None = None
         self.settled_at = -math.inf
         """No recovery counts from a fault that ended before this time."""
@@ -37,7 +38,7 @@ class UnjudgedFaults:
         """Forget the checkpoint."""
         self._checkpoint = None
 
-    def begin_recording(self, trials: Trials) -> None:
+    def begin_recording(self, trials: Trials, system: System) -> None:
         """Take a checkpoint and start the workload, unless something is recording already."""
         if trials.is_running or self._valid_checkpoint(trials):
             return
@@ -45,10 +46,33 @@ class UnjudgedFaults:
         is_undamaged = not has_damage and not self._log.active
         workloads = self._workloads
         self._workload_start = workloads.begin() if is_undamaged else workloads.resume()
-        baseline = self._baseline(is_undamaged=is_undamaged)
+        baseline = self._baseline(system, is_undamaged=is_undamaged)
         if is_undamaged and workloads.current is not None:
             workloads.current.write_everywhere()  # the latest writes are the easiest to lose
         self._checkpoint = Checkpoint.take(trials.system.backend, baseline)
+
+    def _baseline(self, system: System, *, is_undamaged: bool) -> State:
+        """Return the state to which a repair must lead. It may be read now if `is_undamaged`."""
+        if self.first_state is None:
+            return system.golden()
+        if is_undamaged:  # the test may have stored more data since it began
+            with suppress(TargetError):
+                state = system.golden()
+                if not silent_services(self.first_state, state):
+                    return state
+        return self.first_state
+
+    def _repair_probes(self, system: InstrumentedSystem) -> list[HealthProbe]:
+        """A user's nodes may work without one that is still down. The model's probes notice."""
+
+        def unrepaired() -> list[str]:
+            outages = [fault for fault in self._log.active if fault.is_outage]
+            lines = [f"{fault.description} has not ended" for fault in outages]
+            return list(system.backend.away()) or lines
+
+        if system.is_own or system.has_tests_own_probe:
+            return []
+        return [HealthProbe("faults", unrepaired, is_symptom=False)]
 
     def _valid_checkpoint(self, trials: Trials) -> Checkpoint | None:
         """Return the checkpoint, unless a trial has judged some of the time since."""
@@ -59,12 +83,12 @@ class UnjudgedFaults:
 
     @contextmanager
     def judged_by_repair(
-        self, trials: Trials, system: System, *, budget_s: float, extra: Sequence[HealthProbe]
+        self, trials: Trials, system: InstrumentedSystem, *, budget_s: float
     ) -> Iterator[None]:
         """Time the repair in the block, and judge everything since the checkpoint."""
         checkpoint = self._valid_checkpoint(trials)
         if checkpoint is None:
-            checkpoint = Checkpoint.take(system.backend, self._baseline(is_undamaged=False))
+            checkpoint = Checkpoint.take(system.backend, self._baseline(system, is_undamaged=False))
             self._checkpoint = checkpoint
             self._workload_start = (
                 WorkloadStart() if trials.is_running else self._workloads.resume()
@@ -76,9 +100,11 @@ class UnjudgedFaults:
             start=checkpoint.at,
             is_repair=True,
         )
-        observer = Observer(Subject(system), history, log=self._log, checkpoint=checkpoint)
+        trials.late_harm.forget()
+        subject = Subject(system.with_checksum(DEFAULT_CHECKSUM))
+        observer = Observer(subject, history, log=self._log, checkpoint=checkpoint)
         observer.use_workload(self._workload_start)
-        repair = Repair(observer, extra, is_in_trial=trials.is_running)
+        repair = Repair(observer, self._repair_probes(system), is_in_trial=trials.is_running)
         trials.repairs += (repair,)
         try:
             with repair.timed(lambda: self._last_fault_end(trials)):
@@ -86,6 +112,8 @@ class UnjudgedFaults:
         finally:
             self.clear()
         self.settled_at = system.backend.clock.now()
+        if not trials.is_running:
+            trials.late_harm.watch(observer)
 
     def _last_fault_end(self, trials: Trials) -> float | None:
         """Return when the last fault ended, unless one is active or the system worked since."""

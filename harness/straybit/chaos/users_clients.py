@@ -9,9 +9,10 @@ from typing import TypeVar
 from straybit.backends.clock import LIVE
 from straybit.chaos.errors import TargetError
 from straybit.chaos.trial.guard import call_guarded
-from straybit.chaos.workload.own_requests import not_the_tests_own
-from straybit.chaos.workload.session import WorkloadClock, survey
-from straybit.chaos.workload.stores import OPERATION_TIMEOUT_S, Client, DataStore
+from straybit.chaos.workload.session import WorkloadClock
+from straybit.chaos.workload.stores import OPERATION_TIMEOUT_S, Client, ClientAccess, DataStore
+from straybit.chaos.workload.survey import survey
+from straybit.chaos.workload.tap import not_the_tests_own
 
 T = TypeVar("T")
 
@@ -20,8 +21,8 @@ def users_store(clients: Mapping[str, Client], clock: WorkloadClock) -> DataStor
     """Return the store behind a user's clients. Raises TargetError if they do not work."""
     if not isinstance(clients, Mapping) or not clients:
         raise TargetError("straybit_clients must give a dictionary of clients by node")
-    guarded = {node: _UsersClient(client, clock) for node, client in clients.items()}
-    store = DataStore("straybit_clients", guarded)
+    guarded = {node: ClientAccess(_UsersClient(client, clock)) for node, client in clients.items()}
+    store = DataStore("straybit_clients", guarded, outlives_test=False)
     if problem := survey(store, clock):
         raise TargetError(problem)
     return store

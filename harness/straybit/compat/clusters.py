@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from functools import wraps
+from importlib import import_module
 from typing import Any, TypeVar
 
 from straybit.target import System
@@ -86,3 +87,22 @@ def accepts_cluster(init: F) -> F:
         init(trial, system, *flips, **options)
 
     return create  # type: ignore[return-value]  # it has every argument of `init`
+
+
+class HistoryAttributes:
+    """0.6: `history.data` and `history.operations`, which are now derived from the log."""
+
+    __slots__ = ()
+
+    def __getattr__(self, name: str) -> object:
+        if name not in ("data", "operations"):
+            raise AttributeError(f"{type(self).__name__!r} object has no attribute {name!r}")
+        return getattr(import_module("straybit.compat.histories").as_released(self), name)
+
+
+class MachineMethods:
+    """0.6: `site.machines.stop(name)`."""
+
+    def stop(self: Any, name: str) -> None:
+        """Ask a service to exit if it is running, and wait until it has."""
+        self.terminate(name)

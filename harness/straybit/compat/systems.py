@@ -4,13 +4,15 @@ from __future__ import annotations
 
 from typing import Any
 
+from straybit.chaos.cluster import Cluster
 from straybit.environment import Managed
+from straybit.target import System
 
 _get = object.__getattribute__
 
 
-class SystemAttributes:
-    """Makes a cluster stand in for its `_target_system`, with all its attributes and its class.
+class ClusterAsSystem(Cluster):
+    """A cluster that stands in for its `_target_system`, with all its attributes and its class.
 
     A system may have its own `restart` or `s3`, and its tests must still get that one.
     """
@@ -23,6 +25,8 @@ class SystemAttributes:
             return getattr(system, name)
         is_default_trial = name == "trial" and type(system).trial is Managed.trial
         if not name.startswith("_") and not is_default_trial and name in dir(system):
+            if not hasattr(System, name) and callable(getattr(type(system), name, None)):
+                self._trials.late_harm.forget()  # a method of the user's may break it on purpose
             return getattr(system, name)
         return _get(self, name)
 

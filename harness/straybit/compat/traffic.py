@@ -12,7 +12,7 @@ from typing import Any, Protocol
 import msgspec
 
 from straybit import target
-from straybit.chaos.workload.answers import WRONG
+from straybit.chaos.checkers.objects import WRONG
 
 _TRAFFIC_MODULE = "straybit.targets.reference.traffic"
 

@@ -163,7 +163,7 @@ class Trial(JournalRecord, frozen=True, kw_only=True):
     without any sign that they read it.
     `unattributed` lists problems that were reported during the trial but that no flip explains.
     `host` is true if the trial is INVALID because the machine stalled. A retry may succeed.
-    `why` explains the outcome in a sentence.
+    `why` explains the outcome in a sentence, and `decided_by` names the checker that gave it.
     `expected` is the outcome that the scenario expects, if any.
 
     Stepped trials also set these fields:
@@ -202,6 +202,7 @@ class Trial(JournalRecord, frozen=True, kw_only=True):
     requests: int = 0
     requests_lost: int = 0
     host: bool = False
+    decided_by: str = ""
     replay: str = ""
 
     @property
@@ -367,6 +368,7 @@ class SpanKind(StrEnum):
     ALARM = "alarm"
     DAMAGE = "damage"
     AVAILABILITY = "availability"
+    COMMAND = "command"
     REPAIR = "repair"
     RECOVERY = "recovery"
 

@@ -360,12 +360,14 @@ def straybit_state(pytestconfig: pytest.Config) -> Callable[[], Mapping[str, str
 
 
 @pytest.fixture(scope="session")
-def straybit_systems() -> Iterator[Clusters]:
+def straybit_systems(pytestconfig: pytest.Config) -> Iterator[Clusters]:
     """The running system of this session. It is kept while tests ask for the same one."""
+    from straybit.pytest_plugin import starting  # noqa: PLC0415 - as above
     from straybit.targets.reference.clusters import Clusters  # noqa: PLC0415 - as above
 
     with closing(Clusters()) as systems:
         yield systems
+        starting.late_harm_of(pytestconfig).check(unless_recent=True)
 
 
 @pytest.fixture
@@ -391,11 +393,10 @@ def cluster(
     from straybit.pytest_plugin.evidence import watch_test  # noqa: PLC0415 - as above
     from straybit.pytest_plugin.speed import find_speed  # noqa: PLC0415 - as above
     from straybit.report.facts import OWN_DEFENCES  # noqa: PLC0415 - as above
-    from straybit.targets.cluster import Overrides  # noqa: PLC0415 - as above
+    from straybit.targets.cluster import Overrides, cluster_of  # noqa: PLC0415 - as above
     from straybit.targets.reference import Topology  # noqa: PLC0415 - as above
     from straybit.targets.reference.settings import describe_cluster  # noqa: PLC0415 - as above
     from straybit.targets.reference.system import ClusterSystem  # noqa: PLC0415 - as above
-    from straybit.targets.start import cluster_of  # noqa: PLC0415 - as above
 
     starting.advise_pytest_options(request)
     max_writes = starting.parse_max_writes(setting(request.config, "max-writes"))
@@ -411,6 +412,8 @@ def cluster(
     request.node.stash[CLUSTER_TEST] = test
     tries = attempts.attempts_of(request.node)
     test.earlier_attempts = list(tries.earlier)
+    starting.late_harm_of(request.config).check(unless_recent=True)  # before the system is renewed
+
     running: Cluster
     system: System
     if isinstance(straybit_target, Topology):
@@ -446,13 +449,14 @@ def cluster(
         starting.check_model_settings(request.config, changed, is_named=is_named)
         system = starting.get_system(straybit_systems, straybit_target, name, straybit_seed)
         running = cluster_of(system, Overrides(workload=straybit_workload, steady=straybit_steady))
+        if not is_named:
+            starting.forget_faults_with_test(request, straybit_target)
         has_overrides = straybit_workload is not None or straybit_steady is not None
         test.needs_pytest = has_overrides or starting.needs_pytest_path(request.config, name)
         test.folder = getattr(system.backend, "home", None)
         test.about = {"backend": getattr(system.backend, "name", ""), "defended": OWN_DEFENCES}
 
-    trials = _begin_trials(test, system, request.node.nodeid, straybit_budgets)
-    tries.trials = trials
+    tries.trials = _begin_trials(test, system, request, straybit_budgets)
     tries.watch = starting.watch_for_starvation(system, running)
     with (
         starting.restoring(running),
@@ -460,19 +464,29 @@ def cluster(
         starting.workload(running, straybit_clients, max_writes),
     ):
         yield running
-    request.node.user_properties += _junit_properties(trials)
+    request.node.user_properties += _junit_properties(tries.trials)
 
 
 def _begin_trials(
-    test: ClusterTest, system: System, nodeid: str, budgets: dict[str, float]
+    test: ClusterTest, system: System, request: pytest.FixtureRequest, budgets: dict[str, float]
 ) -> Trials:
     """Give a system the trials of a new test, whose failures wait for `expect_outcome`."""
     from straybit.chaos.trial.trials import Trials  # noqa: PLC0415 - only for tests with a cluster
+    from straybit.pytest_plugin.starting import late_harm_of  # noqa: PLC0415 - as above
 
     def remember_replay(replay: str) -> None:
         test.replay = replay
 
-    trials = Trials(system, id=nodeid, budgets=budgets, on_trial=remember_replay, unnamed={})
+    late_harm = late_harm_of(request.config)
+    late_harm.forget(unless_on=system.backend)
+    trials = Trials(
+        system,
+        id=request.node.nodeid,
+        budgets=budgets,
+        on_trial=remember_replay,
+        unnamed={},
+        late_harm=late_harm,
+    )
     system.trials = trials
     test.trials = trials
     return trials

@@ -43,7 +43,7 @@ def watch_test(test: ClusterTest, cluster: Cluster) -> Iterator[None]:
     lines = choose_lines(lines, spans, involved=services_in(test.trials.made), limit=limit)
     test.spans, test.log = shift_to_zero(spans, lines, default=began)
     zero = min((span.at_s for span in spans), default=began)
-    histories = [history for history in test.trials.histories if history.ended or history.data]
+    histories = [history for history in test.trials.histories if history.ended or history.stores]
     test.data = tuple(check_data(history, zero=zero) for history in histories)
 
 

@@ -78,6 +78,8 @@ UNREAD = "straybit: may not have been read"
 # Attributes that are added to pytest's reports. xdist passes them on to its controller.
 UNPROVEN = "straybit_unproven"
 """Set if a trial proved nothing."""
+LATE_HARM = "straybit_late_harm"
+"""Set if the cluster broke after its last recovery."""
 REPEAT = "straybit_repeat"
 """The command that repeats a failure."""
 SUMMARY = "straybit_summary"
@@ -94,8 +96,13 @@ def pytest_runtest_call(item: pytest.Item) -> Generator[None, object, object]:
     trials = item.stash.get(CLUSTER_TEST, ClusterTest({})).trials
     try:
         result = yield
-        if trials is not None and trials.unnamed:
-            raise next(iter(trials.unnamed.values()))
+        if trials is not None:
+            trials.raise_harm()
+    except BaseException:
+        if trials is not None:
+            trials.late_harm.forget()  # the test may have stopped halfway through its own changes
+        raise
+    else:
         return result
     finally:
         if trials is not None:
@@ -140,11 +147,13 @@ def _explain_failure(
     item: pytest.Item, call: pytest.CallInfo[None], report: pytest.TestReport, test: ClusterTest
 ) -> None:
     """Show the failure of a trial in a few lines, say how to repeat it, and keep the logs."""
-    from straybit.chaos.errors import InvalidTrial, TrialFailed, UnknownCheckError  # noqa: PLC0415 - as above
+    from straybit.chaos.errors import InvalidTrial, LateHarmError, TrialFailed, UnknownCheckError  # noqa: PLC0415 - as above
     from straybit.report.pytest_run import keep_logs, shorten_failure  # noqa: PLC0415 - only for tests with a cluster
     from straybit_faults.flip import FlipIdError  # noqa: PLC0415 - as above
 
     error = None if call.excinfo is None else call.excinfo.value
+    if isinstance(error, LateHarmError):
+        vars(report)[LATE_HARM] = True
     is_wrong_usage = isinstance(error, FlipIdError | UnknownCheckError)
     is_failed_expectation = isinstance(error, TrialFailed | InvalidTrial)
     whole_test = _pytest_command(item)
@@ -271,19 +280,21 @@ def _why_unproven(item: pytest.Item, call: pytest.CallInfo[None]) -> str:
     for trial in test.trials.made:
         if trial.record is None and not trial.ended_by:
             return (
-                f"a trial of {trial.faults[0]} was created but never judged: "
+                f"a trial of {trial.summary} was created but never judged: "
                 "use it in a `with` statement"
             )
         if trial.ended_by and not issubclass(trial.ended_by, TrialFailed | InvalidTrial):
             return (
-                f"{trial.ended_by.__name__} ended a trial of {trial.faults[0]} "
+                f"{trial.ended_by.__name__} ended a trial of {trial.summary} "
                 "before it was judged: catch the error inside the `with` block"
             )
     return test.trials.with_blocks.explain_unentered()
 
 
 def pytest_report_teststatus(report: pytest.TestReport) -> tuple[str, str, str] | None:
-    """Count a test without a verdict as an error."""
+    """Count a test without a verdict as an error, and late harm as a failure in any phase."""
+    if report.failed and hasattr(report, LATE_HARM):
+        return "failed", "F", "FAILED"
     return ("error", "E", "ERROR") if report.failed and hasattr(report, UNPROVEN) else None
 
 

@@ -19,6 +19,7 @@ from straybit.apps.scan.pytest.options import dest
 from straybit.backends import BackendError
 from straybit.chaos.cluster import Clients, Cluster, restore_volumes, with_workload
 from straybit.chaos.errors import InvalidTrial, Retry, TargetError
+from straybit.chaos.trial.late_harm import LateHarmWatch
 from straybit.chaos.trial.starvation import StarvationWatch
 from straybit.inputs.advice import for_pytest
 from straybit.pytest_plugin.attempts import Attempts
@@ -119,6 +120,20 @@ def get_cluster(
             attempts.consider(InvalidTrial(str(error), retry=Retry.SLOWER))
         reason = f"straybit: {error}"
     pytest.fail(reason, pytrace=False)
+
+
+_LATE_HARM: pytest.StashKey[LateHarmWatch] = pytest.StashKey()
+
+
+def late_harm_of(config: pytest.Config) -> LateHarmWatch:
+    """Return the watch that all tests of a run share."""
+    return config.stash.setdefault(_LATE_HARM, LateHarmWatch())
+
+
+def forget_faults_with_test(request: pytest.FixtureRequest, target: Target | Compose) -> None:
+    """Do not probe a fixture's written target after its test: it may need other fixtures."""
+    if hasattr(target, "start"):
+        request.addfinalizer(late_harm_of(request.config).forget)
 
 
 def watch_for_starvation(system: System, cluster: Cluster) -> StarvationWatch:

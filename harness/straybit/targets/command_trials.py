@@ -11,8 +11,8 @@ from straybit.chaos.faults.provoke import Provoke, ProvokedEvent, check_event
 from straybit.chaos.trial.trial import Trial
 from straybit.chaos.trial.trials import Trials
 from straybit.target import System
+from straybit.targets.cluster import cluster_of
 from straybit.targets.compose.system import ComposeSystem
-from straybit.targets.start import cluster_of
 from straybit_faults.flip import Flip
 
 

@@ -8,9 +8,9 @@ from collections.abc import Iterable, Iterator
 
 import msgspec
 
-from straybit.chaos.workload.ledger import payload
+from straybit.chaos.workload.payloads import payload
+from straybit.chaos.workload.probes import BUCKET_EXISTS_CODES
 from straybit.chaos.workload.s3_clients import MODES, S3
-from straybit.chaos.workload.uploads import BUCKET_EXISTS_CODES
 from straybit.target import Answer, Host, System
 from straybit.targets.command import filled
 

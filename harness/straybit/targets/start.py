@@ -24,11 +24,8 @@ from straybit.journal.records import Trial
 from straybit.outcome import Outcome
 from straybit.target import System, Target
 from straybit.targets.announce import announce
-from straybit.targets.cluster import Overrides, TargetCluster
-from straybit.targets.compose.cluster import ComposeCluster
 from straybit.targets.compose.system import ComposeSystem
 from straybit.targets.compose.target import Compose, start_compose
-from straybit.targets.written import WrittenCluster
 from straybit_faults.client import ProxyError
 from straybit_faults.names import suggest_alternatives
 
@@ -117,7 +114,7 @@ def start_target(
                 f"{target_name}.start returned {system!r}; return a straybit.target.System"
             )
         # Servers may also call each other directly, so any of them may hold a replica.
-        host.s3_endpoints.server_count = max(1, len(host.service_names()))
+        host.s3_endpoints.server_count = max(1, len(host.names()))
         system.backend = host
         system.found_as = name
         system.trials = Trials(system)
@@ -139,15 +136,6 @@ def _removing_bucket(host: ProcessHost) -> Iterator[None]:
             yield
         finally:
             announce(endpoints.remove_bucket())
-
-
-def cluster_of(system: System, overrides: Overrides | None = None) -> TargetCluster:
-    """Return the `Cluster` for a system that `start_target` has started."""
-    overrides = overrides or Overrides()
-    if isinstance(system, ComposeSystem):
-        return ComposeCluster(system, overrides)
-    assert isinstance(system.backend, ProcessHost)
-    return WrittenCluster(system, system.backend, overrides)
 
 
 def _await_steady(target_name: str, guard: Guard, host: ProcessHost, within_s: float) -> None:

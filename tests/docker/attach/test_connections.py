@@ -5,7 +5,8 @@ import shlex
 import pytest
 
 from straybit import BitFlip, Compose, Kill, Restart, Toxic
-from straybit.targets.start import cluster_of, start_target
+from straybit.targets.cluster import cluster_of
+from straybit.targets.start import start_target
 
 pytestmark = [pytest.mark.docker, pytest.mark.timeout(300)]
 

@@ -8,7 +8,8 @@ import pytest
 
 from straybit import Compose, Kill, Restart
 from straybit.backends import BackendError
-from straybit.targets.start import cluster_of, start_target
+from straybit.targets.cluster import cluster_of
+from straybit.targets.start import start_target
 from straybit_faults.flip import FlipIdError
 
 pytestmark = [pytest.mark.docker, pytest.mark.timeout(300)]

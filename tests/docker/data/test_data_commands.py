@@ -10,9 +10,8 @@ from straybit import Compose, Kill, TrialFailed
 from straybit.chaos.cluster import with_workload
 from straybit.chaos.errors import TargetError
 from straybit.chaos.trial.trials import Trials
-from straybit.targets.cluster import Overrides
+from straybit.targets.cluster import Overrides, cluster_of
 from straybit.targets.compose.target import start_compose
-from straybit.targets.start import cluster_of
 
 pytestmark = [pytest.mark.docker, pytest.mark.timeout(400)]
 

@@ -10,8 +10,9 @@ import pytest
 
 from straybit import BitRot, Compose
 from straybit.backends.containers.engine import EngineError, ask_docker
+from straybit.targets.cluster import cluster_of
 from straybit.targets.compose.disks.agent import VolumeRefusedError
-from straybit.targets.start import cluster_of, start_target
+from straybit.targets.start import start_target
 
 pytestmark = [pytest.mark.docker, pytest.mark.long, pytest.mark.timeout(600)]
 

@@ -12,8 +12,9 @@ import pytest
 from straybit import BitFlip, Toxic
 from straybit.backends import BackendError
 from straybit.chaos.errors import InvalidTrial
-from straybit.chaos.faults.host_faults import FullDisk, SlowDisk, inject_host_fault
+from straybit.chaos.faults.host_faults import FullDisk, SlowDisk
 from straybit.chaos.steady import await_steady
+from straybit.compat.hosts import inject_host_fault
 from straybit.journal.records import Verdict
 from straybit.outcome import Outcome
 from straybit.search.scenarios import COMPARISON

@@ -9,10 +9,10 @@ import pytest
 from straybit import BitFlip
 from straybit.chaos.faults.flips import toxic_of
 from straybit.chaos.trial.budgets import budgets_with
-from straybit.chaos.workload.checked_client import BUCKET
 from straybit.chaos.workload.s3_clients import MODES
 from straybit.journal.records import Verdict
 from straybit.outcome import Outcome
+from straybit.search.ledger_client import BUCKET
 from straybit.search.scenarios import COMPARISON, find_scenario
 from straybit.search.scenarios.june_2008.plan import june_plan
 from straybit.search.scenarios.perform import perform

@@ -3,7 +3,7 @@
 import pytest
 
 from straybit import BitFlip, FaultyBalancer, Kill
-from straybit.chaos.workload.uploads import LARGE_BYTES
+from straybit.chaos.workload.generators import LARGE_BYTES
 from straybit.targets.reference.system import ClusterSystem
 from straybit_faults.flip import FlipIdError
 from straybit_nodes.defences import parse_defences

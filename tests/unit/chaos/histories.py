@@ -3,8 +3,9 @@
 The run starts at 10. The fault begins at 11, and ends at 14.
 """
 
+from straybit.chaos.history.operations import TrialStage
 from straybit.chaos.history.records import (
-    ClientOperation,
+    ClientAnswer,
     Damage,
     FaultPeriod,
     ProbeResult,
@@ -12,7 +13,6 @@ from straybit.chaos.history.records import (
     RecoveryStart,
     StateReading,
     TrialHistory,
-    TrialStage,
 )
 from straybit.chaos.trial.budgets import budgets_with
 
@@ -90,10 +90,10 @@ def reading(*, wrong="", missing="", stage=TrialStage.RECOVERY, at=15.0, **other
 
 
 def driven(*answers):
-    """Return the operations of the traffic that carried the fault."""
-    return [ClientOperation(TrialStage.FAULT, answer) for answer in answers]
+    """Return the answers to the traffic that carried the fault."""
+    return [ClientAnswer(TrialStage.FAULT, answer) for answer in answers]
 
 
 def reread(*answers):
-    """Return the operations that read back after the recovery."""
-    return [ClientOperation(TrialStage.RECOVERY, answer) for answer in answers]
+    """Return the answers to reading back after the recovery."""
+    return [ClientAnswer(TrialStage.RECOVERY, answer) for answer in answers]

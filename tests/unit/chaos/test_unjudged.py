@@ -6,7 +6,6 @@ import pytest
 
 from straybit import Kill, Pause, TrialFailed
 from straybit.chaos.faults.fault import FaultLog
-from straybit.chaos.hosts import ClusterHosts
 from straybit.chaos.trial.trials import Trials
 from straybit.chaos.trial.workloads import Workloads
 from straybit.chaos.unjudged import UnjudgedFaults

@@ -312,7 +312,7 @@ class Containers(ExitTracker):
         self._engine.ask(lambda api: api.stop(id, timeout=GRACE_S), f"{name} cannot be stopped")
         self._wait_for_exit(name)
 
-    def start(self, name: str) -> None:
+    def start(self, name: str, *, wait: bool = False) -> None:
         """See Services.start."""
         if self.ended(name) is None:
             raise BackendError(f"{name} is still running; stop it first")

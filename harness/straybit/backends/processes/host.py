@@ -22,6 +22,7 @@ from straybit.backends.readiness import await_call, await_proxy
 from straybit.backends.services import PROXY
 from straybit.backends.stalls import HostWatch
 from straybit.chaos.workload.endpoints import S3Endpoint, S3Endpoints
+from straybit.compat.clusters import MachineMethods
 from straybit.environment import ERRORS
 from straybit.target import Address
 from straybit_faults.client import NewProxy
@@ -35,7 +36,7 @@ STALL_S = 0.3
 """The longest stall of the machine that is assumed not to affect a service."""
 
 
-class ProcessHost(Processes):
+class ProcessHost(Processes, MachineMethods):
     """The backend on which a target's services run.
 
     `wires` are the target's own protocols, as MODULE:ATTR.
@@ -67,7 +68,9 @@ class ProcessHost(Processes):
         self.serials = itertools.count()
         self.error_log = ErrorLog()
         self.groups: dict[str, tuple[str, ...]] = {}
-        self.s3_endpoints = S3Endpoints()
+        self.s3_endpoints = S3Endpoints(
+            'call backend.s3("client:SERVICE", keys=...) in the target\'s start'
+        )
         self._wires: dict[str, str] = {}
         self.proxy = SharingProxy(HOST, self.ports[0], self._wires, self._services)
         self._servers: dict[str, str] = {}
@@ -218,7 +221,7 @@ class ProcessHost(Processes):
 
     # -- for trials --------------------------------------------------------------------------------
 
-    def service_names(self) -> list[str]:
+    def names(self) -> list[str]:
         """Return the names of the target's services."""
         return list(self._servers)
 

@@ -106,7 +106,7 @@ class Processes(ExitTracker):
         if not self.wait([name], self._grace_s):
             self.kill(name)
 
-    def start(self, name: str) -> None:
+    def start(self, name: str, *, wait: bool = False) -> None:
         """See Services.start."""
         if self.ended(name) is None:
             raise BackendError(f"{name} is still running; stop it first")

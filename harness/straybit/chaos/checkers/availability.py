@@ -7,13 +7,16 @@ from collections.abc import Collection, Iterator, Sequence
 
 import msgspec
 
-from straybit.chaos.checkers.ledger import fault_began_at
+from straybit.chaos.checkers.ledger import fault_began_at, store_logs
 from straybit.chaos.checkers.load import stretch
+from straybit.chaos.checkers.readings import StoreLog
+from straybit.chaos.history.operations import Operation
 from straybit.chaos.history.records import TrialHistory
-from straybit.chaos.workload.operations import DataWrite, StoreHistory
 
 STEADY_S = 2.0
 """How long writes must keep succeeding. A longer pause between two successes is an outage."""
+TELLING_WRITES = 2
+"""How many of its last writes before a fault show that a node takes them."""
 SYMPTOM_S = 1.0
 """How long a node must fail or lag before that counts as the effect of a fault."""
 
@@ -26,14 +29,14 @@ class Availability(msgspec.Struct, frozen=True):
     last_error: str = ""
 
 
-def spared_nodes(history: TrialHistory, store: StoreHistory) -> list[str]:
+def spared_nodes(history: TrialHistory, store: StoreLog) -> list[str]:
     """Return the nodes that no fault has taken away."""
     outages = [period for period in history.periods if period.is_outage]
     hit = {service for period in outages for service in period.services}
-    return [node for node in store.writers if node not in hit]
+    return [node for node in store.layout.writers if node not in hit]
 
 
-def check_availability(history: TrialHistory, store: StoreHistory, *, until: float) -> Availability:
+def check_availability(history: TrialHistory, store: StoreLog, *, until: float) -> Availability:
     """Return the best result of any spared node, from the writes that had ended by `until`."""
     fault_at = fault_began_at(history)
     applied_at = max((period.applied for period in history.faults), default=fault_at)
@@ -53,26 +56,26 @@ def check_availability(history: TrialHistory, store: StoreHistory, *, until: flo
 
 def time_to_available(history: TrialHistory, *, until: float) -> float | None:
     """Return the seconds that the slowest store took, or None if any took no writes."""
-    stores = [store for store in history.data if spared_nodes(history, store)]
+    stores = [store for store in store_logs(history) if spared_nodes(history, store)]
     times = [check_availability(history, store, until=until).after_s for store in stores]
     return None if None in times else max(filter(None, times), default=None)
 
 
 def _writes_by_node(
-    store: StoreHistory, nodes: Collection[str], *, since: float, until: float
-) -> dict[str, list[DataWrite]]:
+    store: StoreLog, nodes: Collection[str], *, since: float, until: float
+) -> dict[str, list[Operation]]:
     by_node = defaultdict(list)
-    for write in tuple(store.writes):
+    for write in store.writes:
         if write.node in nodes and since <= write.began and write.ended <= until:
             by_node[write.node].append(write)
     return by_node
 
 
 def _last_successes(
-    writes: Sequence[DataWrite], until: float, *, max_pause_s: float
+    writes: Sequence[Operation], until: float, *, max_pause_s: float
 ) -> list[float]:
     """Return the ends of the successes since the last failure or long pause, in order."""
-    failed_at = max((write.began for write in writes if not write.is_acknowledged), default=None)
+    failed_at = max((write.began for write in writes if not write.is_ok), default=None)
     ends = sorted(write.ended for write in writes if failed_at is None or write.began > failed_at)
     first = len(ends)
     following = until
@@ -82,31 +85,45 @@ def _last_successes(
     return ends[first:]
 
 
-def find_symptoms(store: StoreHistory, fault_at: float) -> Iterator[str]:
-    """Yield a line for each node that worked before the fault, and has failed or lagged since."""
-    writes = tuple(store.writes)
-    for node in store.writers:
-        own_writes = [write for write in writes if write.node == node]
-        if all(write.is_acknowledged for write in own_writes if write.began < fault_at):
-            yield from _lasting([(write.began, write.ended, write.error) for write in own_writes])
-    for node in store.readers:
-        reads = []
-        for read in tuple(store.reads):
+def find_symptoms(store: StoreLog, fault_at: float, *, since: float) -> Iterator[str]:
+    """Yield a line for each node that worked before any fault, and has failed or lagged `since`."""
+    for node in store.layout.writers:
+        writes = [write for write in store.writes if write.node == node]
+        if all(write.is_ok for write in writes if write.began < fault_at):
+            results = [(write.began, write.ended, write.error) for write in writes]
+            yield from _lasting(node, results, since)
+    for node in store.layout.readers:
+        results = []
+        for read in store.reads:
             if read.node == node:
-                lag = f"{node} is behind" if read.missing and node in store.replicas else ""
-                reads.append((read.began, read.ended, read.error or lag))
-        yield from _lasting(reads)
+                lag = f"{node} is behind" if read.missing and node in store.layout.replicas else ""
+                results.append((read.began, read.ended, read.error or lag))
+        yield from _lasting(node, results, since)
 
 
-def _lasting(operations: Sequence[tuple[float, float, str]]) -> Iterator[str]:
+def required_writers(store: StoreLog, fault_at: float) -> tuple[str, ...]:
+    """Return the nodes that must take writes again after a fault.
+
+    If any node refused them before, the store has followers, and a leader may become one.
+    """
+    for node in store.layout.writers:
+        before = [write for write in store.writes if write.node == node and write.ended <= fault_at]
+        if not before or not all(write.is_ok for write in before[-TELLING_WRITES:]):
+            return ()
+    return store.layout.writers
+
+
+def _lasting(
+    node: str, operations: Sequence[tuple[float, float, str]], since: float
+) -> Iterator[str]:
     """Yield the first problem that has lasted. An operation is its start, end and problem."""
     failing_since = None
     for began, ended, problem in operations:
-        if not problem:
+        if not problem or ended < since:
             failing_since = None
             continue
         if failing_since is None:
             failing_since = began
         if ended - failing_since >= SYMPTOM_S:
-            yield problem
+            yield problem if node in problem else f"{node}: {problem}"
             return

@@ -7,7 +7,9 @@ import math
 import msgspec
 
 from straybit.chaos.checkers.attribution import names_of
-from straybit.chaos.history.records import DamagedAnswer, TrialHistory, TrialStage
+from straybit.chaos.checkers.objects import all_answers
+from straybit.chaos.history.operations import TrialStage
+from straybit.chaos.history.records import DamagedAnswer, TrialHistory
 from straybit.target import Answer
 
 
@@ -63,7 +65,7 @@ def driven_answers(history: TrialHistory) -> list[Answer]:
     """
     changed = set[str]().union(*map(names_of, history.receipts))
     answers = []
-    for operation in history.operations:
+    for operation in all_answers(history):
         answer = operation.answer
         if operation.is_tests_own and answer.about not in changed:
             answer = msgspec.structs.replace(answer, noticed_by="")
@@ -78,11 +80,12 @@ def check_clients(history: TrialHistory) -> ClientFindings:
     used = {answer.about for answer in driven}.union(*map(names_of, history.receipts))
     earlier = {(known.request, known.damage): known for known in history.earlier_damage}
 
+    judged = all_answers(history)
     reread = []
     inherited = []
     is_ambiguous = False
     damaged: dict[TrialStage, list[DamagedAnswer]] = {}
-    for operation in history.operations:
+    for operation in judged:
         if operation.stage is TrialStage.FAULT:
             continue
         answer = operation.answer
@@ -99,7 +102,7 @@ def check_clients(history: TrialHistory) -> ClientFindings:
 
     sent_at = first_sent_at(history)
     after_flip = [answer for answer in (*driven, *reread) if (answer.at or 0.0) >= sent_at]
-    own = [operation.answer for operation in history.operations if operation.is_tests_own]
+    own = [operation.answer for operation in judged if operation.is_tests_own]
     lost = dict.fromkeys(answer for answer in (*own, *after_flip) if answer.lost)
     return ClientFindings(
         driven=tuple(driven),

@@ -12,7 +12,8 @@ from functools import partial
 
 from straybit.chaos.checkers.attribution import receiver_of
 from straybit.chaos.checkers.spread import Spread
-from straybit.chaos.history.records import Damage, TrialHistory, TrialStage
+from straybit.chaos.history.operations import TrialStage
+from straybit.chaos.history.records import Damage, TrialHistory
 
 
 def check_damage(history: TrialHistory) -> Spread:

@@ -15,8 +15,10 @@ from straybit.chaos.checkers.ledger import (
     check_ledger,
     describe_problems,
     fault_began_at,
+    store_logs,
 )
 from straybit.chaos.checkers.load import excuse_absence, excuse_delay
+from straybit.chaos.checkers.readings import StoreLog
 from straybit.chaos.checkers.recovery import (
     RecoveryBounds,
     check_recovery,
@@ -25,7 +27,8 @@ from straybit.chaos.checkers.recovery import (
 )
 from straybit.chaos.checkers.rot import RotFindings, with_restarts
 from straybit.chaos.checkers.spread import Spread
-from straybit.chaos.history.records import TESTS_OWN_PROBE, TrialHistory, TrialStage
+from straybit.chaos.history.operations import TrialStage
+from straybit.chaos.history.records import TESTS_OWN_PROBE, TrialHistory
 from straybit.chaos.steady import MAX_PROBLEMS_SHOWN
 from straybit.journal.records import Detection
 
@@ -57,9 +60,14 @@ class TrialFindings:
         return check_damage(self.history)
 
     @cached_property
+    def stores(self) -> list[StoreLog]:
+        """The workload's operations on each store."""
+        return store_logs(self.history)
+
+    @cached_property
     def ledgers(self) -> list[LedgerFindings]:
         """What became of the workload's writes to each store."""
-        return list(map(check_ledger, self.history.data))
+        return list(map(check_ledger, self.stores))
 
     @cached_property
     def rots(self) -> list[RotFindings]:

@@ -1,20 +1,24 @@
 """Whether every acknowledged write is still there, and whether reads were fresh.
 
-After the recovery, every replica must show every acknowledged write.
+After the recovery, every replica must show every acknowledged write,
+and a node that showed all writes through some writer must show those.
 Other nodes hold only some of the data, so a write is also lost if no node shows it.
 A read that fails shows nothing either way. A changed value is wrong whenever it was read.
 """
 
 from __future__ import annotations
 
+import math
 from collections import Counter
-from collections.abc import Iterable, Sequence
+from collections.abc import Collection, Iterable, Sequence
+from operator import attrgetter
 
 import msgspec
 
+from straybit.chaos.checkers.readings import USUAL_LAG_S, Reading, StoreLog, count_copies, find_owed
 from straybit.chaos.durations import format_duration
+from straybit.chaos.history.operations import Operation, StoreLayout, TrialStage
 from straybit.chaos.history.records import TrialHistory
-from straybit.chaos.workload.operations import DataRead, DataWrite, StoreHistory
 from straybit.chaos.workload.values import value_of
 
 
@@ -22,17 +26,21 @@ class LedgerFindings(msgspec.Struct, frozen=True, kw_only=True):
     """What became of the acknowledged writes to one store."""
 
     acknowledged: int
-    lost: tuple[DataWrite, ...] = ()
-    changed: tuple[DataWrite, ...] = ()
+    lost: tuple[Operation, ...] = ()
+    changed: tuple[Operation, ...] = ()
     """This includes failed writes, which may be missing, but must not have another value."""
     lost_on: tuple[str, ...] = ()
     """The replicas that lack a write."""
     changed_on: tuple[str, ...] = ()
     """The nodes that returned a changed one."""
-    unverified: tuple[DataWrite, ...] = ()
+    unverified: tuple[Operation, ...] = ()
     """The writes that no node has shown, and that may be behind a read that failed."""
     out_of_reach: int = 0
     """How many writes could only be read through a node that the test left down."""
+    expired: int = 0
+    """How many writes were gone, and too old to be expected. `acknowledged` leaves them out."""
+    has_lost_oldest: bool = False
+    """Whether writes have vanished in the order of their age, as if they had expired."""
     has_fewer_copies: bool = False
     """Whether fewer nodes show some write than before. A deposed leader may be about to drop it."""
     read_through: tuple[str, ...] = ()
@@ -50,13 +58,16 @@ class LedgerFindings(msgspec.Struct, frozen=True, kw_only=True):
         return bool(self.lost or self.changed)
 
 
-def check_ledger(store: StoreHistory) -> LedgerFindings:
+def store_logs(history: TrialHistory) -> list[StoreLog]:
+    """Return the workload's operations on each store."""
+    return [StoreLog(layout, history.log) for layout in history.stores]
+
+
+def check_ledger(store: StoreLog) -> LedgerFindings:
     """Compare the acknowledged writes with the last reading of each node, in linear time."""
     audit = store.audit.values()
     changed: set[str] = set()
-    lost: set[str] = set()
     changed_on = set()
-    lost_on = set()
     for read in (*store.reads, *audit):
         if read.changed:
             changed.update(read.changed)
@@ -67,43 +78,59 @@ def check_ledger(store: StoreHistory) -> LedgerFindings:
     for read in audit:
         not_shown.update((*read.missing, *read.unread))
         unread.update(read.unread)
-        if read.missing and read.node in store.replicas:
-            lost.update(read.missing)
-            lost_on.add(read.node)
+    owed = find_owed(store, store.audit)
+    lost = set[str]().union(*owed.values())
     shown_nowhere = {key for key, count in not_shown.items() if count == len(audit)}
     lost |= shown_nowhere - unread
-    failed = {key for read in audit if read.node not in store.left_down for key in read.unread}
+    failed = {
+        key for read in audit if read.node not in store.layout.left_down for key in read.unread
+    }
     unverified = (shown_nowhere - lost) & failed
     out_of_reach = shown_nowhere - lost - failed
 
-    deleted = set(store.deleted)
-    acknowledged = [*store.older_writes, *store.acknowledged]
-    writes = [write for write in acknowledged if write.key not in deleted]
-    attempts = [*store.older_writes, *store.writes]
+    expired = {key for read in audit for key in read.expired} - lost - changed
+    writes = [write for key, write in store.promised.items() if key not in expired]
     return LedgerFindings(
         acknowledged=len(writes),
         lost=tuple(write for write in writes if write.key in lost),
-        changed=tuple(write for write in attempts if write.key in changed),
-        lost_on=tuple(sorted(lost_on)),
+        changed=tuple(write for write in store.puts.values() if write.key in changed),
+        lost_on=tuple(sorted(owed)),
         changed_on=tuple(sorted(changed_on)),
         unverified=tuple(write for write in writes if write.key in unverified),
         out_of_reach=sum(write.key in out_of_reach for write in writes),
-        has_fewer_copies=len(audit) - max(not_shown.values(), default=0) < store.copies,
+        expired=len(expired),
+        has_lost_oldest=_has_lost_oldest(store, lost & shown_nowhere),
+        has_fewer_copies=count_copies(store.audit) < store.layout.copies,
         read_through=tuple(read.node for read in audit if not read.unread),
         unreadable={read.node: read.error for read in audit if read.unread},
     )
 
 
-def stale_reads(store: StoreHistory) -> list[DataRead]:
+def _has_lost_oldest(store: StoreLog, gone: Collection[str]) -> bool:
+    """A crash also loses everything up to some moment, but all at once, and up to the fault."""
+    if not gone or store.layout.keeps_data_s is not None:
+        return False
+    newest_gone = max((store.puts[key] for key in gone), key=attrgetter("began"))
+    kept = [write for key, write in store.promised.items() if key not in gone]
+    if any(write.ended < newest_gone.began - USUAL_LAG_S for write in kept):
+        return False
+    if any(write.stage is TrialStage.BASELINE for write in kept):
+        return True
+    first_misses = {read.node: read for read in reversed(store.reads) if read.missing}
+    last_miss = max((read.ended for read in first_misses.values()), default=math.inf)
+    return last_miss < newest_gone.began
+
+
+def stale_reads(store: StoreLog) -> list[Reading]:
     """Return the reads in which a replica missed a write that was acknowledged before."""
-    return [read for read in store.reads if read.missing and read.node in store.replicas]
+    return [read for read in store.reads if read.missing and read.node in store.layout.replicas]
 
 
-def telling_reads(store: StoreHistory, since: float, until: float) -> list[DataRead]:
+def telling_reads(store: StoreLog, since: float, until: float) -> list[Reading]:
     """Return the successful reads of replicas in a period that had to show a write from it."""
-    ends = (write.ended for write in store.acknowledged if write.began >= since)
+    ends = (write.ended for write in store.writes if write.is_ok and write.began >= since)
     first_end = min(ends, default=until)
-    reads = [read for read in store.reads if read.node in store.replicas and not read.error]
+    reads = [read for read in store.reads if read.node in store.layout.replicas and not read.error]
     return [read for read in reads if first_end <= read.began < until]
 
 
@@ -117,9 +144,9 @@ def describe_problems(ledger: LedgerFindings, fault_at: float) -> list[str]:
     lost_on = ", ".join(ledger.lost_on) or "every node"
     changed_on = ", ".join(ledger.changed_on)
     error = next(iter(ledger.unreadable.values()), "")
-    changed = [write for write in ledger.changed if write.is_acknowledged]
+    changed = [write for write in ledger.changed if write.is_ok]
     lines = []
-    if failed := [write for write in ledger.changed if not write.is_acknowledged]:
+    if failed := [write for write in ledger.changed if not write.is_ok]:
         origin = _describe_origin(failed, fault_at)
         lines.append(f"a failed write is stored with another value on {changed_on}: {origin}")
     for writes, fate in (
@@ -133,14 +160,19 @@ def describe_problems(ledger: LedgerFindings, fault_at: float) -> list[str]:
                 f"{len(writes)} of {ledger.acknowledged} acknowledged writes {verb} {fate}: "
                 f"{_describe_origin(writes, fault_at)}"
             )
+    if ledger.has_lost_oldest:
+        lines.append(
+            "The oldest writes vanished first. If this store lets data expire, "
+            "say so in x-straybit, as in `keeps_data_for: 40s`"
+        )
     return lines
 
 
 def describe_data(history: TrialHistory) -> str:
     """Say what was checked, such as `212 acknowledged writes are intact, read through 3 nodes`."""
-    if not history.data:
+    if not history.stores:
         return f"no data was checked: {history.why_no_data or 'add `write` and `read`'}"
-    ledgers = [check_ledger(store) for store in history.data if store.audit]
+    ledgers = [check_ledger(store) for store in store_logs(history) if store.audit]
     fault_at = fault_began_at(history)
     lines = [line for ledger in ledgers for line in describe_problems(ledger, fault_at)]
     count = sum(ledger.acknowledged for ledger in ledgers)
@@ -152,12 +184,14 @@ def describe_data(history: TrialHistory) -> str:
         subject = "write is" if count == 1 else "writes are"
         nodes = _name_nodes(sorted({node for ledger in ledgers for node in ledger.read_through}))
         lines.append(f"{count:,} acknowledged {subject} intact, read through {nodes}")
-        if shards := [node for store in history.data for node in _shards_of(store)]:
+        if shards := [node for store in history.stores for node in _shards_of(store)]:
             lines.append(f"not checked as replicas: {', '.join(shards)}")
     if out_of_reach:
         prefix = "" if count else "no data was checked: "
         lines.append(f"{prefix}{out_of_reach:,} of the acknowledged writes could not be read")
-    for store in history.data:
+    if expired := sum(ledger.expired for ledger in ledgers):
+        lines.append(f"{expired:,} older writes had expired, and were not checked")
+    for store in history.stores:
         if store.why_stopped:
             lines.append(store.why_stopped)
         if store.deleted:
@@ -167,15 +201,16 @@ def describe_data(history: TrialHistory) -> str:
     return "; ".join(lines)
 
 
-def _shards_of(store: StoreHistory) -> list[str]:
-    return [node for node in store.readers if node not in store.replicas]
+def _shards_of(store: StoreLayout) -> list[str]:
+    checked = set(store.replicas).union(*store.holders.values())
+    return [node for node in store.readers if node not in checked]
 
 
 def _name_nodes(nodes: Sequence[str]) -> str:
     return nodes[0] if len(nodes) == 1 else f"{len(nodes)} nodes"
 
 
-def _describe_origin(writes: Iterable[DataWrite], fault_at: float) -> str:
+def _describe_origin(writes: Iterable[Operation], fault_at: float) -> str:
     in_order = sorted(writes, key=lambda write: write.ended)
     nodes = ", ".join(sorted({write.node for write in in_order}))
     first = _describe_moment(in_order[0].ended - fault_at)

@@ -5,23 +5,20 @@ This module does no I/O.
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
 from typing import Any
 
 import msgspec
 
 from straybit.chaos.checkers.findings import TrialFindings
-from straybit.chaos.checkers.recovery import unnoticed_outages
+from straybit.chaos.checkers.symptoms import unnoticed_outages
+from straybit.chaos.checkers.table import exceeded_budgets, explain_outcome
 from straybit.chaos.checkers.validity import blame_host, describe_inherited, why_invalid
-from straybit.chaos.durations import format_duration
 from straybit.chaos.history.records import TrialHistory
 from straybit.journal import records
 from straybit.journal.records import Detection, Local, TrialKind, TrialPhases
 from straybit.outcome import Evidence, by_luck, judge
-from straybit.target import Answer
 from straybit_faults.receipt import Receipt
-
-NO_STATE = "the system has no state() to compare"
 
 
 def judge_history(history: TrialHistory) -> records.Trial:
@@ -42,6 +39,7 @@ def make_record(findings: TrialFindings) -> records.Trial:
         server: round(at - history.start, 6) for server, at in spread.first_wrong_at.items()
     }
     is_timed = bool(history.receipts or not history.links) and not unnoticed_outages(history)
+    decided_by, why = ("validity", doubt) if doubt else explain_outcome(findings)
     return trial_record(
         evidence,
         findings.delivery.receipts,
@@ -55,7 +53,8 @@ def make_record(findings: TrialFindings) -> records.Trial:
         budgets=dict(history.budgets),
         host=bool(doubt) and _is_host_to_blame(findings),
         kind=TrialKind.CONTROL if history.is_control else TrialKind.FAULT,
-        why=doubt or _explain(findings, evidence),
+        why=why,
+        decided_by=decided_by,
         flips=history.flips,
         host_faults=history.host_faults,
         unread=findings.delivery.unconfirmed,
@@ -110,15 +109,7 @@ def trial_record(
 
 def _evidence(findings: TrialFindings, *, is_valid: bool) -> Evidence:
     clients = findings.clients
-    limit_s = findings.recovery_limit_s
     detected_by = sorted({detection.by for detection in findings.detections})
-    exceeded_budgets = []
-    # A detection stands if only the machine may have made the recovery late.
-    is_excused = detected_by and findings.excuse_recovery(limit_s)
-    if findings.recovery.is_late(limit_s) and not is_excused:
-        exceeded_budgets.append(
-            f"recovered after {findings.recovery.at_most_s:.2f} s, over the budget of {limit_s:g} s"
-        )
     return Evidence(
         delivered=findings.delivery.is_complete,
         golden_ok=is_valid,
@@ -130,7 +121,7 @@ def _evidence(findings: TrialFindings, *, is_valid: bool) -> Evidence:
         crashed=findings.crashed,
         hung=bool(findings.hung or clients.hung),
         lost=bool(clients.lost),
-        degraded=tuple(exceeded_budgets),
+        degraded=tuple(exceeded_budgets(findings)),
         recovered=not findings.stays_broken,
     )
 
@@ -147,102 +138,6 @@ def _links_with_wrong_answers(findings: TrialFindings) -> list[str]:
         if answer.request and (answer.link, answer.request) not in flipped:
             links.add(answer.link)
     return sorted(links)
-
-
-def describe_harm(findings: TrialFindings) -> Iterator[str]:
-    """Yield a line for each piece of wrong data, crash and hang, worst first."""
-    clients = findings.clients
-    if findings.spread.all_damage:
-        yield findings.spread.example()
-    yield from findings.rot_harm
-    yield from map(str, findings.history.sent_on)
-    for answer in clients.misled:
-        yield f"{answer.request} {answer.wrong}".strip()
-    for stored in (*clients.stored, *clients.after_aftershock):
-        yield f"{stored.request} {stored.damage}"
-    if findings.has_lost_writes:
-        yield findings.data_problems[0]
-    if findings.crashed or findings.unresponsive:
-        yield _describe_failed_services(findings)
-    for answer in clients.hung:
-        yield f"{answer.request or 'a client'} waited for an answer until it was killed"
-
-
-def _explain(findings: TrialFindings, evidence: Evidence) -> str:
-    files = [rot.describe() for rot in findings.rots]
-    return "; ".join([next(_reasons(findings, evidence)), *files])
-
-
-def _reasons(findings: TrialFindings, evidence: Evidence) -> Iterator[str]:
-    """Yield the reasons for a valid outcome, worst first. Only the first one is reported."""
-    yield from describe_harm(findings)
-    yield from evidence.degraded
-    if not evidence.recovered:
-        yield f"did not recover: {findings.describe_problems()}"
-    if evidence.detected_by:
-        reason = f"detected by {', '.join(evidence.detected_by)}, and no wrong value was accepted"
-        if excuse := findings.excuse_recovery(findings.recovery_limit_s):
-            reason += f"; the recovery was late, but {excuse}"
-        yield "; ".join((reason, *findings.history.left_out))
-    for answer in findings.clients.lost:
-        yield _describe_unanswered(answer, findings.history)
-    if findings.rots:
-        yield "no check reported damage, and every read was right"
-    if not findings.delivery.receipts:
-        yield _describe_recovery(findings)
-    yield _describe_no_effect(findings)
-
-
-def _describe_unanswered(answer: Answer, history: TrialHistory) -> str:
-    own = [operation.answer for operation in history.operations if operation.is_tests_own]
-    if answer not in own:
-        return f"{answer.request or 'a client'} got no answer"
-    return (
-        f"{sum(other.lost for other in own)} of {len(own)} requests of the test got no answer "
-        f"or a server error; the first was {answer.request}"
-    )
-
-
-def _describe_failed_services(findings: TrialFindings) -> str:
-    history = findings.history
-    silent = findings.unresponsive
-    lagging = [service for service in silent if service in history.states[-1].lagging]
-    if lagging and not findings.crashed:
-        return f"{', '.join(lagging)} fell behind and did not catch up"
-    parts = []
-    if findings.crashed:
-        parts.append(f"{', '.join(findings.crashed)} exited")
-    if silent:
-        parts.append(f"{', '.join(silent)} stopped responding")
-    if exit := next((exit for exit in history.exits if exit.words), None):
-        parts.append(f'the last log line of {exit.service}: "{exit.words}"')
-    return "; ".join(parts)
-
-
-def why_untimed(history: TrialHistory) -> str:
-    """Return why the probes say nothing about the recovery from an outage, or an empty string."""
-    if services := unnoticed_outages(history):
-        names = ", ".join(services)
-        return f"nothing went wrong without {names}, so there is no recovery to measure"
-    return ""
-
-
-def _describe_recovery(findings: TrialFindings) -> str:
-    took_s = findings.recovery.at_most_s
-    if reason := why_untimed(findings.history):
-        return reason
-    if took_s is None:
-        return findings.describe_problems()
-    faults = ", ".join(findings.history.host_faults) or "the fault"
-    return f"the system worked again {format_duration(took_s)} after {faults} ended"
-
-
-def _describe_no_effect(findings: TrialFindings) -> str:
-    comparison = "nothing differs" if findings.history.compared else NO_STATE
-    description = f"no check detected the flip, and {comparison}"
-    if receivers := findings.delivery.unconfirmed:
-        description += f"; acknowledged by {', '.join(receivers)}, but possibly not read"
-    return description
 
 
 def _effect_on_receiver(findings: TrialFindings, evidence: Evidence) -> Local:

@@ -7,20 +7,25 @@ A budget is met only if the upper bound is within it, and missed only if the low
 
 from __future__ import annotations
 
+import bisect
+import itertools
+import math
 from collections.abc import Sequence
+from operator import attrgetter
 
 import msgspec
 
+from straybit.chaos.checkers.ledger import store_logs
+from straybit.chaos.checkers.symptoms import has_only_workload_noticed
 from straybit.chaos.durations import format_duration
+from straybit.chaos.history.operations import TrialStage
 from straybit.chaos.history.records import (
     AUDIT_PROBE,
-    WORKLOAD_PROBE,
     FaultPeriod,
     ProbeResult,
     ProbeRound,
     RecoveryStart,
     TrialHistory,
-    TrialStage,
 )
 
 
@@ -38,6 +43,9 @@ class RecoveryBounds(msgspec.Struct, frozen=True, kw_only=True):
     last_problem: str = ""
     """What the last failed probe found before the recovery."""
 
+    fault: str = ""
+    """The description of the fault, if that ended before the trial's block did."""
+
     def meets(self, limit_s: float) -> bool:
         """Return whether the system is known to have recovered within the limit."""
         return self.at_most_s is not None and self.at_most_s <= limit_s
@@ -48,6 +56,8 @@ class RecoveryBounds(msgspec.Struct, frozen=True, kw_only=True):
 
     def with_cause(self, failure: str) -> str:
         """Add what delayed the recovery to the message of a missed limit."""
+        if self.fault:
+            failure += f"\nThat was after {self.fault}."
         return f"{failure}\nThe last problem: {self.last_problem}" if self.last_problem else failure
 
     def describe_gap(self, limit_s: float) -> str:
@@ -60,58 +70,118 @@ class RecoveryBounds(msgspec.Struct, frozen=True, kw_only=True):
 
 
 def check_recovery(history: TrialHistory) -> RecoveryBounds:
-    """Return the bounds that the probes give. Probing ends with a failure or a steady series."""
+    """Return the bounds of the slowest recovery in a trial."""
+    recoveries = check_recoveries(history)
+    if recoveries[-1].at_most_s is None:
+        return recoveries[-1]
+    slowest = max(reversed(recoveries), key=lambda bounds: bounds.at_most_s or 0.0)
+    at_least_s = max(bounds.at_least_s for bounds in recoveries)
+    return msgspec.structs.replace(slowest, at_least_s=at_least_s)
+
+
+def check_recoveries(history: TrialHistory) -> list[RecoveryBounds]:
+    """Return the bounds for each disruption that ended inside the block, and then for its end."""
+    last = _last_recovery(history)
+    if history.is_repair or last.since is None or last.at_most_s is None:
+        return [last]
+    recoveries = []
+    for period in sorted(history.periods, key=attrgetter("began")):
+        if period.is_disruptive and period.ended is not None and period.ended < last.since:
+            bounds = _recovery_since(history, period.ended, last)
+            recoveries.append(_with_fault(bounds, period))
+    return [*recoveries, last]
+
+
+def _last_recovery(history: TrialHistory) -> RecoveryBounds:
+    """Probing ends with a failure or a steady series."""
     start = history.recovery
     rounds = history.rounds(TrialStage.RECOVERY)
     if start is None or not rounds:
         return RecoveryBounds(since=history.reverted)
+    return _bounds_from(history, start, rounds)
 
-    def seconds(since: float, until: float) -> float:
-        return round(max(0.0, until - since) * history.traits.time_scale, 6)
 
+def _bounds_from(
+    history: TrialHistory, start: RecoveryStart, rounds: Sequence[ProbeRound]
+) -> RecoveryBounds:
     last_failure, first_success = _find_turn(rounds)
     broken_at = start.ended if last_failure is None else last_failure.began
-    at_least_s = seconds(start.began, broken_at)
+    at_least_s = _seconds(history, start.began, broken_at)
     if first_success is None:
         problems = rounds[-1].problems
         return RecoveryBounds(at_least_s=at_least_s, since=start.began, problems=problems)
 
-    if _has_only_workload_noticed(history):  # then only reading from a node shows its return
+    is_last = first_success.stage is TrialStage.RECOVERY
+    if is_last and has_only_workload_noticed(history):  # then only a read shows a node's return
         later = rounds[rounds.index(first_success) :]
         audits = (probes for probes in later if probes.results[0].name == AUDIT_PROBE)
         first_success = next(audits, first_success)
-    since = start.began
-    why_vague = _name_slowest([*first_success.results, *filter(None, [last_failure])])
-    if earlier := _first_ended_before(history, start):
-        since = earlier.ended or since
-        why_vague = (
-            f"That counts from the end of {earlier.description}, and a trial probes only after "
-            "its block. To time that fault exactly, give it a trial of its own."
-        )
-    at_most_s = seconds(since, first_success.results[-1].ended)
     return RecoveryBounds(
         at_least_s=at_least_s,
-        at_most_s=at_most_s,
-        since=since,
-        why_vague=why_vague,
+        at_most_s=_seconds(history, start.began, first_success.results[-1].ended),
+        since=start.began,
+        why_vague=_name_slowest([*first_success.results, *filter(None, [last_failure])]),
         last_problem=last_failure.problems[0] if last_failure else "",
     )
 
 
-def unnoticed_outages(history: TrialHistory) -> list[str]:
-    """Return the services that the trial took away, if no probe has missed them.
+def _recovery_since(history: TrialHistory, ended: float, last: RecoveryBounds) -> RecoveryBounds:
+    """Time a fault that ended early. It is only to blame for failures while it was the latest."""
+    assert last.since is not None
+    start = RecoveryStart(began=ended, ended=ended)
+    interludes = _interludes_since(history, ended)
+    later_ends = [period.ended or math.inf for period in history.periods if period.ended != ended]
+    if all(end < ended for end in later_ends):
+        rounds = [*itertools.chain(*interludes), *history.rounds(TrialStage.RECOVERY)]
+        bounds = _bounds_from(history, start, rounds)
+        return bounds if interludes else msgspec.structs.replace(bounds, why_vague="")
 
-    A probe that misses a service's absence would miss its return, too.
-    """
-    if any(probes.problems for probes in history.rounds(TrialStage.FAULT)):
-        return []
-    outages = [period for period in history.faults if period.is_outage]
-    return [service for period in outages for service in period.services]
+    lower = RecoveryBounds()
+    if interludes and _is_latest(history, ended, until=interludes[0][-1].began):
+        lower = _bounds_from(history, start, interludes[0])
+        if lower.at_most_s is not None:
+            return lower
+    at_most_s = _seconds(history, ended, last.since) + (last.at_most_s or 0.0)
+    if recovered := [rounds for rounds in interludes if not rounds[-1].problems]:
+        at_most_s = _bounds_from(history, start, recovered[0]).at_most_s or 0.0
+    return RecoveryBounds(
+        at_least_s=lower.at_least_s,
+        at_most_s=round(at_most_s, 6),
+        since=ended,
+        last_problem=next(iter(lower.problems), last.last_problem),
+    )
+
+
+def _interludes_since(history: TrialHistory, since: float) -> list[list[ProbeRound]]:
+    """Return the rounds between one fault and the next, for each such time."""
+    ends = sorted(
+        one.ended for one in history.periods if one.is_disruptive and one.ended is not None
+    )
+    rounds = [probes for probes in history.rounds(TrialStage.INTERLUDE) if probes.began >= since]
+    groups = itertools.groupby(rounds, lambda probes: bisect.bisect_right(ends, probes.began))
+    return [list(group) for _, group in groups]
+
+
+def _is_latest(history: TrialHistory, ended: float, *, until: float) -> bool:
+    begun = (period for period in history.periods if period.began < until)
+    return all(period.ended is not None and period.ended <= ended for period in begun)
+
+
+def _with_fault(bounds: RecoveryBounds, period: FaultPeriod) -> RecoveryBounds:
+    why_vague = bounds.why_vague or (
+        f"That counts from the end of {period.description}. To time that fault exactly, "
+        "call trial.watch after it while no other fault is active, or give it a trial of its own."
+    )
+    return msgspec.structs.replace(bounds, fault=period.description, why_vague=why_vague)
+
+
+def _seconds(history: TrialHistory, since: float, until: float) -> float:
+    return round(max(0.0, until - since) * history.traits.time_scale, 6)
 
 
 def without_data(bounds: RecoveryBounds, history: TrialHistory) -> RecoveryBounds:
     """Raise the lower bound to the last reading of the workload's data, which was incomplete."""
-    times = [read.began for store in history.data for read in store.audit.values()]
+    times = [read.began for store in store_logs(history) for read in store.audit.values()]
     if history.recovery is None or not times:
         return bounds
     waited_s = max(times) - history.recovery.began
@@ -120,19 +190,14 @@ def without_data(bounds: RecoveryBounds, history: TrialHistory) -> RecoveryBound
 
 def unseen_returns(history: TrialHistory) -> list[str]:
     """Describe the nodes that still cannot be read, if no other probe would notice that."""
-    if history.away or not _has_only_workload_noticed(history):
+    if history.away or not has_only_workload_noticed(history):
         return []
     lines = []
-    for store in history.data:
+    for store in store_logs(history):
         for node, read in store.audit.items():
-            if read.unread and node in store.readers:
+            if read.unread and node in store.layout.readers:
                 lines.append(f"{node} cannot be read: {read.error}")
     return lines
-
-
-def _has_only_workload_noticed(history: TrialHistory) -> bool:
-    results = [result for probes in history.rounds(TrialStage.FAULT) for result in probes.results]
-    return {result.name for result in results if result.problems} == {WORKLOAD_PROBE}
 
 
 def _find_turn(rounds: Sequence[ProbeRound]) -> tuple[ProbeResult | None, ProbeRound | None]:
@@ -144,15 +209,6 @@ def _find_turn(rounds: Sequence[ProbeRound]) -> tuple[ProbeResult | None, ProbeR
                 return result, following
         following = probes
     return None, following
-
-
-def _first_ended_before(history: TrialHistory, start: RecoveryStart) -> FaultPeriod | None:
-    """Return the first disruption that the test ended while the trial's block was running."""
-    if history.is_repair:
-        return None
-    ended = {period.ended: period for period in history.periods if period.is_disruptive}
-    times = [at for at in ended if at is not None and at < start.began]
-    return ended[min(times)] if times else None
 
 
 def _name_slowest(results: Sequence[ProbeResult]) -> str:

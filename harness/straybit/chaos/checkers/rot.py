@@ -11,6 +11,7 @@ from functools import cached_property
 
 import msgspec
 
+from straybit.chaos.checkers.load import patience_s
 from straybit.chaos.checkers.recovery import RecoveryBounds
 from straybit.chaos.history.records import TrialHistory
 from straybit.chaos.history.rot import ReadResult, RotHistory, RotRead, RotRound
@@ -33,12 +34,13 @@ class RotFindings:
 
     @cached_property
     def wrong(self) -> list[str]:
-        """A line for each wrong answer. A node that is still starting may lack data."""
+        """A line for each wrong answer. A node that lacks data has the budget to catch up."""
+        due = self.rot.receipt.at + patience_s(self._history, self._history.budgets["recovered"])
         lines: list[str] = []
         for probes in self.rot.rounds:
             lines += map(str, probes.reads_with(ReadResult.WRONG))
             is_final = probes is self.latest and self._history.recovery is not None
-            if is_final or not (probes.unhealthy or self.rot.is_control):
+            if is_final or (probes.began >= due and not (probes.unhealthy or self.rot.is_control)):
                 lines += map(str, probes.reads_with(ReadResult.MISSING))
         if text := self.rot.rotten_text:
             damages = [damage for state in self._history.states for damage in state.wrong]
@@ -190,10 +192,11 @@ def _with_restart(bounds: RecoveryBounds, rot: RotHistory, history: TrialHistory
     if bounds.at_most_s is None or bounds.since is None:
         return bounds
     since = rot.receipt.at
-    turn = next(index for index, probes in enumerate(rot.rounds) if not probes.problems)
+    working = [index for index, probes in enumerate(rot.rounds) if not probes.problems]
+    turn = next((index for index in working if not rot.rounds[index].shortcomings), working[0])
     broken_at = rot.rounds[turn - 1].began if turn else since
     working_at = rot.rounds[turn].ended
-    last_problem = rot.rounds[turn - 1].problems[0] if turn else ""
+    last_problem = rot.rounds[turn - 1].shortcomings[0] if turn else ""
 
     has_other_faults = len(history.periods) > len(history.rot)
     if has_other_faults and bounds.at_most_s >= working_at - since:

@@ -2,8 +2,12 @@
 
 from __future__ import annotations
 
+from urllib.parse import quote, unquote
+
 from straybit.chaos.checkers.attribution import object_of
 from straybit.chaos.checkers.findings import TrialFindings
+from straybit.chaos.history.operations import READ_BACK_STAGES, Origin
+from straybit.chaos.history.records import TrialHistory
 from straybit_faults.receipt import Receipt
 from straybit_faults.wire import Direction
 
@@ -17,14 +21,26 @@ def unjudged_uploads(findings: TrialFindings) -> list[str]:
         return []
     tried = {answer.about for answer in findings.clients.reread}
     read_back = {answer.about for answer in findings.clients.reread if not answer.lost}
+    absent = _found_absent(findings.history)
     paths = []
     for receipt in filter(_is_changed_upload, findings.detection.receipts):
         path = object_of(receipt)
         notices = findings.detection.by_receipt[receipt.seq]
         is_rejected = any(not notice.is_sure for notice in notices)
-        if path not in read_back and (path in tried or not is_rejected):
+        is_read = path in read_back or quote(unquote(path.partition("?")[0])) in absent
+        if not is_read and (path in tried or not is_rejected):
             paths.append(path)
     return list(dict.fromkeys(paths))
+
+
+def _found_absent(history: TrialHistory) -> set[str]:
+    """Return the paths that straybit has looked for after the fault, and that no server had."""
+    is_absent: dict[str, bool] = {}
+    for read in history.log:
+        if read.origin is Origin.PROBE and read.stage in READ_BACK_STAGES:
+            has_found_nothing = read.is_ok and read.result is None
+            is_absent[read.path] = has_found_nothing and is_absent.get(read.path, True)
+    return {path for path in is_absent if is_absent[path]}
 
 
 def describe_unjudged(findings: TrialFindings) -> str:

@@ -10,7 +10,8 @@ from straybit.chaos.checkers.findings import TrialFindings
 from straybit.chaos.checkers.load import has_stalled
 from straybit.chaos.checkers.uploads import describe_unjudged
 from straybit.chaos.errors import Retry
-from straybit.chaos.history.records import TrialHistory, TrialStage
+from straybit.chaos.history.operations import TrialStage
+from straybit.chaos.history.records import TrialHistory
 from straybit.outcome import Outcome
 from straybit.target import Answer
 from straybit_faults.receipt import undone

@@ -1,15 +1,21 @@
-"""The description of bit rot on a node's disk."""
+"""Bit rot on a node's disk."""
 
 from __future__ import annotations
 
-import msgspec
+from collections.abc import Sequence
 
+from straybit.chaos.disks import FileDamage, RotAim
+from straybit.chaos.faults.fault import Fault
+from straybit.chaos.site import Site
+from straybit.chaos.workload.runner import Workload
+from straybit.chaos.workload.session import StoreSession
+from straybit.quoting import gate
 from straybit_faults.flip import FlipIdError
 
 MAX_BLOCK_BYTES = 1 << 24
 
 
-class BitRot(msgspec.Struct, frozen=True, tag=True, repr_omit_defaults=True):
+class BitRot(RotAim, frozen=True, tag=True):
     """Damage to one file of the node `host`: by default, a flipped bit in the workload's data.
 
     It can also aim at the object `key` in `bucket`, or at a `value`, and `offset` then counts from
@@ -21,17 +27,38 @@ class BitRot(msgspec.Struct, frozen=True, tag=True, repr_omit_defaults=True):
     With `control=True`, everything happens except the change.
     """
 
-    host: str
-    bucket: str | None = None
-    key: str | None = None
-    offset: int | None = None
-    bit: int | None = None
-    value: str | bytes | None = None
-    path: str | None = None
-    zero: int = 0
-    truncate: bool = False
-    restart: bool = True
-    control: bool = False
+    def bind(self, site: Site) -> list[Fault]:
+        """Return its effect on a cluster. Raises FlipIdError if that cannot have it."""
+        check_arguments(self)
+        return [_Rot(self, site.disks.damage(self))]
+
+
+class _Rot(Fault):
+    damage: FileDamage
+
+    def __init__(self, rot: BitRot, damage: FileDamage) -> None:
+        self.name = gate.mask(repr(rot))
+        self.description = f"the bit rot on {rot.host}"
+        self.services = (damage.node,)
+        self.is_control = rot.control
+        self.needs_trial = damage.needs_trial
+        self.damage = damage
+        self._sessions: Sequence[StoreSession] = ()
+
+    def prepare(self) -> None:
+        self.damage.prepare()
+
+    def aim(self, workload: Workload) -> None:
+        self._sessions = workload.sessions
+
+    def apply(self) -> None:
+        self.damage.inflict(self._sessions)
+
+    def receipts(self) -> list[str]:
+        return [str(self.damage.history.receipt)]
+
+    def revert(self) -> None:
+        """Do nothing, because the node has to find the damage."""
 
 
 def check_arguments(rot: BitRot) -> None:

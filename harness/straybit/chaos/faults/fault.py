@@ -7,9 +7,12 @@ from collections import deque
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import AbstractContextManager, contextmanager, nullcontext
 
+from straybit.chaos.disks import FileDamage
 from straybit.chaos.history.records import FaultPeriod
+from straybit.chaos.instruments import InstrumentedSystem
 from straybit.chaos.workload.runner import Workload
 from straybit.target import Time
+from straybit_faults.flip import Flip
 from straybit_faults.receipt import Receipt
 
 MAX_PERIODS = 1_000
@@ -40,6 +43,22 @@ class Fault(ABC):
     selects_messages = False
     """Whether it is waiting for some message, which the workload must not send."""
 
+    needs_trial = False
+    """Whether only a trial can bring it to its receiver, and judge it."""
+    flip: Flip | None = None
+    """What the proxy does for it, if it has an id that `straybit replay` accepts."""
+    damage: FileDamage | None = None
+    """The file that it damages. A trial leads the node to that damage."""
+
+    def join(self, system: InstrumentedSystem, label: str) -> None:  # noqa: B027 - optional
+        """Become part of a trial on `system`. `label` is unique in the life of that system."""
+
+    def prepare(self) -> None:  # noqa: B027 - optional
+        """Do what must come before the workload, and before the check of the steady state."""
+
+    def aim(self, workload: Workload) -> None:  # noqa: B027 - optional
+        """Look at what the workload has stored, just before `apply`."""
+
     @abstractmethod
     def apply(self) -> None:
         """Begin the fault. If this raises, it must leave nothing behind."""
@@ -54,6 +73,10 @@ class Fault(ABC):
     @abstractmethod
     def revert(self) -> None:
         """End the fault, without waiting for the system to recover."""
+
+    def revert_and_wait(self) -> None:
+        """End the fault, and wait until any service that this starts is ready."""
+        self.revert()
 
     def provoke(self, workload: Workload | None) -> bool:
         """Send the traffic that the fault waits for. Return False to leave that to the trial."""
@@ -98,13 +121,16 @@ class FaultLog:
         self.periods.append(period)
         return period
 
-    def revert(self, fault: Fault) -> None:
+    def revert(self, fault: Fault, *, wait: bool = False) -> None:
         """End a fault, unless it has ended. The time that this takes is part of the recovery."""
         if fault in self.active:
             try:
                 self.end(fault)
             finally:
-                fault.revert()
+                if wait:
+                    fault.revert_and_wait()
+                else:
+                    fault.revert()
 
     def end(self, fault: Fault) -> None:
         """Record the end of an active fault that the caller is about to remove."""
@@ -120,6 +146,10 @@ class FaultLog:
             yield
         finally:
             self.revert(fault)
+
+    def selects_messages(self) -> bool:
+        """Return whether a request could take a fault that is meant for another one."""
+        return any(fault.selects_messages for fault in tuple(self.active))
 
     def cut_off(self) -> set[str]:
         """Return the services that an active fault takes away."""

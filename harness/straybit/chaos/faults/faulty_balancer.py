@@ -2,18 +2,22 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping
+from collections.abc import Collection, Iterable, Mapping
 from typing import Protocol
 
 import msgspec
 
+from straybit.chaos.faults.fault import Fault
 from straybit.chaos.faults.flips import Toxic
-from straybit.chaos.workload.balancer_uploads import (
+from straybit.chaos.faults.link_fault import LinkFault
+from straybit.chaos.site import Site
+from straybit.chaos.workload.changed_bodies import (
     MIN_RATE,
     S3_DOWNLOAD,
     S3_UPLOAD,
     find_changed_bodies,
 )
+from straybit.chaos.workload.s3_clients import CHECKSUMS, DEFAULT_CHECKSUM
 from straybit_faults.flip import Flip, FlipIdError
 from straybit_faults.names import suggest_alternatives
 from straybit_faults.wire import Direction
@@ -42,6 +46,11 @@ class FaultyBalancer(msgspec.Struct, frozen=True, repr_omit_defaults=True):
     def __post_init__(self) -> None:
         if not isinstance(self.rate, int | float) or not MIN_RATE <= self.rate <= 1:
             raise FlipIdError(f"rate must be a number from {MIN_RATE} to 1, not {self.rate!r}")
+
+    def bind(self, site: Site) -> list[Fault]:
+        """Return its effects on a cluster. Raises FlipIdError if that cannot have them."""
+        identity = None if site.s3.routes(CHECKSUMS[DEFAULT_CHECKSUM]) else "*"
+        return list(map(LinkFault, self.flips(site, identity=identity)))
 
     def flips(self, topology: Balancers, *, identity: str | None = None) -> tuple[Flip, ...]:
         """Return the toxics for the requests that match `identity`; by default, those for objects.
@@ -78,3 +87,13 @@ def faulty_balancers(flips: Collection[Flip], topology: Balancers) -> list[str]:
         for name, links in topology.balancer_links().items()
         if links and any(changed_links.issuperset(links) for changed_links in changed)
     ]
+
+
+def by_forwarder(http_links: Iterable[str], services: Collection[str]) -> dict[str, list[str]]:
+    """Return links by their caller. Any service that forwards requests can be the faulty one."""
+    by_caller: dict[str, list[str]] = {}
+    for link in sorted(http_links):
+        caller = link.partition(":")[0]
+        if caller in services:
+            by_caller.setdefault(caller, []).append(link)
+    return by_caller

@@ -1,6 +1,5 @@
 """Host faults: a slow, full or corrupted disk, a wrong clock, or an interrupted process.
 
-`apply_fault` applies a fault and returns its receipt; `heal` reverts the fault.
 Slow and full disks and wrong clocks are simulated inside the node's process,
 so they also end with that process.
 """
@@ -8,46 +7,19 @@ so they also end with that process.
 from __future__ import annotations
 
 import time
-from collections.abc import Iterator, Mapping
-from contextlib import contextmanager
-from typing import Any, Protocol
+from abc import abstractmethod
+from collections.abc import Callable, Mapping
+from contextlib import suppress
+from functools import partial
+from typing import Any
 
 import msgspec
 
-from straybit.chaos.errors import UnsupportedError
+from straybit.backends import BackendError, StillRunningError
+from straybit.chaos.errors import InvalidTrial, Retry
 from straybit.chaos.faults.bit_rot import BitRot as BitRot  # noqa: PLC0414 - released in this module
-
-
-class StorageControl(Protocol):
-    """The disk and the clock of a storage node. Each method returns `before` and `after`."""
-
-    def rot(self, bucket: str, key: str, offset: int, bit: int) -> Mapping[str, Any]:
-        """Flip one bit of a stored object."""
-
-    def disk(self, *, delay_ms: int = 0, free: int = -1) -> Mapping[str, Any]:
-        """Make the disk slow or full; without arguments, make it work again."""
-
-    def clock(self, offset_s: int) -> Mapping[str, Any]:
-        """Set the clock ahead."""
-
-
-class Hosts(Protocol):
-    """The methods of a cluster that faults need."""
-
-    def control(self, name: str) -> StorageControl:
-        """Return the control port of a service."""
-
-    def kill(self, name: str) -> None:
-        """Kill a service immediately."""
-
-    def pause(self, name: str) -> None:
-        """Suspend a service."""
-
-    def unpause(self, name: str) -> None:
-        """Resume a paused service."""
-
-    def restart(self, name: str) -> None:
-        """Stop a service and start it again."""
+from straybit.chaos.faults.fault import Fault
+from straybit.chaos.site import Site
 
 
 class SlowDisk(msgspec.Struct, frozen=True, tag=True):
@@ -56,12 +28,22 @@ class SlowDisk(msgspec.Struct, frozen=True, tag=True):
     host: str
     delay_ms: int
 
+    def bind(self, site: Site) -> list[Fault]:
+        """Return its effects on a cluster. Raises FlipIdError if that cannot have them."""
+        disk = site.disks.control(self.host, "SlowDisk").disk
+        return [_Setting(self, site, partial(disk, delay_ms=self.delay_ms), undo=disk)]
+
 
 class FullDisk(msgspec.Struct, frozen=True, tag=True):
     """A full disk: only `free` more bytes of data fit on it."""
 
     host: str
     free: int = 0
+
+    def bind(self, site: Site) -> list[Fault]:
+        """Return its effects on a cluster. Raises FlipIdError if that cannot have them."""
+        disk = site.disks.control(self.host, "FullDisk").disk
+        return [_Setting(self, site, partial(disk, free=self.free), undo=disk)]
 
 
 class WrongClock(msgspec.Struct, frozen=True, tag=True):
@@ -70,11 +52,20 @@ class WrongClock(msgspec.Struct, frozen=True, tag=True):
     host: str
     offset_s: int
 
+    def bind(self, site: Site) -> list[Fault]:
+        """Return its effects on a cluster. Raises FlipIdError if that cannot have them."""
+        clock = site.disks.control(self.host, "WrongClock").clock
+        return [_Setting(self, site, partial(clock, self.offset_s), undo=partial(clock, 0))]
+
 
 class Kill(msgspec.Struct, frozen=True, tag=True):
     """A process, or each one of a group, that is killed as by SIGKILL."""
 
     host: str
+
+    def bind(self, site: Site) -> list[Fault]:
+        """Return its effects on a cluster. Raises FlipIdError if that cannot have them."""
+        return [_Killed(Kill(node), site) for node in site.members(self.host)]
 
 
 class Pause(msgspec.Struct, frozen=True, tag=True):
@@ -82,11 +73,19 @@ class Pause(msgspec.Struct, frozen=True, tag=True):
 
     host: str
 
+    def bind(self, site: Site) -> list[Fault]:
+        """Return its effects on a cluster. Raises FlipIdError if that cannot have them."""
+        return [_Paused(Pause(node), site) for node in site.members(self.host)]
+
 
 class Restart(msgspec.Struct, frozen=True, tag=True):
     """A process that is stopped and started again with the same data."""
 
     host: str
+
+    def bind(self, site: Site) -> list[Fault]:
+        """Return its effects on a cluster. Raises FlipIdError if that cannot have them."""
+        return [_Stopped(Restart(node), site) for node in site.members(self.host)]
 
 
 StorageFault = BitRot | SlowDisk | FullDisk | WrongClock
@@ -106,63 +105,109 @@ class HostReceipt(msgspec.Struct, frozen=True):
     after: Any
 
 
-def apply_fault(hosts: Hosts, fault: HostFault) -> HostReceipt:
-    """Apply a fault and return its receipt. Raises ControlError, ValueError, BackendError."""
-    match fault:
-        case BitRot():
-            changed = _flip_stored_bit(hosts, fault)
-        case SlowDisk(host, delay_ms):
-            changed = hosts.control(host).disk(delay_ms=delay_ms)
-        case FullDisk(host, free):
-            changed = hosts.control(host).disk(free=free)
-        case WrongClock(host, offset_s):
-            changed = hosts.control(host).clock(offset_s)
-        case Kill(host):
-            hosts.kill(host)
-            changed = {"before": "running", "after": "killed"}
-        case Pause(host):
-            hosts.pause(host)
-            changed = {"before": "running", "after": "paused"}
-        case Restart(host):
-            hosts.restart(host)
-            changed = {"before": "running", "after": "running"}
-    return HostReceipt(fault, time.monotonic(), changed["before"], changed["after"])
+class UnappliedFaultError(InvalidTrial, BackendError):
+    """The machine failed to apply a fault, which says nothing about the system."""
 
 
-def _flip_stored_bit(hosts: Hosts, rot: BitRot) -> Mapping[str, Any]:
-    match rot:
-        case BitRot(host, str(bucket), str(key), int(offset), int(bit)):
-            if rot == BitRot(host, bucket, key, offset, bit):
-                return hosts.control(host).rot(bucket, key, offset, bit)
-    raise UnsupportedError(
-        f"pass {rot!r} to cluster.trial; elsewhere, BitRot takes a bucket, key, offset and bit"
-    )
+class _OnHost(Fault):
+    """The effect of a value on one service."""
+
+    def __init__(self, value: HostFault, site: Site) -> None:
+        self.name = repr(value)
+        self.services = (value.host,)
+        self._value = value
+        self._node = value.host
+        self._site = site
+        self._changes: list[str] = []
+
+    def receipts(self) -> list[str]:
+        return self._changes
+
+    def _keep_receipt(self, before: object, after: object) -> None:
+        self._changes.append(f"{self._node}: {before} became {after}")
+        self._site.receipts.append(HostReceipt(self._value, time.monotonic(), before, after))
 
 
-def heal(hosts: Hosts, fault: HostFault) -> None:
-    """Revert a fault.
+class _Setting(_OnHost):
+    """A changed setting of a disk or a clock."""
 
-    Bit rot is not reverted: a node has to detect and repair it.
-    Raises the same errors as `apply_fault`.
-    """
-    match fault:
-        case SlowDisk(host) | FullDisk(host):
-            hosts.control(host).disk()
-        case WrongClock(host):
-            hosts.control(host).clock(0)
-        case Kill(host):
-            hosts.restart(host)
-        case Pause(host):
-            hosts.unpause(host)
-        case BitRot() | Restart():
-            pass
+    def __init__(
+        self,
+        value: HostFault,
+        site: Site,
+        change: Callable[[], Mapping[str, Any]],
+        *,
+        undo: Callable[[], object],
+    ) -> None:
+        super().__init__(value, site)
+        self._change = change
+        self._undo = undo
+
+    def apply(self) -> None:
+        changed = self._change()
+        self._keep_receipt(changed["before"], changed["after"])
+
+    def revert(self) -> None:
+        self._undo()
 
 
-@contextmanager
-def inject_host_fault(hosts: Hosts, fault: HostFault) -> Iterator[HostReceipt]:
-    """Apply a fault for the duration of the block. Raises the same errors as `apply_fault`."""
-    receipt = apply_fault(hosts, fault)
-    try:
-        yield receipt
-    finally:
-        heal(hosts, fault)
+class Outage(_OnHost):
+    """A service that does not run."""
+
+    is_outage = True
+    _noun = "outage"
+
+    def __init__(self, value: HostFault, site: Site) -> None:
+        super().__init__(value, site)
+        self.description = f"the {self._noun} of {value.host}"
+        self._machines = site.machines
+
+    def apply(self) -> None:
+        """See Fault. A failed attempt may leave a pending signal, or some paused replicas."""
+        try:
+            self._interrupt()
+        except StillRunningError as error:
+            with suppress(BackendError):  # an engine refuses to resume what it has not paused
+                self.revert()
+            message = f"INVALID: {self.name} could not be applied: {error}"
+            raise UnappliedFaultError(message, retry=Retry.AGAIN) from error
+
+    def revert(self) -> None:
+        """See Fault."""
+        self._resume(wait=False)
+
+    def revert_and_wait(self) -> None:
+        """See Fault."""
+        self._resume(wait=True)
+
+    @abstractmethod
+    def _interrupt(self) -> None: ...
+
+    def _resume(self, *, wait: bool) -> None:
+        self._machines.terminate(self._node)
+        self._machines.start(self._node, wait=wait)
+
+
+class _Killed(Outage):
+    def _interrupt(self) -> None:
+        self._machines.kill(self._node)
+        self._keep_receipt("running", "killed")
+
+
+class _Paused(Outage):
+    _noun = "pause"
+
+    def _interrupt(self) -> None:
+        self._machines.pause(self._node)
+        self._keep_receipt("running", "paused")
+
+    def _resume(self, *, wait: bool) -> None:
+        self._machines.unpause(self._node)
+
+
+class _Stopped(Outage):
+    comes_last = True
+
+    def _interrupt(self) -> None:
+        self._machines.terminate(self._node)
+        self._changes.append(f"{self._node} has stopped")

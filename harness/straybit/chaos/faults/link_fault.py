@@ -8,9 +8,9 @@ from contextlib import suppress
 import msgspec
 
 from straybit.chaos.faults.fault import Fault
-from straybit.chaos.faults.flips import AttachedLinks, toxic_of
+from straybit.chaos.faults.flips import AttachedLinks, check_flip, toxic_of
+from straybit.chaos.instruments import InstrumentedSystem
 from straybit.chaos.slow_motion import slow_down_toxic
-from straybit.target import System
 from straybit_faults.client import ProxyError
 from straybit_faults.flip import Flip, ToxicAim
 from straybit_faults.receipt import Receipt
@@ -25,26 +25,29 @@ def selects_messages(kind: str, attributes: Mapping[str, object]) -> bool:
 
 
 class LinkFault(Fault):
-    """A toxic on the proxy of one link. Methods raise ProxyError.
-
-    `toxic_name` is used only once in the life of a system, so a receipt belongs to one fault.
-    """
+    """A toxic on the proxy of one link. Methods raise ProxyError."""
 
     is_disruptive = False
+    needs_trial = True
 
-    def __init__(self, system: System, flip: Flip, toxic_name: str) -> None:
-        toxic = toxic_of(flip, system.backend.links)
-        attributes = slow_down_toxic(toxic.kind, toxic.attributes, system.slow_motion)
-        self.name = toxic.flip
+    def __init__(self, flip: Flip) -> None:
+        self.flip = self._flip = flip
+        self.name = str(flip)
         self.services = (flip.receiver,)
-        self.links = (toxic.link,)
+        self.links = (str(flip.link),)
+        self.is_control = flip.control
+
+    def join(self, system: InstrumentedSystem, label: str) -> None:
+        """See Fault. Raises FlipIdError for an impossible flip."""
+        check_flip(self._flip, system.backend.links)
+        toxic = toxic_of(self._flip, system.backend.links)
+        attributes = slow_down_toxic(toxic.kind, toxic.attributes, system.slow_motion)
         self.only_delays = toxic.kind in ("stall", "hold")
         self.selects_messages = self.only_delays or selects_messages(toxic.kind, attributes)
         self._system = system
-        self._flip = flip
         self._proxy = system.backend.proxy
         self._toxic = msgspec.structs.replace(toxic, attributes=attributes)
-        self._toxic_name = toxic_name
+        self._toxic_name = label  # so that a receipt belongs to one fault
         self._has_matched = False
         self._read_errors = ""
 

@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from straybit.chaos.faults.fault import Fault
 from straybit.chaos.faults.partition import LinkChooser
 from straybit.chaos.network import DropCounter
-from straybit.chaos.site import FaultSite
+from straybit.chaos.site import Site
 from straybit_faults.flip import FlipIdError
 
 
@@ -44,7 +44,7 @@ class PacketLoss:
             arguments.append(f"within={self.within!r}")
         return f"PacketLoss({', '.join(arguments)})"
 
-    def bind(self, site: FaultSite) -> Fault:
+    def bind(self, site: Site) -> Fault:
         """Return the fault for one trial. Raises FlipIdError if the cluster cannot have it."""
         return _LossyLinks(self, site)
 
@@ -52,8 +52,8 @@ class PacketLoss:
 class _LossyLinks(Fault):
     is_outage = False  # a correct cluster may hide the loss from every probe
 
-    def __init__(self, loss: PacketLoss, site: FaultSite) -> None:
-        chooser = LinkChooser(site.network.links(), site.machines.names(), site.groups)
+    def __init__(self, loss: PacketLoss, site: Site) -> None:
+        chooser = LinkChooser(site.network.links(), site.nodes(), site.groups)
         self._lossy_links = chooser.choose(loss.names, loss.within)
         self.name = repr(loss)
         self.description = f"the packet loss of {', '.join(loss.names)}"

@@ -11,7 +11,7 @@ from straybit.backends.processes.shared_links import ANY
 from straybit.chaos.errors import InvalidTrial, UnsupportedError
 from straybit.chaos.faults.fault import Fault
 from straybit.chaos.network import DropCounter
-from straybit.chaos.site import FaultSite
+from straybit.chaos.site import Site
 from straybit_faults.flip import FlipIdError
 
 
@@ -32,7 +32,7 @@ class Isolate:
             arguments.append(f"within={self.within!r}")
         return f"Isolate({', '.join(arguments)})"
 
-    def bind(self, site: FaultSite) -> NetworkCut:
+    def bind(self, site: Site) -> NetworkCut:
         """Return the fault for one trial. Raises FlipIdError for an unknown name."""
         return NetworkCut(self, site)
 
@@ -42,8 +42,8 @@ class NetworkCut(Fault):
 
     is_outage = True
 
-    def __init__(self, partition: Isolate, site: FaultSite) -> None:
-        chooser = LinkChooser(site.network.links(), site.machines.names(), site.groups)
+    def __init__(self, partition: Isolate, site: Site) -> None:
+        chooser = LinkChooser(site.network.links(), site.nodes(), site.groups)
         self.cut_links = chooser.choose(partition.names, partition.within)
         self.name = repr(partition)
         self.description = f"the partition of {', '.join(partition.names)}"

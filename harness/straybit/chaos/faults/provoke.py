@@ -11,7 +11,7 @@ from typing import Literal, Protocol, get_args, runtime_checkable
 from straybit.backends.clock import LIVE
 from straybit.chaos.errors import UnsupportedError
 from straybit.chaos.faults.fault import Fault
-from straybit.chaos.site import FaultSite
+from straybit.chaos.site import Site
 from straybit.chaos.workload.runner import Workload
 from straybit_faults.flip import FlipIdError
 from straybit_faults.names import suggest_alternatives
@@ -52,8 +52,8 @@ class Provoke:
         arguments = ", ".join(f'"{word}"' for word in (self.event, self.node) if word)
         return f"Provoke({arguments})"
 
-    def bind(self, site: FaultSite) -> Fault:
-        """See FaultDescription."""
+    def bind(self, site: Site) -> Fault:
+        """See FaultValue."""
         check_event(self)
         if not isinstance(site.network, Reconnectable):
             raise UnsupportedError("Provoke is for the nodes of a compose file")
@@ -62,13 +62,13 @@ class Provoke:
         if self.event == "reconnect":
             return _Provocation(self, begin=site.network.reconnect)
         machines = site.machines
-        if self.node not in machines.names():
-            suggestion = suggest_alternatives(self.node, machines.names(), "there are")
+        if self.node not in site.nodes():
+            suggestion = suggest_alternatives(self.node, site.nodes(), "there are")
             raise FlipIdError(f"there is no service {self.node!r}; {suggestion}")
         return _Provocation(
             self,
             begin=lambda: machines.kill(self.node),
-            end=lambda: machines.start(self.node, wait=False),
+            end=lambda: machines.start(self.node),
             lasts_s=AWAY_S,
         )
 
@@ -86,6 +86,7 @@ def check_event(provoke: Provoke) -> None:
 class _Provocation(Fault):
     """Runs an event while the trial sends traffic. It has a receipt once that is over."""
 
+    needs_trial = True
     links = ("",)  # the traffic of a compose file is the same for all links
 
     def __init__(

@@ -18,7 +18,6 @@ from straybit.chaos.errors import UnsupportedError
 from straybit.chaos.faults.link_fault import LinkFault
 from straybit.chaos.instruments import InstrumentedSystem
 from straybit.chaos.workload.runner import Workload
-from straybit_faults.flip import Flip
 from straybit_faults.receipt import Receipt
 
 _LOG = logging.getLogger("straybit.targets")
@@ -37,8 +36,9 @@ WRITE_INTERVAL_S = 0.1
 class WriteFlip(LinkFault):
     """`BitFlip(link, write=True)`. Nothing is read while it waits, since a reply could take it."""
 
-    def __init__(self, system: InstrumentedSystem, flip: Flip, toxic_name: str) -> None:
-        super().__init__(system, flip, toxic_name)
+    def join(self, system: InstrumentedSystem, label: str) -> None:
+        """See Fault."""
+        super().join(system, label)
         self._clock = system.backend.clock
         self._checksum = system.checksum
         self._is_armed = False
@@ -105,4 +105,4 @@ class WriteFlip(LinkFault):
 
 
 def _count_acknowledged(workload: Workload) -> int:
-    return sum(len(history.acknowledged) for history in workload.histories)
+    return workload.acknowledged_count

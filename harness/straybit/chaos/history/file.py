@@ -4,10 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 from pathlib import Path
+from typing import Any
 
 import msgspec
 
 from straybit.chaos.history.records import SCHEMA, TrialHistory
+from straybit.compat import histories as format_1
 from straybit.journal.file import encode_json
 
 HISTORIES = "histories.ndjson"
@@ -19,7 +21,10 @@ class _Version(msgspec.Struct):
 
 
 _VERSION = msgspec.json.Decoder(_Version)
-_HISTORY = msgspec.json.Decoder(TrialHistory)
+_DECODERS: dict[int, msgspec.json.Decoder[Any]] = {
+    1: msgspec.json.Decoder(format_1.TrialHistory),
+    SCHEMA: msgspec.json.Decoder(TrialHistory),
+}
 
 
 def append_histories(path: Path, histories: Iterable[TrialHistory]) -> None:
@@ -30,12 +35,17 @@ def append_histories(path: Path, histories: Iterable[TrialHistory]) -> None:
 
 def read_histories(path: str | Path) -> Iterator[TrialHistory]:
     """Yield the histories in a file. Raises OSError, and ValueError for any other content."""
+    return map(format_1.upgraded, read_as_stored(path))
+
+
+def read_as_stored(path: str | Path) -> Iterator[TrialHistory]:
+    """Yield the histories in a file, each in the format in which it was written."""
     with Path(path).open("rb") as file:
         for number, line in enumerate(file, 1):
             try:
                 schema = _VERSION.decode(line).schema
-                if schema != SCHEMA:
+                if schema not in _DECODERS:
                     raise ValueError(f"{path} has histories of format {schema}; upgrade straybit")
-                yield _HISTORY.decode(line)
+                yield _DECODERS[schema].decode(line)
             except msgspec.DecodeError as error:
                 raise ValueError(f"line {number} of {path} is not a history: {error}") from None

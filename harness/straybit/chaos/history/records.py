@@ -7,16 +7,15 @@ because a virtual clock gives many of them the same time.
 
 from __future__ import annotations
 
-from enum import StrEnum
-
 import msgspec
 
+from straybit.chaos.history.operations import Operation, StoreLayout, TrialStage
 from straybit.chaos.history.rot import RotHistory
-from straybit.chaos.workload.operations import StoreHistory
+from straybit.compat.clusters import HistoryAttributes
 from straybit.target import Answer, Exit, Notice, Step
 from straybit_faults.receipt import Receipt
 
-SCHEMA = 1
+SCHEMA = 2
 """The version of stored histories."""
 TESTS_OWN_PROBE = "straybit_steady"
 """The name of the probe with which a test replaces those of the system."""
@@ -24,14 +23,6 @@ WORKLOAD_PROBE = "workload"
 """The name of the probe that reports how the workload has felt a fault."""
 AUDIT_PROBE = "read"
 """The name of the probe that reads all writes of the workload."""
-
-
-class TrialStage(StrEnum):
-    """The part of a trial in which something was seen."""
-
-    FAULT = "fault"
-    RECOVERY = "recovery"
-    AFTERSHOCK = "aftershock"
 
 
 class FaultPeriod(msgspec.Struct, kw_only=True):
@@ -53,13 +44,29 @@ class FaultPeriod(msgspec.Struct, kw_only=True):
     """Why there is no receipt."""
 
 
-class ClientOperation(msgspec.Struct, frozen=True):
-    """A request and its answer. After the stage FAULT, clients only read back what they wrote."""
+class PlannedStep(msgspec.Struct, frozen=True, omit_defaults=True):
+    """A `Step`, with the name of its fault."""
+
+    fault: str
+    at_s: float = 0.0
+    for_s: float | None = None
+
+
+class CommandPeriod(msgspec.Struct, frozen=True):
+    """A command that the test ran in a node. Its text is not kept."""
+
+    node: str
+    began: float
+    ended: float
+
+
+class ClientAnswer(msgspec.Struct, frozen=True):
+    """A judged answer. After the stage FAULT, clients only read back what they wrote."""
 
     stage: TrialStage
     answer: Answer
     is_tests_own: bool = False
-    """Whether the test sent it with `cluster.s3`."""
+    """Whether the test sent its request with `cluster.s3`."""
 
 
 class ProbeResult(msgspec.Struct, frozen=True):
@@ -76,6 +83,11 @@ class ProbeRound(msgspec.Struct, frozen=True):
 
     stage: TrialStage
     results: tuple[ProbeResult, ...]
+
+    @property
+    def began(self) -> float:
+        """When its first probe began."""
+        return self.results[0].began
 
     @property
     def problems(self) -> tuple[str, ...]:
@@ -194,7 +206,7 @@ class SystemTraits(msgspec.Struct, frozen=True, kw_only=True):
     """Whether a stall alone can change its state, for example by an election."""
 
 
-class TrialHistory(msgspec.Struct, kw_only=True):
+class TrialHistory(msgspec.Struct, HistoryAttributes, kw_only=True):
     """The history of one trial, or of one `expect_recovery`."""
 
     schema: int = SCHEMA
@@ -204,6 +216,7 @@ class TrialHistory(msgspec.Struct, kw_only=True):
     title: str = ""
     replay: str = ""
     budgets: dict[str, float]
+    plan: tuple[PlannedStep, ...] = ()
     flips: tuple[str, ...] = ()
     host_faults: tuple[str, ...] = ()
     is_control: bool = False
@@ -235,6 +248,10 @@ class TrialHistory(msgspec.Struct, kw_only=True):
     """The faults of the trial itself. Each of them needs a receipt."""
     side_faults: list[FaultPeriod] = []
     """The faults that the test applied by other means, such as `cluster.kill`."""
+    disrupted_at: float | None = None
+    """When the first disruptive fault of the test began, which may be before this trial."""
+    rotten_digests: tuple[str, ...] = ()
+    """What bit rot has made of S3 objects."""
     changes_uploads: bool = False
     """Whether a faulty balancer changes S3 uploads, each of which needs a verdict."""
     left_out: tuple[str, ...] = ()
@@ -250,9 +267,12 @@ class TrialHistory(msgspec.Struct, kw_only=True):
     # What was seen
     reads: dict[int, float | None] = {}
     """When each receiver says that it read its message, by receipt; None if it says it did not."""
-    operations: list[ClientOperation] = []
-    data: list[StoreHistory] = []
-    """The operations of the workload."""
+    log: list[Operation] = []
+    """Every request that straybit's clients have sent, in the order of their beginnings."""
+    answers: list[ClientAnswer] = []
+    """What a user's own traffic has reported. It tells only its verdicts, and not its requests."""
+    stores: list[StoreLayout] = []
+    """The stores of the workload."""
     why_no_data: str = ""
     """Why there was no workload, although the system has a store."""
     rot: list[RotHistory] = []

@@ -70,6 +70,11 @@ class RotRound(msgspec.Struct, frozen=True, kw_only=True):
         return [read for read in self.reads if read.result in results]
 
     @property
+    def shortcomings(self) -> tuple[str, ...]:
+        """Why the system had not recovered: its problems, and data that it may still get."""
+        return (*self.problems, *map(str, self.reads_with(ReadResult.MISSING)))
+
+    @property
     def problems(self) -> tuple[str, ...]:
         """Why the system did not work."""
         failures = self.reads_with(ReadResult.FAILED, ReadResult.UNANSWERED)

@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from straybit.chaos.checkers.findings import TrialFindings
-from straybit.chaos.history.records import TrialStage
+from straybit.chaos.history.operations import TrialStage
 from straybit.chaos.steady import EVERY_S, await_no_problems
-from straybit.chaos.trial.audit import audit_data
+from straybit.chaos.trial.audit import audit_data, read_back_objects
 from straybit.chaos.trial.observer import Observer
 from straybit.chaos.trial.prober import Prober
 
@@ -43,6 +43,6 @@ def run_aftershock(observer: Observer) -> None:
         if not is_sticky:
             history.audited_aftershock = True
             audit_data(observer, since=clock.now(), budget_s=timeout_s)
-        observer.reread()
+        read_back_objects(observer, since=clock.now(), budget_s=history.budgets["recovered"])
     if is_sticky:
         observer.read_state()

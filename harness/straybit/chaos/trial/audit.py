@@ -2,22 +2,23 @@
 
 from __future__ import annotations
 
+import math
+from collections import Counter
+from collections.abc import Iterable, Sequence
 from functools import partial
 
-from straybit.chaos.checkers.availability import find_symptoms
-from straybit.chaos.checkers.ledger import check_ledger, fault_began_at
+from straybit.chaos.checkers.availability import find_symptoms, required_writers
+from straybit.chaos.checkers.ledger import LedgerFindings, check_ledger, fault_began_at, store_logs
 from straybit.chaos.checkers.load import patience_s
-from straybit.chaos.history.records import (
-    AUDIT_PROBE,
-    WORKLOAD_PROBE,
-    ProbeResult,
-    ProbeRound,
-    TrialStage,
-)
+from straybit.chaos.checkers.objects import ObjectFindings
+from straybit.chaos.checkers.readings import StoreLog, find_owed
+from straybit.chaos.history.operations import Operation, StoreLayout, TrialStage
+from straybit.chaos.history.records import AUDIT_PROBE, WORKLOAD_PROBE, ProbeResult, ProbeRound
 from straybit.chaos.instruments import HealthProbe
 from straybit.chaos.trial.observer import Observer
-from straybit.chaos.workload.operations import StoreHistory
+from straybit.chaos.workload.recorder import next_event
 from straybit.chaos.workload.runner import Workload
+from straybit.chaos.workload.session import StoreSession
 from straybit.chaos.workload.stores import OPERATION_TIMEOUT_S
 
 AUDIT_INTERVAL_S = 0.3
@@ -27,48 +28,107 @@ MIN_CATCH_UP_S = 2.0
 
 def symptom_probes(observer: Observer) -> list[HealthProbe]:
     """Return the probes that report how the workload has felt a fault."""
+    history = observer.history
 
-    def symptoms(store: StoreHistory) -> list[str]:
+    def symptoms(session: StoreSession) -> list[str]:
         observer.fetch_side_faults()
-        return list(find_symptoms(store, fault_began_at(observer.history)))
+        active = [
+            period.began for period in history.periods if period.ended is None and period.is_outage
+        ]
+        since = min(active, default=-math.inf)
+        return list(find_symptoms(session.so_far(), fault_began_at(history), since=since))
 
-    stores = _unprobed_stores(observer.workload)
-    return [HealthProbe(WORKLOAD_PROBE, partial(symptoms, store)) for store in stores]
+    sessions = _unprobed_sessions(observer.workload)
+    return [HealthProbe(WORKLOAD_PROBE, partial(symptoms, session)) for session in sessions]
 
 
 def write_probes(observer: Observer) -> list[HealthProbe]:
-    """Return the probes that pass once some node acknowledges a new write."""
-    stores = _unprobed_stores(observer.workload)
-    return [HealthProbe("write", partial(_await_write, observer, store)) for store in stores]
+    """Return the probes that pass once the nodes take writes as they did before the fault."""
+    sessions = _unprobed_sessions(observer.workload)
+    return [HealthProbe("write", partial(_await_writes, observer, session)) for session in sessions]
 
 
-def _unprobed_stores(workload: Workload | None) -> list[StoreHistory]:
+def _unprobed_sessions(workload: Workload | None) -> list[StoreSession]:
     if workload is None or not workload.is_running or workload.must_wait():
         return []
-    return [session.history for session in workload.sessions if not session.store.has_own_probe]
+    return [session for session in workload.sessions if not session.store.has_own_probe]
 
 
-def _await_write(observer: Observer, store: StoreHistory) -> list[str]:
-    """Wait for a success, or until every node has failed as often as chance cannot explain."""
-    first = len(store.writes)
-    # A shard refuses the keys of other shards.
-    attempts = len(store.writers) * (2 if store.replicas else 10)
+def _await_writes(observer: Observer, session: StoreSession) -> list[str]:
+    """Wait for successes, or until nodes have failed as often as chance cannot explain."""
+    layout = session.layout
+    start = next_event()
+    required: Sequence[str] = ()
+    if not (observer.cut_off() or observer.subject.stopped()):  # else a node may lack its peers
+        required = required_writers(session.so_far(), fault_began_at(observer.history))
+    attempts = 2 if layout.replicas else 10 * max(1, len(required))  # a shard refuses other keys
 
-    def has_succeeded() -> bool:
-        return any(write.is_acknowledged for write in store.writes[first:])
+    def new_writes() -> list[Operation]:
+        ended = (operation for operation in session.log.operations() if operation.completed > start)
+        return StoreLog(layout, ended).writes
+
+    def awaited(writes: Sequence[Operation]) -> list[str]:
+        accepting = {write.node for write in writes if write.is_ok}
+        return [
+            node for node in (required if accepting else layout.writers) if node not in accepting
+        ]
 
     def is_decided() -> bool:
-        if store.why_stopped and observer.workload is not None:
-            observer.workload.write_everywhere()
-        tried = store.writes[first:]
-        has_all_nodes = len({write.node for write in tried}) == len(store.writers)
-        return has_succeeded() or (has_all_nodes and len(tried) >= attempts)
+        if layout.why_stopped:
+            session.write_everywhere()
+        writes = new_writes()
+        counts = Counter(write.node for write in writes)
+        failures = [counts[node] for node in awaited(writes)]
+        return all(failures) and sum(failures) >= attempts * len(failures)
 
     observer.subject.clock.wait_until(is_decided, OPERATION_TIMEOUT_S, every_s=0.02)
-    if has_succeeded():
-        return []
-    errors = [write.error for write in store.writes[first:]]
-    return [": ".join(["no write is acknowledged", *errors[-1:]])]
+    writes = new_writes()
+    if not any(write.is_ok for write in writes):
+        return [": ".join(["no write is acknowledged", *(write.error for write in writes[-1:])])]
+    errors = {write.node: write.error for write in writes}
+    return [
+        f"{node} no longer takes writes: {errors.get(node, 'no answer')}"
+        for node in awaited(writes)
+    ]
+
+
+def find_lag(observer: Observer, since: float) -> list[str]:
+    """Read all writes while the workload runs. Return a line for each node that lacks old ones."""
+    lines = []
+    for session in observer.workload.sessions if observer.workload else ():
+        holdings = session.read_everywhere(TrialStage.INTERLUDE)
+        store = session.so_far()
+        for node, keys in find_owed(store, holdings).items():
+            if any(store.puts[key].ended < since for key in keys):
+                lines.append(f"{node} had not caught up")
+        for node, reading in holdings.items():
+            if reading.error and node in session.layout.readers:
+                lines.append(f"{node} cannot be read: {reading.error}")
+    return lines
+
+
+def read_back_objects(observer: Observer, *, since: float, budget_s: float) -> None:
+    """Read what the traffic and the test have written. Outdated objects have `budget_s`."""
+    history = observer.history
+    clock = observer.subject.clock
+    began = clock.now()
+    observer.reread()
+    rounds = []
+    while lagging := ObjectFindings(history).lagging(observer.stage):
+        observer.fetch_load()
+        if began >= since + patience_s(history, budget_s) * history.traits.time_scale:
+            return
+        rounds.append(_audit_round(began, clock.now(), [f"{min(lagging)} was outdated"]))
+        clock.pause(AUDIT_INTERVAL_S)
+        began = clock.now()
+        observer.read_objects(lagging)
+    if rounds and observer.stage is TrialStage.RECOVERY and not history.probes[-1].problems:
+        history.probes += [*rounds, _audit_round(began, clock.now(), [])]
+
+
+def _audit_round(began: float, ended: float, problems: Iterable[str]) -> ProbeRound:
+    result = ProbeResult(AUDIT_PROBE, began, ended, tuple(problems))
+    return ProbeRound(TrialStage.RECOVERY, (result,))
 
 
 def audit_data(observer: Observer, *, since: float, budget_s: float) -> None:
@@ -93,12 +153,15 @@ def audit_data(observer: Observer, *, since: float, budget_s: float) -> None:
         began = clock.now()
         workload.audit(skip=down)
         ended = clock.now()
-        if not any(check_ledger(store).has_wrong_data for store in history.data):
+        if not any(check_ledger(session.so_far()).has_wrong_data for session in workload.sessions):
             workload.confirm()
-        overdue = [line for store in history.data for line in _overdue(store, down, since)]
-        result = ProbeResult(AUDIT_PROBE, began, ended, tuple(overdue))
-        rounds.append(ProbeRound(TrialStage.RECOVERY, (result,)))
-        ledgers = list(map(check_ledger, history.data))
+        observer.fetch_log()
+        ledgers = list(map(check_ledger, store_logs(history)))
+        overdue = []
+        for layout, ledger in zip(history.stores, ledgers, strict=True):
+            overdue += _overdue(layout, ledger, down, since)
+        rounds.append(_audit_round(began, ended, overdue))
+
         is_missing = any(ledger.lost for ledger in ledgers)
         # No later read can undo a change, but a missing write may still be on its way.
         if any(ledger.changed for ledger in ledgers) and not is_missing:
@@ -116,9 +179,8 @@ def audit_data(observer: Observer, *, since: float, budget_s: float) -> None:
         history.probes += rounds
 
 
-def _overdue(store: StoreHistory, down: set[str], since: float) -> list[str]:
+def _overdue(store: StoreLayout, ledger: LedgerFindings, down: set[str], since: float) -> list[str]:
     """Return a line for each sign that a store has not recovered. New writes may always lag."""
-    ledger = check_ledger(store)
     lines = []
     if any(write.ended < since for write in ledger.lost):
         lines.append(f"{', '.join(ledger.lost_on) or store.name} had not caught up")

@@ -5,18 +5,18 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from straybit.chaos.checkers.availability import check_availability, spared_nodes
-from straybit.chaos.checkers.ledger import fault_began_at, stale_reads, telling_reads
+from straybit.chaos.checkers.ledger import fault_began_at, stale_reads, store_logs, telling_reads
 from straybit.chaos.checkers.load import excuse_absence, excuse_delay, patience_s
+from straybit.chaos.checkers.readings import StoreLog
 from straybit.chaos.durations import format_duration
 from straybit.chaos.errors import InvalidTrial, Retry, TrialFailed, UnsupportedError
 from straybit.chaos.history.records import TrialHistory
 from straybit.chaos.trial.observer import Observer
-from straybit.chaos.workload.operations import StoreHistory
 
 
 def require_workload(history: TrialHistory, method: str) -> None:
     """Raise UnsupportedError if the trial has no workload."""
-    if not history.data:
+    if not history.stores:
         reason = history.why_no_data or (
             "add `s3`, or `write` and `read`, to x-straybit, or define the fixture straybit_clients"
         )
@@ -28,7 +28,7 @@ def await_available(observer: Observer, within_s: float, *, meanwhile: Callable[
     history = observer.history
     clock = observer.subject.clock
 
-    def is_decided(store: StoreHistory) -> bool:
+    def is_decided(store: StoreLog) -> bool:
         limit_s = patience_s(history, within_s)
         availability = check_availability(history, store, until=clock.now())
         if availability.after_s is None:
@@ -40,18 +40,20 @@ def await_available(observer: Observer, within_s: float, *, meanwhile: Callable[
             "the workload pauses while a toxic chooses messages, so expect_available cannot tell"
         )
     observer.fetch_conditions()
-    stores = _stores_with_spared_nodes(history)
-    while not all(map(is_decided, stores)):
+    while not all(map(is_decided, _stores_with_spared_nodes(history))):
         meanwhile()
         observer.fetch_load()
+        observer.fetch_log()
 
 
 def check_available(history: TrialHistory, within_s: float, *, until: float) -> None:
     """Raise TrialFailed or InvalidTrial unless writes succeeded from `within_s` to `until`."""
     lasted_s = until - fault_began_at(history)
     for store in _stores_with_spared_nodes(history):
-        if store.why_stopped and store.stopped_at <= until:
-            raise InvalidTrial(f"INVALID: {store.why_stopped}, so expect_available cannot tell")
+        if store.layout.why_stopped and store.layout.stopped_at <= until:
+            raise InvalidTrial(
+                f"INVALID: {store.layout.why_stopped}, so expect_available cannot tell"
+            )
         availability = check_availability(history, store, until=until)
         after_s = availability.after_s
         nodes = " or ".join(spared_nodes(history, store))
@@ -78,14 +80,14 @@ def check_available(history: TrialHistory, within_s: float, *, until: float) -> 
         raise TrialFailed(failure)
 
 
-def _stores_with_spared_nodes(history: TrialHistory) -> list[StoreHistory]:
+def _stores_with_spared_nodes(history: TrialHistory) -> list[StoreLog]:
     if not history.periods:
         raise UnsupportedError("a Restart comes after its block; use Kill with expect_available")
-    stores = [store for store in history.data if spared_nodes(history, store)]
+    stores = [store for store in store_logs(history) if spared_nodes(history, store)]
     if not stores:
         raise UnsupportedError(
             "expect_available needs a node that the fault spares, and it hits all of "
-            f"{', '.join(history.data[0].writers)}; use expect_recovered"
+            f"{', '.join(history.stores[0].writers)}; use expect_recovered"
         )
     return stores
 
@@ -93,7 +95,7 @@ def _stores_with_spared_nodes(history: TrialHistory) -> list[StoreHistory]:
 def check_fresh_reads(history: TrialHistory) -> None:
     """Raise TrialFailed for a stale read, and InvalidTrial if no read could have been one."""
     fault_at = fault_began_at(history)
-    for store in history.data:
+    for store in store_logs(history):
         if stale := stale_reads(store):
             count = sum(not read.error for read in store.reads)
             nodes = ", ".join(sorted({read.node for read in stale}))
@@ -102,8 +104,8 @@ def check_fresh_reads(history: TrialHistory) -> None:
                 f"{len(stale)} of {count} reads missed a write that was acknowledged before they "
                 f"began: through {nodes}, first {format_duration(first_s)} after the fault began"
             )
-    for store in history.data:
-        if not store.replicas:
+    for store in store_logs(history):
+        if not store.layout.replicas:
             raise InvalidTrial(
                 "INVALID: no node showed all writes before the fault, "
                 "so a stale read looks like a read of another shard"

@@ -133,6 +133,10 @@ class Guard(InstrumentedSystem):
         """See InstrumentedSystem."""
         return self._instruments.describe_reaction(check, receipt)
 
+    def note_disturbance(self) -> None:
+        """See InstrumentedSystem."""
+        self._instruments.note_disturbance()
+
     def remember_damage(self) -> None:
         """See InstrumentedSystem."""
         self._instruments.remember_damage()

@@ -4,9 +4,11 @@ from __future__ import annotations
 
 import math
 from collections import deque
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 from contextlib import ExitStack, contextmanager
-from dataclasses import dataclass
+from dataclasses import dataclass, field
+from functools import partial
+from operator import attrgetter
 
 import msgspec
 
@@ -15,20 +17,22 @@ from straybit.chaos.checkers.clients import describe_damage, first_sent_at
 from straybit.chaos.checkers.damage import receivers_of
 from straybit.chaos.checkers.delivery import find_read_times, is_in_proxy, needs_reading
 from straybit.chaos.checkers.findings import TrialFindings
+from straybit.chaos.checkers.objects import all_answers
 from straybit.chaos.checkers.uploads import unjudged_uploads
 from straybit.chaos.checkers.validity import host_problems
 from straybit.chaos.faults.fault import Fault, FaultLog
+from straybit.chaos.history.operations import Origin, TrialStage
 from straybit.chaos.history.records import (
-    ClientOperation,
+    ClientAnswer,
     FaultPeriod,
     MachineLoad,
     StateReading,
     TrialHistory,
-    TrialStage,
 )
 from straybit.chaos.trial.states import compare_states
 from straybit.chaos.trial.subject import Subject
 from straybit.chaos.trial.workloads import WorkloadStart
+from straybit.chaos.workload.recorder import OperationLog, Recorder, next_event
 from straybit.chaos.workload.runner import Workload
 from straybit.target import Answer, Backend, State, Step, Watch
 from straybit_faults.receipt import Receipt
@@ -46,6 +50,7 @@ class Checkpoint:
     at: float
     exit_count: int
     baseline: State
+    event: int = field(default_factory=next_event)
 
     @classmethod
     def take(cls, backend: Backend, baseline: State) -> Checkpoint:
@@ -72,24 +77,32 @@ class Observer:
         self._samples: deque[tuple[float, State]] = deque()
         self._last_sample: State = {}
         self._watch: Watch | None = None
-        answered_at = [answer.at or 0.0 for answer in subject.requests.answers]
-        self._next_request = sum(at <= checkpoint.at for at in answered_at)
+        self._own_log = OperationLog()
+        self._last_probe = checkpoint.event
+        self._earlier_requests = subject.requests.baseline(until=checkpoint.event)
 
-        replicas = subject.system.application_replicas
-        history.application_replicas = None if replicas is None else tuple(replicas)
         history.traits = subject.traits
         history.compared = tuple(checkpoint.baseline)
         history.earlier_damage = tuple(subject.earlier.damage)
         history.tainted_baseline = subject.system.tainted_baseline
+        self.describe_system()
+
+    def describe_system(self) -> None:
+        """Update what depends on the flips for which the system was prepared."""
+        history, subject = self.history, self.subject
+        replicas = subject.system.application_replicas
+        history.application_replicas = None if replicas is None else tuple(replicas)
         history.changes_uploads = subject.system.changes_uploads
-        history.left_out = tuple(subject.system.left_out)
+        if (uploads := subject.system.uploads) is not None:
+            history.left_out = tuple(uploads.describe_left_out())
 
     def use_workload(self, start: WorkloadStart) -> None:
         """Let the history follow a workload."""
         self.workload = start.workload
         self.history.why_no_data = start.why_none
         if start.workload is not None:
-            self.history.data = start.workload.histories
+            self.history.stores = [session.layout for session in start.workload.sessions]
+            self.fetch_log()
         if start.is_doubt:
             self.history.unsteady += (start.why_none,)
 
@@ -98,6 +111,7 @@ class Observer:
         """Run the workload, and watch the machine and the state, during the block."""
         with ExitStack() as stack:
             if self.workload is not None:
+                stack.callback(self.fetch_log)
                 stack.callback(self.workload.stop)
                 self.workload.start()
             if self.history.traits.time_scale:  # otherwise, nothing happens between two calls
@@ -112,8 +126,14 @@ class Observer:
         """Begin one of the trial's own faults."""
         if self.workload is not None and fault.is_outage and not self.cut_off():
             self.workload.write_unless_waiting()  # the latest writes are the easiest to lose
+        if self.workload is not None:
+            fault.aim(self.workload)
         self._periods[fault] = self._log.apply(fault)
         self.history.faults.append(self._periods[fault])
+
+    def has_applied(self, fault: Fault) -> bool:
+        """Return whether one of the trial's own faults has begun."""
+        return fault in self._periods
 
     def fetch_receipts(self) -> None:
         """Update the receipts that are due. Raises ProxyError."""
@@ -126,6 +146,9 @@ class Observer:
         disruptions = self._log.disruptions_since(self._checkpoint.at)
         own = self.history.faults
         self.history.side_faults = [period for period in disruptions if period not in own]
+
+        disrupted = self._log.disruptions_since(-math.inf)
+        self.history.disrupted_at = min((period.began for period in disrupted), default=None)
 
     def fetch_reads(self) -> None:
         """Ask the receivers about each changed message that they are not known to have read."""
@@ -149,35 +172,54 @@ class Observer:
     def drive(self, link: str) -> None:
         """Send a little traffic over `link`."""
         for answer in self._system.drive(link):
-            self._add_operation(TrialStage.FAULT, answer, link)
+            self._add_answer(TrialStage.FAULT, answer, link)
+        self.fetch_log()
 
     def reread(self) -> None:
-        """Read back what was written."""
-        for answer in self._read_back():
-            self._add_operation(self.stage, answer, "")
-
-    def _read_back(self) -> Iterator[Answer]:
-        yield from self._system.reread()
-        self._fetch_own_requests()
-        operations = self.history.operations
-        used = [operation.answer.about for operation in operations if operation.is_tests_own]
-        yield from self.subject.requests.reread(used)
-        if used or self.history.changes_uploads:
+        """Read back what the traffic and the test have written."""
+        history = self.history
+        for answer in self._system.reread():
+            self._add_answer(self.stage, answer, "")
+        self.read_objects()
+        recorder = partial(Recorder, self._own_log, self.subject.clock.now, stage=self.stage)
+        history.rotten_digests = tuple(self._system.read_rotten_objects(recorder(Origin.TRAFFIC)))
+        if history.changes_uploads:
             self.fetch_receipts()
-        receipts = self.history.receipts
-        changes = {(before, after) for receipt in receipts for _, before, after in receipt.bytes}
-        yield from self.subject.requests.find_damaged_uploads(used, changes)
-        if self.history.changes_uploads:
             self.fetch_notices()
-            yield from self._system.confirm_absent(unjudged_uploads(TrialFindings(self.history)))
+            self._system.look_for(unjudged_uploads(TrialFindings(history)), recorder(Origin.PROBE))
+        self.fetch_log()
 
-    def _fetch_own_requests(self) -> None:
-        for answer in self.subject.requests.answers[self._next_request :]:
-            self._next_request += 1
-            operation = ClientOperation(TrialStage.FAULT, answer, is_tests_own=True)
-            self.history.operations.append(operation)
+    def read_objects(self, lagging: Collection[str] | None = None) -> None:
+        """Read back all S3 objects apart from the workload's, or only the `lagging` paths."""
+        if self._system.uploads is not None:
+            self._system.uploads.read_back(self.stage, lagging)
+        self.subject.requests.read_back(self.stage, lagging, after=self._checkpoint.event)
+        self.fetch_log()
 
-    def _add_operation(self, stage: TrialStage, answer: Answer, link: str) -> None:
+    def fetch_log(self) -> None:
+        """Update the log from all that sends requests: workload, traffic, probes and the test."""
+        if self.history.ended is not None:
+            return
+        system = self._system
+        self.fetch_side_faults()
+        self.fetch_probe_requests()
+        log = self.subject.requests.log.operations(after=self._checkpoint.event)
+        used = {"", *(operation.key for operation in log)} if log else set()
+        log += [operation for operation in self._earlier_requests if operation.key in used]
+        log += self._own_log.operations()
+        if system.uploads is not None:
+            log += system.uploads.log.operations()
+        for session in self.workload.sessions if self.workload else ():
+            log += session.operations()
+        self.history.log = sorted(log, key=attrgetter("invoked"))
+
+    def fetch_probe_requests(self) -> None:
+        """Keep the requests of the latest probes, which the system soon forgets."""
+        if (probe_log := self._system.probe_log) is not None:
+            for operation in probe_log.operations(after=self._last_probe):
+                self._last_probe = self._own_log.add(operation).invoked
+
+    def _add_answer(self, stage: TrialStage, answer: Answer, link: str) -> None:
         at = self.subject.clock.now() if answer.at is None else answer.at
         # A user's client may pass None for an empty field, which a stored history cannot hold.
         answer = Answer(
@@ -189,15 +231,15 @@ class Observer:
             link=answer.link or link,
             at=at,
         )
-        self.history.operations.append(ClientOperation(stage, answer))
+        self.history.answers.append(ClientAnswer(stage, answer))
 
     def fetch_notices(self) -> None:
         """Add the new notices, and find out which of them name the messages of other trials."""
         history = self.history
-        self._fetch_own_requests()
+        self.fetch_log()
         notices = self._system.notices()
         history.notices += [notice for notice in notices if notice.at >= self._checkpoint.at]
-        answers = (operation.answer for operation in history.operations)
+        answers = (judged.answer for judged in all_answers(history))
         named = {notice.about for notice in history.notices}
         named.update(answer.about for answer in answers if answer.noticed_by)
         named.difference_update(*map(names_of, history.receipts))
@@ -225,6 +267,10 @@ class Observer:
         if self.history.ended is None:
             self.history.states.append(reading)
         return reading
+
+    def has_active_faults(self) -> bool:
+        """Return whether any fault has not ended, whoever has applied it."""
+        return bool(self._log.active)
 
     def cut_off(self) -> set[str]:
         """Return the services that an active fault takes away."""
@@ -263,7 +309,7 @@ class Observer:
     def fetch_conditions(self) -> None:
         """Update the exits, the load and the clocks. This takes nothing from another observer."""
         history = self.history
-        self.fetch_side_faults()
+        self.fetch_log()
         self.fetch_exits()
         self.fetch_load()
         if not host_problems(history):  # otherwise the proxy may be out of reach

@@ -9,26 +9,31 @@ import msgspec
 
 from straybit.chaos.checkers.findings import TrialFindings
 from straybit.chaos.checkers.record import judge_history, make_record
-from straybit.chaos.checkers.recovery import check_recovery, unnoticed_outages
-from straybit.chaos.errors import InvalidTrial
+from straybit.chaos.checkers.recovery import check_recovery
+from straybit.chaos.checkers.symptoms import active_unnoticed
+from straybit.chaos.errors import InvalidTrial, UnsupportedError
 from straybit.chaos.faults.fault import Fault, FaultLog
-from straybit.chaos.faults.flip_faults import link_faults
-from straybit.chaos.faults.rot_fault import RotFault
+from straybit.chaos.faults.plan import BoundStep, bind_flip
+from straybit.chaos.history.operations import TrialStage
 from straybit.chaos.history.records import (
     Damage,
     Doubt,
     FaultPeriod,
+    PlannedStep,
     RecoveryStart,
     TrialHistory,
-    TrialStage,
 )
 from straybit.chaos.instruments import Tracer
 from straybit.chaos.steady import await_no_problems
+from straybit.chaos.trial import lifecycle
 from straybit.chaos.trial.aftershock import run_aftershock
 from straybit.chaos.trial.budgets import budgets_with
+from straybit.chaos.trial.late_harm import LateHarmWatch
+from straybit.chaos.trial.lifecycle import TrialEvent, TrialState
 from straybit.chaos.trial.observer import Checkpoint, Observer
 from straybit.chaos.trial.prober import Prober
 from straybit.chaos.trial.rot_watch import RotWatch
+from straybit.chaos.trial.schedule import Schedule
 from straybit.chaos.trial.states import silent_services
 from straybit.chaos.trial.subject import LOOK_INTERVAL_S, Subject
 from straybit.chaos.trial.workloads import Workloads, WorkloadStart
@@ -74,27 +79,28 @@ class Phases:
         fault_log: FaultLog | None = None,
         workloads: Workloads | None = None,
         tracer: Tracer | None = None,
+        plan: Sequence[BoundStep] | None = None,
     ) -> None:
-        others = other_faults or ()
         self._subject = Subject(system)
         self._system = self._subject.system
         self._clock = self._subject.clock
         self._trials = system.trials
-        self._faults = [*link_faults(self._system, flips), *others]
-        if not self._faults:
+        self._late_harm = getattr(system.trials, "late_harm", None) or LateHarmWatch(is_on=False)
+        untimed = [*map(bind_flip, flips), *(other_faults or ())]
+        if plan is None and not untimed:
             raise ValueError(
                 "a trial needs a flip, such as BitFlip('gossip-1:gossip-2', message='state', ...)"
             )
-        self._rots = [fault for fault in others if isinstance(fault, RotFault)]
+        steps = [*map(BoundStep, untimed), *(plan or ())]
+        steps.sort(key=lambda step: step.fault.flip is None)
+        self._untimed = [step.fault for step in steps if not step.is_timed]
+        self._schedule = Schedule(steps, self._system.slow_motion)
         self._log = fault_log or FaultLog(self._clock)
         self._workloads = workloads
         self._tracer = tracer
         self._options = _Options(drive=drive, aftershock=aftershock, start=start, raises=raises)
 
         self.id = id
-        self.flips = flips
-        self.faults = tuple(fault.name for fault in self._faults)
-        """The ids of the flips, and the names of the other faults."""
         slow_motion = self._system.slow_motion
         self.budgets = {
             name: seconds * slow_motion for name, seconds in budgets_with(budgets or {}).items()
@@ -104,22 +110,62 @@ class Phases:
             title=title,
             replay=replay,
             budgets=self.budgets,
-            flips=self.faults[: len(flips)],
-            host_faults=self.faults[len(flips) :],
-            is_control=all(flip.control for flip in flips)
-            and all(fault.is_control for fault in others),
             asserts_recovery=asserts_recovery,
         )
         """Everything that the trial has done and seen."""
 
-        self.begun = False
+        self.state = TrialState.NEW
         self.released_at: float | None = None
         """When the trial stopped using the system, with or without a verdict."""
         self.record: records.Trial | None = None
+        self._faults: list[Fault] = []
+        self._serial = next(self._system.backend.serials)
+        self._add_steps(steps)
         self._started_observer: Observer | None = None
         self._suspects: Sequence[str] = ()
         self._removal: RecoveryStart | None = None
         self._cleanup = ExitStack()  # releases the system and stops watching it
+
+    def _add_steps(self, steps: Sequence[BoundStep]) -> None:
+        """Make steps part of the plan. Raises FlipIdError, and ValueError for two equal flips."""
+        planned = [PlannedStep(step.fault.name, step.at_s, step.for_s) for step in steps]
+        flips = [(str(step.fault.flip), step.at_s) for step in steps if step.fault.flip]
+        for step in steps:
+            step.fault.join(self._system, f"t{self._serial:05}-{len(self._faults)}")
+            self._faults.append(step.fault)
+        if len(set(flips)) < len(flips):
+            raise ValueError(
+                "two flips of a trial are the same, and the second would undo the first; "
+                "remove one of them"
+            )
+        history = self.history
+        history.plan += tuple(planned)
+        self.flips = tuple(fault.flip for fault in self._faults if fault.flip)
+        history.flips = tuple(map(str, self.flips))
+        history.host_faults = tuple(fault.name for fault in self._faults if not fault.flip)
+        history.is_control = bool(self._faults) and all(fault.is_control for fault in self._faults)
+        self.faults = (*history.flips, *history.host_faults)
+        """The ids of the flips, and the names of the other faults."""
+
+    def _move(self, event: TrialEvent) -> None:
+        """Go to the next state. Raises InvalidTrial if the table has none."""
+        following = lifecycle.TRANSITIONS[self.state].get(event)
+        if following is None:
+            raise InvalidTrial(self._with_context(lifecycle.describe_refusal(event)))
+        self.state = following
+
+    @property
+    def begun(self) -> bool:
+        """Whether the trial has begun."""
+        return self.state is not TrialState.NEW
+
+    @property
+    def _is_judged(self) -> bool:
+        return self.state is TrialState.JUDGED
+
+    @property
+    def _damages_files(self) -> bool:
+        return any(fault.damage for fault in self._faults)
 
     @property
     def _observer(self) -> Observer:
@@ -129,7 +175,7 @@ class Phases:
 
     @property
     def _rot_watch(self) -> RotWatch:
-        return RotWatch(self._observer, self._rots)
+        return RotWatch(self._observer, self._faults)
 
     @property
     def started_at(self) -> float:
@@ -170,26 +216,22 @@ class Phases:
         Raises InvalidTrial if this trial has already run.
         Raises ProxyError if a flip cannot be armed; none is left armed in that case.
         """
-        if self.begun:  # the old receipts still exist and would be mistaken for new ones
-            raise InvalidTrial(
-                self._with_context(
-                    "this trial has already run; create a new one for each `with` block"
-                )
-            )
-        self.begun = True
+        self._move(TrialEvent.BEGIN)
         try:
             self._reserve()
+            self._late_harm.check(unless_recent=True)
             if self._tracer is not None:
                 self._tracer.start()
-            for rot in self._rots:
-                rot.prepare()
-            self._start_observing()
-            if require_steady or self._rots:
-                self._require_steady()
-            self._rot_watch.begin()
             for fault in self._faults:
-                if not fault.comes_last and fault not in self._rots:
-                    self._observer.apply(fault)
+                fault.prepare()
+            self._start_observing()
+            if self.history.unsteady:
+                self._late_harm.check()
+            self._late_harm.forget()
+            if require_steady or self._damages_files:
+                self._require_steady()
+            self._apply([fault for fault in self._untimed if not fault.comes_last])
+            self._follow_plan()
         except BaseException:
             with self._cleanup, suppress(ProxyError):
                 self.revert()
@@ -204,6 +246,7 @@ class Phases:
     def _reserve(self) -> None:
         def release() -> None:
             self.released_at = self._clock.now()
+            self._move(TrialEvent.RELEASE)
 
         self._cleanup.callback(release)
         self._cleanup.enter_context(self._system.turn())
@@ -238,9 +281,61 @@ class Phases:
 
     # -- during the faults -------------------------------------------------------------------------
 
+    def _apply(self, faults: Sequence[Fault]) -> None:
+        self._rot_watch.begin([fault for fault in faults if fault.damage])
+        for fault in faults:
+            if not fault.damage:
+                self._observer.apply(fault)
+
+    def _end_early(self, faults: Sequence[Fault]) -> None:
+        """End faults inside the block, after a last chance for their receipts and symptoms."""
+        if any(fault.links for fault in faults):
+            self.wait_delivered(self._system.sent_within_s)
+        self._look_for_symptoms(faults)
+        self._revert_each(faults)
+
+    def _follow_plan(self) -> None:
+        for change in self._schedule.due(self._clock.now):
+            if change.is_end:
+                self._end_early(change.faults)
+            else:
+                self._apply(change.faults)
+
+    def _finish_plan(self) -> None:
+        while self._schedule.changes:
+            self._observe_fault()
+
+    @contextmanager
+    def _with_faults(self, faults: Sequence[Fault]) -> Iterator[None]:
+        """Add a step to the running trial, for the duration of the block."""
+        if any(fault.damage for fault in faults):
+            raise UnsupportedError(
+                f"{faults[0].name} must be prepared before the workload; "
+                "pass it to cluster.trial, in a Step if it is to come later"
+            )
+        at_s = round(self._clock.now() - self.history.start, 3)
+        self._add_steps([BoundStep(fault, at_s) for fault in faults])
+        self.history.replay = ""
+        self._system.add_flips([fault.flip for fault in faults if fault.flip])
+        self._observer.describe_system()
+        try:
+            self._apply(faults)
+            yield
+            self._end_early(faults)
+        finally:
+            self._revert_each(faults)
+
+    def _look_for_symptoms(self, faults: Iterable[Fault]) -> None:
+        """Probe once if one of these is an outage that has not shown, unless that takes a flip."""
+        self._observer.fetch_side_faults()
+        periods = filter(None, map(self._log.active.get, faults))
+        if active_unnoticed(self.history, periods) and not self._log.selects_messages():
+            Prober(self._observer).look_for_symptom()
+
     def settle(self) -> None:
         """Wait until every flip was delivered and read, then give the damage time to spread."""
         history = self.history
+        self._finish_plan()
         self._rot_watch.settle()
         history.delivery_timed_out = not self.wait_delivered(self._system.sent_within_s)
         if history.delivery_timed_out or not history.receipts:
@@ -264,15 +359,28 @@ class Phases:
         """Let a moment of the faults pass."""
         for link in self.history.links:
             self._drive(link)
-        # A failover may hide an outage later on. But a toxic would disturb the probes.
-        if not self.history.links and unnoticed_outages(self.history):
-            Prober(self._observer).look_for_symptom()
-        self._pass_time()
+        # A failover may hide an outage later on. But a toxic disturbs the probes, so an outage
+        # that will outlast all toxics waits for that.
+        patient = self._untimed if self.history.links else ()
+        self._look_for_symptoms(
+            [fault for fault in tuple(self._log.active) if fault not in patient]
+        )
+        self._pass_time(meanwhile=self._tend_steps)
 
-    def _pass_time(self) -> None:
-        """Call `go_on`, which takes no time in a system that only acts on request."""
+    def _tend_steps(self) -> None:
+        """Begin and end the steps that are due, and time the recovery from those that are over."""
+        self._follow_plan()
+        self._observer.fetch_side_faults()
+        if not self._log.selects_messages():
+            Prober(self._observer).check_interlude()
+
+    def _pass_time(self, meanwhile: Callable[[], None] = lambda: None) -> None:
+        """Like `go_on`, which takes no time in a system that only acts on request."""
         due = self._clock.now() + LOOK_INTERVAL_S
-        self.go_on()
+        meanwhile()
+        for step in self._system.go_on():
+            self._observer.read_state(step)
+            meanwhile()
         self._clock.pause(max(0.0, due - self._clock.now()))
 
     def go_on(self) -> None:
@@ -288,7 +396,8 @@ class Phases:
         """Send traffic, but first look for any damage that it could overwrite."""
         self._look_if_due(after_each_receipt=True)
         workload = self._observer.workload  # a system that was not steady has none
-        if self.history.unsteady or not any(fault.provoke(workload) for fault in self._faults):
+        active = [fault for fault in self._faults if fault in self._log.active]
+        if self.history.unsteady or not any(fault.provoke(workload) for fault in active):
             self._observer.drive(link)
 
     def _look_if_due(self, *, after_each_receipt: bool = False) -> None:
@@ -307,7 +416,7 @@ class Phases:
 
         def drive_and_check() -> bool:
             unsent = self._unsent_periods()
-            if self._options.drive and (unsent or self._system.has_unsent_traffic()):
+            if self._options.drive and (unsent or self._has_unsent_traffic()):
                 self._drive(unsent[0].links[0] if unsent else self.history.links[0])
                 unsent = self._unsent_periods()
             if unsent:
@@ -316,6 +425,9 @@ class Phases:
             return is_acknowledged or self._ask_receivers().delivery.is_complete
 
         return self._watch_until(drive_and_check, within_s)
+
+    def _has_unsent_traffic(self) -> bool:
+        return bool(self.history.links) and self._system.has_unsent_traffic()
 
     def unsent(self) -> tuple[Flip, ...]:
         """Return the flips that have not matched a message yet, according to the proxy."""
@@ -346,7 +458,7 @@ class Phases:
         return self._clock.wait_until(look_and_check, within_s, every_s=POLL_INTERVAL_S)
 
     def _ask_receivers(self) -> TrialFindings:
-        if self.history.ended is None:
+        if not self._is_judged:
             self._observer.fetch_reads()
             self._observer.fetch_notices()
         return TrialFindings(self.history)
@@ -356,7 +468,7 @@ class Phases:
 
         The entry is None for a flip that was not noticed.
         """
-        if self.begun and self.history.ended is None:
+        if self.begun and not self._is_judged:
             self._observer.fetch_notices()
         return TrialFindings(self.history).detection.delays(by) or (None,)
 
@@ -368,7 +480,9 @@ class Phases:
         With `await_effect`, an outage stays until a probe has noticed it.
         If any toxic cannot be removed, raises the last ProxyError.
         """
-        if self.history.reverted is not None:
+        self._move(TrialEvent.REVERT)
+        self._schedule.changes.clear()
+        if self._removal is not None:
             return
         try:
             self._revert_each(fault for fault in self._faults if fault.links)
@@ -386,11 +500,10 @@ class Phases:
                 stack.callback(self._log.revert, fault)
 
     def _await_effect(self) -> None:
-        for fault in self._faults:
-            if fault.comes_last:
-                self._observer.apply(fault)
-        if unnoticed_outages(self.history):
-            Prober(self._observer).await_symptom()
+        self._apply([fault for fault in self._untimed if fault.comes_last])
+        self._observer.fetch_side_faults()
+        if active_unnoticed(self.history, self.history.faults):
+            Prober(self._observer).await_each_symptom()
 
     def recover(self, *, since_s: float | None = None, budget: str = "recovered") -> None:
         """Wait until the system is steady and undamaged, then read back what was written.
@@ -398,6 +511,7 @@ class Phases:
         Damage that remains is called sticky.
         `since_s` is when the recovery began, in seconds of the run; by default, at the revert.
         """
+        self._move(TrialEvent.RECOVER)
         history = self.history
         now = self._clock.now()
         start = self._removal or RecoveryStart(began=now, ended=now)
@@ -412,7 +526,7 @@ class Phases:
         observer.fetch_away()
         if self.history.away and self.history.last_state(TrialStage.RECOVERY).silent:
             self.look()  # a silent service may have been stopped during the last comparison
-        observer.reread()
+        Prober(observer).read_back(within_s)
         self._rot_watch.conclude()
 
     def _is_undisturbed(self) -> bool:
@@ -428,6 +542,7 @@ class Phases:
         observer = self._observer
         with self._cleanup:
             self._reserve()
+            self._move(TrialEvent.RECOVER)
             self._cleanup.enter_context(observer.watching())
             self.history.ended = None
             observer.stage = TrialStage.RECOVERY
@@ -457,8 +572,29 @@ class Phases:
         if needs_workload and not (self._workloads and self._workloads.is_replayable):
             self.history.replay = ""
         self.record = make_record(findings)
+        self._move(TrialEvent.JUDGE)
         self._cleanup.close()
+        self._late_harm.watch(self._observer)
         return self.record
+
+    def explore(
+        self, hold: Callable[[], None], *, is_decided: Callable[[], bool], grace_s: float
+    ) -> records.Trial:
+        """Run the whole trial for a search, which judges the history by itself.
+
+        The faults last while `hold` runs. If `is_decided` then says that harm is proven,
+        the trial waits only `grace_s` seconds for a recovery.
+        Raises InvalidTrial if the system is not steady before the faults.
+        """
+        with self.phases():
+            self.begin(require_steady=True)
+            hold()
+            self._rot_watch.settle()
+            self.revert()
+            if is_decided():
+                self.budgets["recovered"] = grace_s
+            self.recover()
+            return self.finish()
 
     def snapshot(self, why: str) -> records.Trial:
         """Return the evidence so far, as a record that is INVALID for the reason `why`."""
@@ -467,7 +603,7 @@ class Phases:
 
     def _findings(self) -> TrialFindings:
         """Return what the checkers say about everything that has happened so far."""
-        if self.history.ended is None:
+        if not self._is_judged:
             self._observer.fetch_all()
         return TrialFindings(self.history)
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import itertools
 import math
 from collections.abc import Iterable, Sequence
 from contextlib import suppress
@@ -9,10 +10,18 @@ from functools import partial
 
 from straybit.chaos.checkers.damage import excused_span
 from straybit.chaos.checkers.load import patience_s
-from straybit.chaos.history.records import TESTS_OWN_PROBE, ProbeResult, ProbeRound, TrialStage
+from straybit.chaos.checkers.symptoms import active_unnoticed
+from straybit.chaos.history.operations import TrialStage
+from straybit.chaos.history.records import AUDIT_PROBE, TESTS_OWN_PROBE, ProbeResult, ProbeRound
 from straybit.chaos.instruments import HealthProbe
 from straybit.chaos.steady import EVERY_S, NotSteadyError, await_steady
-from straybit.chaos.trial.audit import audit_data, symptom_probes, write_probes
+from straybit.chaos.trial.audit import (
+    audit_data,
+    find_lag,
+    read_back_objects,
+    symptom_probes,
+    write_probes,
+)
 from straybit.chaos.trial.budgets import wait_for
 from straybit.chaos.trial.observer import Observer
 
@@ -53,7 +62,9 @@ class Prober:
         symptoms = [probe for probe in probes if probe.is_symptom]
         if symptoms[0].name != TESTS_OWN_PROBE:  # that one alone says what is broken
             symptoms = [*self._with_state(symptoms), *symptom_probes(self._observer)]
-        return self._run_round(symptoms)
+        return self._run_round(
+            symptoms, reads_all=len(self._history.periods) > 1 and not self._history.is_repair
+        )
 
     def await_symptom(self) -> str:
         """Wait until a fault shows, and return its first symptom; "" if there is none in time."""
@@ -61,6 +72,33 @@ class Prober:
             lambda: bool(self.look_for_symptom()), self.symptom_timeout_s, every_s=self._every_s
         )
         return self._history.probes[-1].problems[0] if is_broken else ""
+
+    def await_each_symptom(self) -> None:
+        """Wait until each outage of the trial's plan that is still active has shown."""
+
+        def have_all_shown() -> bool:
+            self.look_for_symptom()
+            return not active_unnoticed(self._history, self._history.faults)
+
+        self._clock.wait_until(have_all_shown, self.symptom_timeout_s, every_s=self._every_s)
+
+    # -- between two faults ------------------------------------------------------------------------
+
+    def check_interlude(self) -> None:
+        """Run one round of probes, if the system has yet to recover from faults that have ended."""
+        history = self._history
+        ends = [period.ended for period in history.periods if period.is_disruptive]
+        if not ends or None in ends:
+            return
+        since = max(end or 0.0 for end in ends)
+        rounds = [one for one in history.rounds(TrialStage.INTERLUDE) if one.began >= since]
+        good = list(itertools.takewhile(lambda one: not one.problems, reversed(rounds)))
+        if len(good) >= self._subject.steady_rounds:
+            return
+        probes = self._with_state(self._health_probes())
+        if not good:
+            probes.append(HealthProbe(AUDIT_PROBE, partial(find_lag, self._observer, since)))
+        self._run_round(probes, stage=TrialStage.INTERLUDE)
 
     # -- after it ----------------------------------------------------------------------------------
 
@@ -83,6 +121,13 @@ class Prober:
             since = start.began
         self._await_steady(since, timeout_s, due=start.began + budget_s)
         audit_data(self._observer, since=start.began, budget_s=budget_s)
+
+    def read_back(self, within_s: float | None = None) -> None:
+        """Read what the traffic and the test have written; see `await_recovery` for the time."""
+        start = self._history.recovery
+        assert start is not None, "the faults have been removed"
+        budget_s = self._history.budgets[start.budget] if within_s is None else within_s
+        read_back_objects(self._observer, since=start.began, budget_s=budget_s)
 
     def _await_steady(self, since: float, timeout_s: float, *, due: float) -> None:
         time_scale = self._subject.traits.time_scale
@@ -162,17 +207,27 @@ class Prober:
         return [*readers, self._state, *writers]
 
     def _run_round(
-        self, probes: Iterable[HealthProbe], *, always_state: bool = False
+        self,
+        probes: Iterable[HealthProbe],
+        *,
+        always_state: bool = False,
+        reads_all: bool = False,
+        stage: TrialStage | None = None,
     ) -> tuple[str, ...]:
-        """Run probes until one fails. With `always_state`, the state is read even then."""
+        """Run probes until one fails. With `always_state`, the state is read even then.
+
+        With `reads_all`, so is everything that cannot overwrite damage.
+        """
         results = []
         problems: tuple[str, ...] = ()
         for probe in probes:
-            if problems and not (always_state and probe is self._state):
+            is_wanted = not probe.overwrites if reads_all else always_state and probe is self._state
+            if problems and not is_wanted:
                 continue
             began = self._clock.now()
             lines = tuple(map(str, probe.run()))
             results.append(ProbeResult(probe.name, began, self._clock.now(), lines))
             problems += lines
-        self._history.probes.append(ProbeRound(self._observer.stage, tuple(results)))
+        self._history.probes.append(ProbeRound(stage or self._observer.stage, tuple(results)))
+        self._observer.fetch_probe_requests()
         return problems

@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 
 from straybit.chaos.checkers.findings import TrialFindings
-from straybit.chaos.checkers.record import describe_harm
+from straybit.chaos.checkers.table import describe_harm
 from straybit.chaos.checkers.validity import find_timing_doubt, host_problems, why_invalid
 from straybit.chaos.durations import format_duration
 from straybit.chaos.errors import InvalidTrial, Retry, TrialFailed
@@ -78,7 +78,7 @@ class Repair:
             return TrialFindings(self.history)
         with observer.subject.system.turn():
             self._prober.await_recovery()
-            observer.reread()
+            self._prober.read_back()
             return observer.end()
 
     def _judge(self, findings: TrialFindings, problem: str) -> None:

@@ -7,8 +7,8 @@ from typing import NoReturn
 
 from straybit.chaos.checkers.findings import TrialFindings
 from straybit.chaos.checkers.load import excuse_absence, excuse_delay
-from straybit.chaos.checkers.record import describe_harm
 from straybit.chaos.checkers.rot import RotFindings
+from straybit.chaos.checkers.table import describe_harm
 from straybit.chaos.checkers.validity import doubt_about_rot
 from straybit.chaos.durations import format_duration
 from straybit.chaos.errors import InvalidTrial, Retry, TrialFailed

@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+import itertools
 from collections.abc import Callable, Sequence
 
 from straybit.chaos.checkers.load import patience_s
 from straybit.chaos.checkers.rot import RotFindings
-from straybit.chaos.faults.rot_fault import RotFault
+from straybit.chaos.disks import FileDamage
+from straybit.chaos.faults.fault import Fault
 from straybit.chaos.history.rot import ReadResult, RotRound
 from straybit.chaos.trial.observer import Observer
 
@@ -18,27 +20,36 @@ LAST_READ_TIMEOUT_S = 2.0
 class RotWatch:
     """Applies and follows the bit rot of one trial. Without any, its methods do nothing."""
 
-    def __init__(self, observer: Observer, faults: Sequence[RotFault]) -> None:
+    def __init__(self, observer: Observer, faults: Sequence[Fault]) -> None:
         self._observer = observer
         self._history = observer.history
         self._clock = observer.subject.clock
         self._faults = faults
 
-    def begin(self) -> None:
+    @property
+    def _damages(self) -> list[FileDamage]:
+        """The damage that has been done so far."""
+        return [
+            fault.damage
+            for fault in self._faults
+            if fault.damage and self._observer.has_applied(fault)
+        ]
+
+    def begin(self, faults: Sequence[Fault]) -> None:
         """Damage the files, and wait until their nodes work again or refuse to.
 
         The workload pauses meanwhile, because a write could replace the damage before any read.
         """
-        if not self._faults:
+        if not faults:
             return
         workload = self._observer.workload
         if workload is not None:
             workload.stop()
-        for fault in self._faults:
-            fault.sessions = workload.sessions if workload else ()
+        for fault in faults:
+            assert fault.damage is not None
             self._observer.apply(fault)
-            self._history.rot.append(fault.history)
-            if fault.history.receipt.node in self._history.compared:
+            self._history.rot.append(fault.damage.history)
+            if fault.damage.node in self._history.compared:
                 self._history.application_replicas = None  # each state is that of one node
         self._run_round()
         self.wait_until(self._has_started, self._history.budgets["recovered"])
@@ -48,7 +59,10 @@ class RotWatch:
     def _has_started(self, findings: RotFindings) -> bool:
         waited_s = self._clock.now() - findings.readable_since
         keeps_refusing = findings.refusal and waited_s > self._history.budgets["detected"]
-        return bool(keeps_refusing or not findings.latest.problems)
+        latest = findings.latest
+        return bool(
+            keeps_refusing or not (latest.problems if findings.wrong else latest.shortcomings)
+        )
 
     def settle(self) -> None:
         """Read until the node has dealt with the damage, and give wrong data time to spread."""
@@ -65,18 +79,34 @@ class RotWatch:
 
     def conclude(self) -> None:
         """Read once more after the recovery, and find out which other nodes have the damage."""
-        if not self._faults:
+        if not self._damages:
             return
         self._run_round()
         self.wait_until(lambda findings: not findings.latest.problems, LAST_READ_TIMEOUT_S)
+        self.wait_until(self._has_caught_up, self._history.budgets["recovered"])
         self._find_copies()
-        for fault in self._faults:
-            rot = fault.history
+        for damage in self._damages:
+            rot = damage.history
             wrong = rot.rounds[-1].reads_with(ReadResult.WRONG, ReadResult.MISSING)
             may_be_forwarded = any(read.node != rot.receipt.node for read in wrong)
-            is_only_source = len(self._faults) == 1
+            is_only_source = len(self._damages) == 1
             if may_be_forwarded and is_only_source and not rot.copies:
-                rot.reads_without_node = tuple(fault.read_without_node())
+                rot.reads_without_node = tuple(damage.read_without_node())
+
+    def _has_caught_up(self, findings: RotFindings) -> bool:
+        """Return False while a read lacks data, unless that has already taken the whole budget."""
+        rounds = findings.rot.rounds
+        if any(probes.reads_with(ReadResult.WRONG) for probes in rounds):
+            return True
+        lacking = list(
+            itertools.takewhile(lambda one: one.reads_with(ReadResult.MISSING), reversed(rounds))
+        )
+        since = (
+            lacking[-1].began
+            if len(self._history.periods) > 1 and lacking
+            else findings.rot.receipt.at
+        )
+        return not lacking or rounds[-1].began >= since + self._history.budgets["recovered"]
 
     def wait_until(self, is_done: Callable[[RotFindings], bool], timeout_s: float) -> None:
         """Run rounds until each file is done, or its node is down. A busy machine gets longer."""
@@ -98,19 +128,19 @@ class RotWatch:
     def _run_round(self) -> None:
         began = self._clock.now()
         unhealthy = self._check_health()
-        for fault in self._faults:
-            is_down = fault.is_down()
-            file = fault.inspect()
-            reads = tuple(fault.read())
+        for damage in self._damages:
+            is_down = damage.is_down()
+            file = damage.inspect()
+            reads = tuple(damage.read())
             probes = RotRound(
                 began=began,
                 ended=self._clock.now(),
-                unhealthy=(f"{fault.history.receipt.node} has exited",) if is_down else unhealthy,
+                unhealthy=(f"{damage.history.receipt.node} has exited",) if is_down else unhealthy,
                 file=file,
                 reads=reads,
                 is_down=is_down,
             )
-            fault.history.rounds.append(probes)
+            damage.history.rounds.append(probes)
         self._observer.fetch_notices()
         self._observer.fetch_load()
 
@@ -121,5 +151,5 @@ class RotWatch:
         return ()
 
     def _find_copies(self) -> None:
-        for fault in self._faults:
-            fault.history.copies.update(fault.find_copies())
+        for damage in self._damages:
+            damage.history.copies.update(damage.find_copies())

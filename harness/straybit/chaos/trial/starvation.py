@@ -11,8 +11,7 @@ from typing import Self
 from straybit.backends import StillRunningError
 from straybit.backends.exit_tracker import ENGINE
 from straybit.chaos.errors import InvalidTrial, Retry, TrialFailed
-from straybit.chaos.workload.s3_clients import Reply
-from straybit.chaos.workload.uploads import UNPROCESSED_CODES
+from straybit.chaos.workload.s3_clients import UNPROCESSED_CODES, Reply
 from straybit.target import Backend
 from straybit_faults.client import ProxySilentError
 

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from straybit.chaos.history.records import Damage, StateReading, TrialStage
+from straybit.chaos.history.operations import TrialStage
+from straybit.chaos.history.records import Damage, StateReading
 from straybit.target import Late, State, Step
 
 

@@ -12,7 +12,7 @@ from straybit.chaos.slow_motion import MAX_FACTOR
 from straybit.chaos.steady import PROBES
 from straybit.chaos.trial.budgets import BUDGETS
 from straybit.chaos.trial.target_view import TargetView
-from straybit.chaos.workload.own_requests import OwnRequests
+from straybit.chaos.workload.tap import ClientTap
 from straybit.target import Backend, System
 
 LOOK_INTERVAL_S = 0.2
@@ -44,7 +44,8 @@ class Subject:
         self.backend = system.backend
         self.clock = system.backend.clock
         self.earlier = _EARLIER_TRIALS.setdefault(system.backend, EarlierTrials())
-        self.requests: OwnRequests = getattr(system.trials, "requests", None) or OwnRequests()
+        tap = getattr(system.trials, "requests", None)
+        self.requests: ClientTap = tap or ClientTap(self.clock.now)
         slow_motion = self.system.slow_motion
         self.traits = SystemTraits(
             slow_motion=slow_motion,

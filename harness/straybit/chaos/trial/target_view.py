@@ -3,18 +3,20 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
+from functools import partial
+from typing import Any
 
-import msgspec
-
+from straybit.chaos.errors import InvalidTrial, UnsupportedError
 from straybit.chaos.history.records import TESTS_OWN_PROBE
-from straybit.chaos.instruments import HealthCheck, HealthProbe
+from straybit.chaos.instruments import CHECKSUM_WITH_WORKLOAD, HealthCheck, HealthProbe
 from straybit.chaos.trial.guard import Guard
-from straybit.chaos.workload.balancer_uploads import find_changed_bodies
-from straybit.chaos.workload.endpoint_traffic import EndpointTraffic
+from straybit.chaos.workload.changed_bodies import find_changed_bodies
+from straybit.chaos.workload.endpoint_traffic import plan_uploads
 from straybit.chaos.workload.endpoints import S3_CHECKS, S3Endpoints
-from straybit.chaos.workload.own_requests import not_the_tests_own
+from straybit.chaos.workload.recorder import Recorder
 from straybit.chaos.workload.s3_clients import DEFAULT_CHECKSUM, explain_unsent
-from straybit.chaos.workload.uploads import Traffic
+from straybit.chaos.workload.tap import not_the_tests_own
+from straybit.chaos.workload.traffic import GeneratedTraffic, Traffic
 from straybit.target import Answer, Notice, System
 from straybit_faults.flip import Flip
 from straybit_faults.wire import Direction
@@ -38,15 +40,15 @@ class TargetView(Guard):
         announce: Callable[[str], None] = lambda _: None,
     ) -> None:
         super().__init__(system)
-        self.trials = system.trials
         self.checksum = checksum
         self._workload = workload
         self._custom_probe = steady
+        self.has_tests_own_probe = steady is not None
         if steady is not None:
             self.probe_advice = ""
         self._endpoints: S3Endpoints = getattr(self.backend, "s3_endpoints", None) or S3Endpoints()
         self._only_uploads = checksum != DEFAULT_CHECKSUM
-        self._traffic: EndpointTraffic | None = None
+        self.probe_log = self._endpoints.probe_log
         self._announce = announce
 
         is_replayable = not self._only_uploads and workload is None and steady is None
@@ -55,6 +57,38 @@ class TargetView(Guard):
             self.checks = ()  # it can report any name
         elif self.checks and self._endpoints.by_service:
             self.checks = (*self.checks, *S3_CHECKS)
+
+    @property
+    def trials(self) -> Any:  # type: ignore[override]  # noqa: ANN401 - as in Managed
+        """The trials of the current test."""
+        return self._system.trials
+
+    def with_checksum(self, checksum: str) -> TargetView:
+        """See InstrumentedSystem."""
+        if checksum != DEFAULT_CHECKSUM:
+            if self._workload is not None:
+                raise UnsupportedError(CHECKSUM_WITH_WORKLOAD)
+            if not self._endpoints.by_service:
+                raise UnsupportedError(
+                    "checksum= is for straybit's own uploads, which need an S3 endpoint; "
+                    f"{self._endpoints.how_to_add}"
+                )
+        return TargetView(
+            self._system,
+            checksum=checksum,
+            workload=self._workload,
+            steady=self._custom_probe,
+            announce=self._announce,
+        )
+
+    def announce_limits(self, flips: Sequence[Flip], *, aftershock: bool) -> None:
+        """See InstrumentedSystem."""
+        if aftershock and type(self._system).aftershock is System.aftershock:
+            self._announce(
+                "aftershock=True restarts nothing, because this target defines no aftershock. "
+                "Add Restart(NAME) to the faults of the trial."
+            )
+        self._instruments.announce_limits(flips, aftershock=aftershock)
 
     @property
     def _s3_services(self) -> list[str]:
@@ -67,24 +101,34 @@ class TargetView(Guard):
             doubts += self.steady()
         if doubts or not flips or self._workload is not None:
             return doubts
-        return self._rehearse(flips)
+        self.uploads = None
+        return self._plan_uploads(flips)
 
-    def _rehearse(self, flips: Sequence[Flip]) -> tuple[str, ...]:
-        self._traffic = self._create_traffic(flips)
-        failures = self._traffic.rehearse()
+    def add_flips(self, flips: Sequence[Flip]) -> None:
+        """See InstrumentedSystem. Raises InvalidTrial if uploads fail without them."""
+        self._instruments.add_flips(flips)
+        self.application_replicas = self._system.application_replicas
+        if self._workload is None and (failures := self._plan_uploads(flips)):
+            raise InvalidTrial(f"INVALID: {failures[0]}")
+
+    def _plan_uploads(self, flips: Sequence[Flip] = ()) -> tuple[str, ...]:
+        """Add to `uploads`, and return what went wrong when they were tried without a fault."""
+        self.uploads = self.uploads or GeneratedTraffic(self.backend.clock.now)
+        plan = partial(
+            plan_uploads,
+            self.uploads,
+            self._endpoints,
+            backend=self.backend,
+            checksum=self.checksum,
+            flips=flips,
+        )
+        failures = tuple(filter(None, map(plan, self._s3_services)))
         changed = find_changed_bodies(flips, Direction.UP)
-        self.changes_uploads = bool(self._s3_services and changed.links)
-        self.left_out = self._traffic.describe_left_out()
+        self.changes_uploads |= bool(self._s3_services and changed.links)
         if not failures:
-            for line in self.left_out:
+            for line in self.uploads.describe_left_out():
                 self._announce(line)
         return failures
-
-    def _create_traffic(self, flips: Sequence[Flip] = ()) -> EndpointTraffic:
-        services = self._s3_services
-        return EndpointTraffic(
-            self._endpoints, services, backend=self.backend, checksum=self.checksum, flips=flips
-        )
 
     def steady(self) -> Iterable[str]:
         """See System."""
@@ -107,18 +151,11 @@ class TargetView(Guard):
         if self._workload is not None:
             with not_the_tests_own():
                 return list(self._workload.step() or ())
-        self._traffic = self._traffic or self._create_traffic()
-        answers = [self._timed(answer) for answer in self._traffic.step()]
-        if not self._only_uploads:
-            answers += super().drive(link)
-        return answers
-
-    def _timed(self, answer: Answer) -> Answer:
-        return msgspec.structs.replace(answer, at=self.backend.clock.now())
-
-    def has_unsent_traffic(self) -> bool:
-        """See InstrumentedSystem. Without `checksum=`, the test may mean only its own client's."""
-        return self._only_uploads and self._traffic is not None and self._traffic.has_unsent_kinds
+        if self.uploads is None:
+            self._plan_uploads()
+        assert self.uploads is not None
+        self.uploads.step()
+        return () if self._only_uploads else super().drive(link)
 
     def reread(self) -> Iterable[Answer]:
         """See System."""
@@ -126,13 +163,11 @@ class TargetView(Guard):
         if self._workload is not None:
             with not_the_tests_own():
                 answers += self._workload.reread() or ()
-        if self._traffic is not None:
-            answers += self._traffic.reread()
         return answers
 
-    def confirm_absent(self, paths: Iterable[str]) -> Iterable[Answer]:
+    def look_for(self, paths: Iterable[str], recorder: Recorder) -> None:
         """See InstrumentedSystem."""
-        return self._endpoints.confirm_absent(paths)
+        self._endpoints.look_for(paths, recorder)
 
     def notices(self) -> Iterable[Notice]:
         """See System."""

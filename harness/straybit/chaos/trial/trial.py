@@ -14,8 +14,8 @@ from straybit.chaos.checkers.clients import first_sent_at
 from straybit.chaos.checkers.containment import can_see_spread, describe_escapes, describe_unchecked
 from straybit.chaos.checkers.findings import TrialFindings
 from straybit.chaos.checkers.load import excuse_absence, excuse_delay, patience_s
-from straybit.chaos.checkers.record import NO_STATE, describe_harm, why_untimed
 from straybit.chaos.checkers.rot import REPAIR, RotFindings
+from straybit.chaos.checkers.table import NO_STATE, describe_harm, why_untimed
 from straybit.chaos.checkers.validity import (
     choose_retry,
     excuse_outcome,
@@ -68,7 +68,7 @@ class Trial(Phases):
     by default the time at which the flips are armed.
     With `raises=False`, harm does not raise an exception.
     With `asserts_recovery=False`, a late recovery on a busy machine does not void the trial.
-    A cluster passes `other_faults`, a `tracer`, and the `fault_log` and `workloads` of its test.
+    A cluster passes a `plan`, a `tracer`, and the `fault_log` and `workloads` of its test.
     `ended_by` is the type of the exception that ended the `with` block.
     Raises ValueError if there are no flips or two are the same,
     and FlipIdError for an impossible flip.
@@ -88,6 +88,11 @@ class Trial(Phases):
     _expected: frozenset[Outcome] = frozenset()
     _expects_fresh_reads = False
     _was_available = False
+
+    @property
+    def summary(self) -> str:
+        """The name of its first fault."""
+        return next(iter(self.faults), "the workload alone")
 
     def __enter__(self) -> Self:
         self.begin()
@@ -142,7 +147,7 @@ class Trial(Phases):
         with suppress(Exception):  # nothing may hide the test's own error
             self.unjudged = self.snapshot(f"{type(error).__name__} ended the trial early")
             delivery = TrialFindings(self.history).delivery
-            is_delivered = bool(delivery.receipts or self.history.data) and delivery.is_complete
+            is_delivered = bool(delivery.receipts or self.history.stores) and delivery.is_complete
             if isinstance(error, TrialFailed) and is_delivered:
                 self.settle()
                 self.recover()
@@ -177,7 +182,7 @@ class Trial(Phases):
         watch_s = self._stretched(seconds)
         if watch_s <= 0:
             return
-        if self.record is None:
+        if not self._is_judged:
             self._hold(watch_s)
             return
         if not self._is_undisturbed():
@@ -204,9 +209,9 @@ class Trial(Phases):
         Raises TrialFailed if a message was missed, and InvalidTrial if a flip was not delivered.
         Raises UnknownCheckError if the system has no check of that name.
         """
-        if not self._rots:
+        if not self._damages_files:
             self._require_messages("expect_detected")
-        if by is not None and not (self._rots and by == REPAIR):
+        if by is not None and not (self._damages_files and by == REPAIR):
             by = find_check(by, self._system.checks)
         if within_s is None:
             within_s = self.budgets["detected"]
@@ -214,11 +219,12 @@ class Trial(Phases):
         else:
             within_s = self._stretched(within_s)
             timeout_s = within_s
-        if self._rots:
+        self._finish_plan()
+        if self._damages_files:
             self._expect_rot_detected(by, within_s)
             if not self.history.links:
                 return
-        if self.record is None and self.wait_delivered(self._system.sent_within_s):
+        if not self._is_judged and self.wait_delivered(self._system.sent_within_s):
             self._await_detection(timeout_s, by)
         self._require_valid()
 
@@ -275,7 +281,7 @@ class Trial(Phases):
         `within_s` counts from the damage. The default is the budget `recovered`.
         Raises TrialFailed, or InvalidTrial if nothing shows that the node has read the damage.
         """
-        if not self._rots:
+        if not self._damages_files:
             raise UnsupportedError("expect_repaired is about BitRot; use expect_recovered")
         within_s = self.budgets["recovered"] if within_s is None else self._stretched(within_s)
         self._watch_rot(lambda rot: rot.repaired_at is not None, within_s)
@@ -283,7 +289,8 @@ class Trial(Phases):
 
     def _watch_rot(self, is_done: Callable[[RotFindings], bool], timeout_s: float) -> None:
         """Wait for something that a test expects. A finished trial is then judged again."""
-        if self.record is None:
+        if not self._is_judged:
+            self._finish_plan()
             self._rot_watch.wait_until(is_done, timeout_s)
             self.wait_delivered(self._system.sent_within_s)
         elif not all(map(is_done, self._findings().rots)) and self._is_undisturbed():
@@ -307,9 +314,10 @@ class Trial(Phases):
         Raises TrialFailed if there is no alarm within `within_s` seconds.
         """
         self._require_messages("expect_alarm")
+        self._finish_plan()
         within_s = self._stretched(within_s)
         obstacle = self._system.why_no_alarm()
-        if self.record is None and self.wait_delivered(self._system.sent_within_s):
+        if not self._is_judged and self.wait_delivered(self._system.sent_within_s):
             if obstacle:
                 self.wait_felt(self._timeout_s("detected"))
             else:
@@ -343,13 +351,14 @@ class Trial(Phases):
         Raises TrialFailed, here or at the end of the block.
         """
         self._require_workload("expect_available")
-        if self._rots:
+        if self._damages_files:
             raise UnsupportedError(
                 "the workload pauses for BitRot, so expect_available cannot tell; use Kill"
             )
         within_s = self._stretched(within_s)
         self.history.available_within_s = within_s
-        if self.record is None:
+        if not self._is_judged:
+            self._finish_plan()
             if not self.wait_delivered(self._system.sent_within_s):
                 self._require_valid()
             await_available(self._observer, within_s, meanwhile=self._observe_fault)
@@ -488,6 +497,8 @@ class Trial(Phases):
 
     def _check_outcome(self, record: records.Trial) -> None:
         findings = TrialFindings(self.history)
+        if Outcome.DEGRADED in self._expected or self._expected - HARMLESS:
+            self._late_harm.forget()
         if record.outcome in self._expected:
             return
         if not self._expected and record.outcome in HARMLESS and not findings.stays_broken:
@@ -506,7 +517,7 @@ class Trial(Phases):
     def _require_messages(self, method: str) -> None:
         if not any(fault.links for fault in self._faults):
             raise UnsupportedError(
-                f"{method} is about changed messages, and {self.faults[0]} changes none; "
+                f"{method} is about changed messages, and {self.summary} changes none; "
                 "use expect_recovered or expect_outcome"
             )
 

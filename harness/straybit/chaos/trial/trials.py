@@ -9,16 +9,19 @@ from functools import partial
 from typing import Any
 
 from straybit.chaos.errors import TrialFailed
-from straybit.chaos.faults.fault import Fault, FaultLog
+from straybit.chaos.faults.fault import FaultLog
 from straybit.chaos.faults.flips import AT_WRITE, require_flips
-from straybit.chaos.history.records import TrialHistory
+from straybit.chaos.faults.plan import BoundStep
+from straybit.chaos.history.records import CommandPeriod, TrialHistory
 from straybit.chaos.instruments import Tracer
 from straybit.chaos.trial.budgets import replay_options
+from straybit.chaos.trial.late_harm import LateHarmWatch
+from straybit.chaos.trial.lifecycle import RUNNING
 from straybit.chaos.trial.repair import Repair
 from straybit.chaos.trial.trial import Trial
 from straybit.chaos.trial.with_blocks import WithBlocks
 from straybit.chaos.trial.workloads import Workloads
-from straybit.chaos.workload.own_requests import OwnRequests
+from straybit.chaos.workload.tap import ClientTap
 from straybit.journal.records import Recovery
 from straybit.target import System
 from straybit_faults.flip import Flip
@@ -49,8 +52,14 @@ class Trials:
     """Every `expect_recovery`, in order."""
     with_blocks: WithBlocks = field(default_factory=WithBlocks)
     """The context managers that the cluster returned to the test."""
-    requests: OwnRequests = field(default_factory=OwnRequests)
+    requests: ClientTap = field(init=False)
     """What the test has sent with `cluster.s3`."""
+    commands: list[CommandPeriod] = field(default_factory=list)
+    """What the test has run with `cluster.exec`."""
+    late_harm: LateHarmWatch = field(default_factory=lambda: LateHarmWatch(is_on=False))
+
+    def __post_init__(self) -> None:
+        self.requests = ClientTap(lambda: self.system.backend.clock.now())  # noqa: PLW0108 - the backend may be set later
 
     def __call__(
         self,
@@ -58,7 +67,7 @@ class Trials:
         title: str = "",
         aftershock: bool = False,
         on: System | None = None,
-        other_faults: Sequence[Fault] = (),
+        plan: Sequence[BoundStep] | None = None,
         fault_log: FaultLog | None = None,
         workloads: Workloads | None = None,
         tracer: Tracer | None = None,
@@ -71,12 +80,14 @@ class Trials:
         require_flips(flips)
         system = on or self.system
         has_replayable_workload = workloads is not None and workloads.is_replayable
-        if other_faults or tracer:
+        untimed = [step.fault.flip for step in plan or () if not step.is_timed]
+        with_id = [*flips, *filter(None, untimed)]
+        if not with_id or len(with_id) < len(flips) + len(plan or ()) or tracer:
             replay = ""  # these have no id, so only the whole test repeats them
-        elif any(flip.aim == AT_WRITE for flip in flips) and not has_replayable_workload:
+        elif any(flip.aim == AT_WRITE for flip in with_id) and not has_replayable_workload:
             replay = ""
         else:
-            replay = replay_command(system, flips, self.budgets or {}, aftershock=aftershock)
+            replay = replay_command(system, with_id, self.budgets or {}, aftershock=aftershock)
         self.on_trial(replay)
         make_trial = partial(
             Trial,
@@ -87,7 +98,7 @@ class Trials:
             aftershock=aftershock,
             title=title or self.id,
             replay=replay,
-            other_faults=other_faults,
+            plan=plan,
             fault_log=fault_log,
             workloads=workloads,
             tracer=tracer,
@@ -96,6 +107,12 @@ class Trials:
         trial = make_trial(**self.options)
         self.made += (trial,)
         return trial
+
+    def raise_harm(self) -> None:
+        """Raise TrialFailed for harm that the test has not expected, or that came later."""
+        if self.unnamed:
+            raise next(iter(self.unnamed.values()))
+        self.late_harm.check()
 
     @property
     def recoveries(self) -> tuple[Recovery, ...]:
@@ -112,7 +129,12 @@ class Trials:
     @property
     def is_running(self) -> bool:
         """Whether a trial has begun and not ended."""
-        return any(trial.begun and trial.released_at is None for trial in self.made)
+        return self.running is not None
+
+    @property
+    def running(self) -> Trial | None:
+        """The latest trial that has begun and not ended."""
+        return next((trial for trial in reversed(self.made) if trial.state in RUNNING), None)
 
 
 def replay_command(

@@ -22,10 +22,13 @@ def describe_unexpected(
 ) -> str:
     """Describe an outcome that fails a test. `suspects` are earlier flips that nobody noticed."""
     count = len(record.flips) + len(record.host_faults)
+    count = count or len(findings.history.side_faults)
     has_toxic = any(isinstance(flip.aim, ToxicAim) for flip in flips)
-    noun = "fault" if has_toxic or record.host_faults else "corrupted message"
+    noun = "fault" if has_toxic or record.host_faults or not flips else "corrupted message"
     subject = f"The {noun}" if count == 1 else f"The {count} {noun}s"
-    effect = describe_outcome(record.outcome, count)
+    if not count:
+        subject = "The workload alone"
+    effect = describe_outcome(record.outcome, count or 1)
     if record.outcome is Outcome.DEGRADED and findings.stays_broken:
         effect = "left the system broken"
     if findings.has_lost_writes and not record.receipts:

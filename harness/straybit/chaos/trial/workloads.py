@@ -64,7 +64,7 @@ class Workloads:
             return _TURNED_OFF
         if not (stores := self.stores()):
             return WorkloadStart()
-        if self._must_wait():
+        if self._log.selects_messages():
             return WorkloadStart(why_none="a toxic was waiting for other requests")
         must_work = not self._log.active
         workload = self._create(stores)
@@ -87,9 +87,11 @@ class Workloads:
             reason = "straybit did not see the fault begin" if self.stores() else ""
             return WorkloadStart(why_none=reason)
         workload = self._create([session.store for session in earlier.sessions])
-        for session, history in zip(workload.sessions, earlier.histories, strict=True):
-            ledger = check_ledger(history)
-            session.take_over(history, without={*ledger.lost, *ledger.changed})
+        for session, previous in zip(workload.sessions, earlier.sessions, strict=True):
+            store = previous.so_far()
+            ledger = check_ledger(store)
+            damaged = {write.key for write in (*ledger.lost, *ledger.changed)}
+            session.take_over(store, without=damaged)
         return self._start(workload)
 
     def end(self) -> None:
@@ -102,7 +104,7 @@ class Workloads:
         return Workload(
             stores,
             self.clock,
-            must_wait=self._must_wait,
+            must_wait=self._log.selects_messages,
             has_fault=lambda: bool(self._log.active),
             slow_motion=self._slow_motion,
             max_writes=self.max_writes,
@@ -112,10 +114,6 @@ class Workloads:
         self.current = workload
         workload.start()
         return WorkloadStart(workload)
-
-    def _must_wait(self) -> bool:
-        """Return whether a request could take a fault that is meant for another one."""
-        return any(fault.selects_messages for fault in tuple(self._log.active))
 
     @contextmanager
     def _paused(self) -> Iterator[None]:

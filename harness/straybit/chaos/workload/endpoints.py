@@ -4,17 +4,29 @@ from __future__ import annotations
 
 import itertools
 import secrets
+import threading
 import time
 from collections import deque
 from collections.abc import Callable, Collection, Iterable, Iterator
+from dataclasses import replace
 from functools import partial
 from urllib.parse import unquote
 
 import msgspec
 import tenacity
 
+from straybit.chaos.errors import UnsupportedError
+from straybit.chaos.history.operations import Origin, TrialStage
+from straybit.chaos.workload.generators import KeySpace, every_kind
 from straybit.chaos.workload.object_client import object_store
+from straybit.chaos.workload.probes import (
+    MAX_LOGGED_PROBES,
+    ensure_bucket,
+    probe_objects,
+    put_and_get,
+)
 from straybit.chaos.workload.quota import Quota
+from straybit.chaos.workload.recorder import OperationLog, Recorder
 from straybit.chaos.workload.s3_clients import (
     BAD_SIGNED_HASH,
     CHECKSUMS,
@@ -23,12 +35,16 @@ from straybit.chaos.workload.s3_clients import (
     Mode,
     Reply,
     S3Request,
+    S3Route,
 )
-from straybit.chaos.workload.session import WorkloadClock, survey
+from straybit.chaos.workload.session import WorkloadClock
 from straybit.chaos.workload.stores import DataStore
-from straybit.chaos.workload.uploads import UploadKind, UploadProbe, Uploads
+from straybit.chaos.workload.survey import survey
+from straybit.chaos.workload.traffic import GeneratedTraffic
 from straybit.quoting import gate
-from straybit.target import Answer, Notice
+from straybit.target import Notice
+from straybit_faults.flip import FlipIdError
+from straybit_faults.names import suggest_alternatives
 
 CONTENT_CHECKSUM = "content-checksum"
 """The name of a server's check of an upload, whatever its algorithm."""
@@ -114,13 +130,17 @@ def _failed_algorithm(mode: Mode, reply: Reply) -> str:
 class S3Endpoints:
     """All endpoints of one system, by service. They need not lead to the same store."""
 
-    def __init__(self) -> None:
+    def __init__(self, how_to_add: str = "") -> None:
+        self.how_to_add = how_to_add
         self.by_service: dict[str, S3Endpoint] = {}
         self.bucket = f"straybit-{secrets.token_hex(6)}"
         self.server_count = 1
         """How many requests in a row meet every server or replica, if these take turns."""
         self._rejections: deque[Notice] = deque(maxlen=MAX_REJECTIONS)
-        self._probes: dict[str, UploadProbe] = {}
+        self.probe_log = OperationLog(limit=MAX_LOGGED_PROBES)
+        self._probes: dict[str, tuple[S3, Iterator[S3Request]]] = {}
+        self._probing = threading.Lock()
+        self._with_bucket: set[str] = set()
         self._shared_clients: dict[tuple[str, str, bool], S3] = {}
         self._quota = Quota(self.bucket)
         self._rehearsals = itertools.count()
@@ -147,6 +167,26 @@ class S3Endpoints:
         """The services that get uploads in every trial and every probe."""
         return [name for name, endpoint in self.by_service.items() if endpoint.uploads]
 
+    def endpoint(self, service: str) -> str:
+        """See S3Service."""
+        if not self.by_service:
+            raise UnsupportedError(f"no service is known to speak S3; {self.how_to_add}")
+        if service not in self.by_service:
+            suggestion = suggest_alternatives(service, self.by_service, "there are")
+            raise FlipIdError(f"there is no S3 endpoint {service!r}; {suggestion}")
+        return self.by_service[service].url
+
+    def endpoints(self) -> dict[str, str]:
+        """See S3Service."""
+        return {name: endpoint.url for name, endpoint in self.by_service.items()}
+
+    def routes(self, mode: Mode) -> dict[str, S3Route]:
+        """See S3Service."""
+        return {
+            name: S3Route(endpoint.link, partial(self.connect, name, mode), self.server_count)
+            for name, endpoint in self.by_service.items()
+        }
+
     def connect(self, service: str, mode: Mode, timeout_s: float = REQUEST_TIMEOUT_S) -> S3:
         """Return a new client, whose rejected uploads appear in `take_rejections`."""
         return _ReportingS3(self.by_service[service], mode, timeout_s, self._rejections.append)
@@ -158,18 +198,23 @@ class S3Endpoints:
 
     def probe(self, services: list[str]) -> list[str]:
         """Write and read an object through each service, and return a line for each failure."""
-        failures = []
-        for service in services:
-            if service not in self._probes:
-                s3 = self.connect(service, CHECKSUMS["md5"], PROBE_TIMEOUT_S)
-                self._probes[service] = UploadProbe(
-                    service, s3, self.bucket, key_count=PROBE_KEYS, quota=self._quota
-                )
-            if failure := self._probes[service].probe():
-                failures.append(failure)
-            if self._probes[service].has_bucket:
-                self._used.add(service)
-        return failures
+        with self._probing:
+            return list(filter(None, map(self._probe, services)))
+
+    def _probe(self, service: str) -> str:
+        if service not in self._probes:
+            s3 = self.connect(service, CHECKSUMS["md5"], PROBE_TIMEOUT_S)
+            self._probes[service] = s3, probe_objects(service, self.bucket, key_count=PROBE_KEYS)
+        s3, uploads = self._probes[service]
+        send = partial(
+            Recorder(self.probe_log, time.monotonic, Origin.PROBE, node=service).send, s3
+        )
+        if service not in self._with_bucket:
+            if failure := ensure_bucket(service, send, self.bucket):
+                return failure
+            self._with_bucket.add(service)
+        self._used.add(service)
+        return put_and_get(service, send, next(uploads), self._quota)
 
     def stores(self, clock: WorkloadClock) -> list[DataStore]:
         """Return the store for the workload, if any endpoint takes uploads."""
@@ -190,18 +235,17 @@ class S3Endpoints:
 
     def forget_bucket(self) -> None:
         """Let the next probe create the bucket again, in case an earlier test has lost it."""
-        for probe in self._probes.values():
-            probe.has_bucket = False
+        self._with_bucket.clear()
 
-    def uploads(self, service: str, checksum: str, *, prefix: str, seed: int) -> Uploads:
-        """Return new uploads through a service. A probe must have created the bucket."""
+    def key_space(self, service: str, checksum: str, *, prefix: str, seed: int) -> KeySpace:
+        """Return new keys for a service. A probe must have created the bucket."""
         clients = {self.by_service[service].link: self._shared_client(service, checksum)}
         others = {
             endpoint.link: self._shared_client(name, checksum, is_aside=True)
             for name, endpoint in self.by_service.items()
             if name != service
         }
-        return Uploads(
+        return KeySpace(
             clients,
             self.bucket,
             prefix=f"{prefix}-{service}",
@@ -210,37 +254,30 @@ class S3Endpoints:
             read_count=self.server_count,
         )
 
-    def rehearsal(self, service: str, checksum: str) -> Uploads:
-        """Return new uploads that leave the keys and connections of trials as they are."""
+    def rehearsal(self, service: str, checksum: str) -> KeySpace:
+        """Return new keys that leave the keys and connections of trials as they are."""
         s3 = self._shared_client(service, checksum, is_aside=True)
         prefix = f"unchanged-{next(self._rehearsals)}"
-        return Uploads({self.by_service[service].link: s3}, self.bucket, prefix=prefix, seed=0)
+        return KeySpace({self.by_service[service].link: s3}, self.bucket, prefix=prefix, seed=0)
 
     def send_baseline(self, count: int) -> None:
         """Upload without a fault, to show where uploads go and what the servers log about them.
 
         This reaches `count` servers that take turns, by request or by connection.
         """
+        traffic = GeneratedTraffic(time.monotonic)
         for service in self.automatic:
-            uploads = self.rehearsal(service, "md5")
-            for kind in (*[UploadKind.SMALL] * count, UploadKind.LARGE, UploadKind.MULTIPART):
-                key = uploads.new_key()
-                uploads.write(key, kind)
-                if kind is not UploadKind.SMALL:
-                    uploads.read(key)
-            for _ in range(count):
-                uploads.disconnect()
-                uploads.write(uploads.new_key())
+            for transfer in every_kind(self.rehearsal(service, "md5"), count):
+                traffic.send(transfer, TrialStage.BASELINE)
 
-    def confirm_absent(self, paths: Iterable[str]) -> Iterator[Answer]:
-        """Yield an answer for each of these objects that no server has."""
-        clients = [self._shared_client(name, "md5", is_aside=True) for name in self.by_service]
-        reads = [s3 for s3 in clients for _ in range(self.server_count)]
-        for path in paths if clients else ():
-            bucket, _, key = unquote(path.partition("?")[0]).removeprefix("/").partition("/")
-            if not all(s3.get(bucket, key).status == 404 for s3 in reads):
+    def look_for(self, paths: Iterable[str], recorder: Recorder) -> None:
+        """Ask every server for these objects, until one of them does not answer with 404."""
+        for path, service, _ in itertools.product(paths, self.by_service, range(self.server_count)):
+            bucket, _slash, key = unquote(path.partition("?")[0]).removeprefix("/").partition("/")
+            s3 = self._shared_client(service, "md5", is_aside=True)
+            reply = replace(recorder, node=service).send(s3, S3Request("GET", bucket, key))
+            if reply.status != 404:
                 return  # one upload without a verdict decides the trial
-            yield Answer(request=f"GET {path}")
 
     def remove_bucket(self) -> str:
         """Remove the bucket from every store. Return what was left behind, or an empty string."""
@@ -264,8 +301,8 @@ class S3Endpoints:
 
     def close(self) -> None:
         """Close the connections of straybit's own clients."""
-        for probe in self._probes.values():
-            probe.close()
+        for client, _ in self._probes.values():
+            client.close()
         for client in self._shared_clients.values():
             client.close()
 

@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection
+from collections.abc import Callable, Collection, Sequence
+from functools import partial
 
-from straybit.chaos.workload.ledger import payload
+from straybit.chaos.workload.payloads import payload
 from straybit.chaos.workload.quota import Quota
-from straybit.chaos.workload.s3_clients import S3, Reply
+from straybit.chaos.workload.recorder import Recorder
+from straybit.chaos.workload.s3_clients import S3, Reply, S3Request
 from straybit.chaos.workload.stores import DataStore
 from straybit.chaos.workload.values import value_of
 
@@ -14,8 +16,12 @@ PADDING_BYTES = (44, 44, 8_000)
 """What follows the value in successive objects. Many stores keep small ones in their metadata."""
 
 
+MAX_FAILURES_IN_A_ROW = 3
+"""After this many objects that cannot be read, a reading gives up on its node."""
+
+
 class ObjectClient:
-    """See `Client`. Each object is read `server_count` times in a row, to meet every server."""
+    """See `NodeAccess`. Each object is read `server_count` times in a row, to meet every server."""
 
     def __init__(
         self, s3: S3, bucket: str, *, server_count: int = 1, quota: Quota | None = None
@@ -25,37 +31,46 @@ class ObjectClient:
         self._bucket = bucket
         self._server_count = server_count
 
-    def write(self, key: str, value: bytes) -> None:
-        """See Client."""
-        body = value + _padding(key)
+    def write(self, recorder: Recorder, key: str) -> None:
+        """See NodeAccess."""
+        send = partial(recorder.send, self._s3)
+        request = S3Request("PUT", self._bucket, key, body_of(key))
+
+        def put() -> Reply:
+            reply = send(request)
+            if reply.code == "NoSuchBucket":
+                send(S3Request("PUT", self._bucket))
+                reply = send(request)
+            return reply
+
         if self._quota is None:
-            require_success(self._put(key, body))
+            require_success(put())
         else:
-            require_success(self._quota.upload(self._s3, lambda: self._put(key, body)))
-            self._quota.add(key, body)
+            require_success(self._quota.upload(send, put))
+            self._quota.add(key, body_of(key))
 
-    def _put(self, key: str, body: bytes) -> Reply:
-        reply = self._s3.put(self._bucket, key, body)
-        if reply.code == "NoSuchBucket":
-            self._s3.create_bucket(self._bucket)
-            reply = self._s3.put(self._bucket, key, body)
-        return reply
+    def read(self, recorder: Recorder, keys: Sequence[str], *, is_all: bool) -> dict[str, bytes]:
+        """See NodeAccess. Nothing is listed, since each key has its own request."""
+        last_failure = Reply(ok=True)
+        failures = 0
+        for key in keys:
+            reply = self._read_everywhere(recorder, key)
+            if reply.ok or reply.status == 404:
+                failures = 0
+                continue
+            last_failure = reply
+            failures += 1
+            if failures == MAX_FAILURES_IN_A_ROW:
+                break
+        require_success(last_failure)
+        return {}
 
-    def read(self, keys: Collection[str]) -> dict[str, bytes]:
-        """See Client."""
-        return {key: value for key in keys if (value := self._read_everywhere(key)) is not None}
-
-    def _read_everywhere(self, key: str) -> bytes | None:
-        """Return the value, b"" if any server has a changed object, or None if any has none."""
-        value = value_of(key)
+    def _read_everywhere(self, recorder: Recorder, key: str) -> Reply:
         for _ in range(self._server_count):
-            reply = self._s3.get(self._bucket, key)
-            if reply.status == 404:
-                return None
-            require_success(reply)
-            if reply.body != value + _padding(key):
-                return b""
-        return value
+            reply = recorder.send(self._s3, S3Request("GET", self._bucket, key))
+            if not reply.ok:
+                break
+        return reply
 
 
 def object_store(
@@ -100,6 +115,6 @@ def _padding(key: str) -> bytes:
 def require_success(reply: Reply) -> None:
     """Raise TimeoutError if there was no reply, and OSError if it was an error."""
     if reply.is_lost:
-        raise TimeoutError(f"no reply ({reply.code})")
+        raise TimeoutError(reply.error)
     if not reply.ok:
-        raise OSError(f"{reply.status} {reply.code or reply.noticed_by}")
+        raise OSError(reply.error)

@@ -64,7 +64,7 @@ class Lane:
         """When each operation in progress began."""
         return tuple(self._in_flight)
 
-    def start(self, operate: Callable[[], None], now: float) -> bool:
+    def start(self, operate: Callable[[], object], now: float) -> bool:
         """Begin an operation, or return False if the lane is full."""
         if len(self._in_flight) >= self._limit:
             return False
@@ -72,7 +72,7 @@ class Lane:
         self._workers.submit(partial(self._run, operate, now))
         return True
 
-    def _run(self, operate: Callable[[], None], began: float) -> None:
+    def _run(self, operate: Callable[[], object], began: float) -> None:
         try:
             operate()
         finally:

@@ -8,7 +8,6 @@ from contextlib import closing
 from functools import partial
 from typing import TypeVar
 
-from straybit.chaos.workload.operations import StoreHistory
 from straybit.chaos.workload.pacer import Pacer
 from straybit.chaos.workload.session import StoreSession, WorkloadClock
 from straybit.chaos.workload.stores import DataStore
@@ -50,9 +49,9 @@ class Workload:
         self._last_fault_at = -math.inf
 
     @property
-    def histories(self) -> list[StoreHistory]:
-        """The operations on each store."""
-        return [session.history for session in self.sessions]
+    def acknowledged_count(self) -> int:
+        """The number of writes that all stores have acknowledged."""
+        return sum(len(session.acknowledged) for session in self.sessions)
 
     @property
     def is_running(self) -> bool:
@@ -94,10 +93,9 @@ class Workload:
 
     def write_for_flip(self) -> None:
         """Call `write_everywhere`, and let `confirm` read these writes."""
-        self.write_everywhere()
-        for session in self.sessions:
-            history = session.history
-            session.exposed = history.writes[-len(history.writers) :]
+        written = self._on_each(StoreSession.write_everywhere)
+        for session, keys in zip(self.sessions, written, strict=True):
+            session.exposed = keys
 
     def write_unless_waiting(self) -> None:
         """Call `write_everywhere`, unless that could take a fault."""
@@ -130,10 +128,11 @@ class Workload:
         A write that hangs because of a fault could hide a failover, so another begins beside it.
         At any other time, more work would only keep a slow node from recovering.
         """
-        history = session.history
-        quickest_s = min((write.ended - write.began for write in history.acknowledged), default=0)
+        layout = session.layout
+        promised = session.so_far().promised.values()
+        quickest_s = min((write.ended - write.began for write in promised), default=0)
         slow_s = max(SLOW_WRITE_S, SLOW_WRITE_FACTOR * quickest_s)
-        writers = {node: pacer.lane(MAX_WRITES_IN_FLIGHT) for node in history.writers}
+        writers = {node: pacer.lane(MAX_WRITES_IN_FLIGHT) for node in layout.writers}
         readers = {node: pacer.lane(1) for node in session.store.readers}
 
         def tick(number: int) -> None:
@@ -144,7 +143,7 @@ class Workload:
             if self._has_fault():
                 self._last_fault_at = now
             hangs_if_begun_by = min(self._last_fault_at, now - slow_s)
-            for node, lane in () if history.why_stopped else writers.items():
+            for node, lane in () if layout.why_stopped else writers.items():
                 if all(began <= hangs_if_begun_by for began in lane.in_flight):
                     lane.start(partial(session.write, node), now)
             if number % WRITES_PER_READ == 0:

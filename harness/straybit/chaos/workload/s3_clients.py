@@ -17,6 +17,7 @@ import hashlib
 import threading
 import warnings
 from collections.abc import Callable, Mapping
+from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 from urllib.parse import quote
 
@@ -42,6 +43,14 @@ BAD_CHECKSUM_CODES = frozenset(
     {"BadDigest", "InvalidDigest", "XAmzContentChecksumMismatch", BAD_SIGNED_HASH}
 )
 """The error codes with which S3 servers refuse a body that does not match its checksum."""
+
+
+UNPROCESSED_CODES = frozenset({"ServiceUnavailable", "SlowDown", "400", "502", "503", "504"})
+"""Error codes for requests that were not processed.
+
+boto3 reports the status as the code if the reply is not an error of S3. That happens if a server
+could not even parse the request, or if a balancer found no server.
+"""
 
 
 class Mode(msgspec.Struct, frozen=True):
@@ -164,6 +173,18 @@ class Reply(msgspec.Struct, frozen=True):
         return f"http:{self.status}:{self.code}"
 
     @property
+    def error(self) -> str:
+        """What went wrong, such as `503 SlowDown`."""
+        if self.is_lost:
+            return f"no reply ({self.code})"
+        return f"{self.status} {self.code or self.noticed_by}"
+
+    @property
+    def is_refused(self) -> bool:
+        """Whether the request certainly had no effect: it got a 4xx status, or no connection."""
+        return 400 <= self.status < 500 or self.code == "EndpointConnectionError"
+
+    @property
     def is_bad_checksum(self) -> bool:
         """Whether the server refused a body because it did not match its checksum."""
         return self.code in BAD_CHECKSUM_CODES
@@ -188,6 +209,7 @@ class S3Request(msgspec.Struct, frozen=True):
     bucket: str
     key: str = ""
     body: bytes | None = None
+    is_multipart: bool = False
 
     @property
     def path(self) -> str:
@@ -393,3 +415,12 @@ def _session(keys: tuple[str, str]) -> Session:
     import boto3  # noqa: PLC0415 - takes half a second, and only a workload needs it
 
     return boto3.session.Session(*keys, region_name="us-east-1")
+
+
+@dataclass(frozen=True)
+class S3Route:
+    """The way to one endpoint. `read_count` reads in a row meet every server behind it."""
+
+    link: str
+    connect: Callable[[], S3]
+    read_count: int = 1

@@ -1,46 +1,35 @@
-"""Write to one store and read from it, and record each operation."""
+"""Choose the requests that one trial's workload sends to one store."""
 
 from __future__ import annotations
 
 import itertools
-from collections import Counter
-from collections.abc import Callable, Collection, Sequence
-from contextlib import closing
+from collections.abc import Callable, Collection, Mapping, Sequence
+from contextlib import closing, suppress
+from dataclasses import replace
 from functools import partial
 from typing import Protocol, TypeVar
 
 import msgspec
 
-from straybit.chaos.workload.ledger import ReadVerdict, judge_value
-from straybit.chaos.workload.operations import DataRead, DataWrite, StoreHistory, WriteResult
+from straybit.chaos.checkers.readings import Reading, StoreLog, count_copies, find_owed
+from straybit.chaos.history.operations import Operation, Origin, StoreLayout, TrialStage
 from straybit.chaos.workload.pacer import Scheduler
+from straybit.chaos.workload.recorder import OperationLog, Recorder, next_event
 from straybit.chaos.workload.stores import DataStore
-from straybit.chaos.workload.values import make_key, value_of
-from straybit.quoting import gate
+from straybit.chaos.workload.values import make_key
 from straybit.target import Time
 
 T = TypeVar("T")
 
 SEED_WRITES = 6
 """How many acknowledged writes exist before each fault."""
-SURVEY_WRITES = 40
-"""How many writes tell a replica from a shard.
-
-A node that holds three quarters of all data shows all of them once in 100,000 times.
-"""
-SURVEY_TIMEOUT_S = 15.0
-"""How long a store may take to accept those writes, and again to copy them."""
 RETRY_INTERVAL_S = 0.1
 RECENT_KEYS = 2
 """How many of the latest objects a read during a fault asks for."""
-MAX_FAILURES_IN_A_ROW = 3
-"""After this many objects that cannot be read, a read gives up on its node."""
 CONFIRMING_READS = 15
 """A balancer that picks one of three replicas at random avoids one this often in 0.2% of cases."""
 READS_AFTER_RELAPSE = 100
 """The same after a confirmation has failed, since each further attempt is another chance."""
-MAX_EXAMPLES = 10
-MAX_ERROR_LENGTH = 200
 
 
 class WorkloadClock(Time, Scheduler, Protocol):
@@ -52,134 +41,145 @@ class StoreSession:
 
     def __init__(self, store: DataStore, clock: WorkloadClock) -> None:
         self.store = store
-        self.history = StoreHistory(name=store.name, writers=store.writers)
-        self._clock = clock
+        self.log = OperationLog()
+        self.layout = StoreLayout(
+            name=store.name,
+            writers=store.writers,
+            replicas=tuple(sorted(store.replicas)),
+            holders=store.holders,
+            keeps_data_s=store.keeps_data_s,
+            first_event=next_event(),
+        )
         self.run = store.new_run()
         self.writing_clients = store.clients
-        self.exposed: Sequence[DataWrite] = ()
-        """The writes that a flip has aimed at, even if they failed."""
+        self.exposed: Sequence[str] = ()
+        """The keys that a flip has aimed at, even if their writes failed."""
+        self.acknowledged: list[str] = []
+        """The keys that this session has stored."""
+
+        self._clock = clock
+        self._recorder = Recorder(self.log, clock.now, Origin.WORKLOAD, store=store.name)
+        self._older_keys: list[str] = []
         self._confirming_reads = CONFIRMING_READS
         self._numbers = itertools.count()
-        self._acknowledged: list[str] = []
+        self._attempts = 0
         self._readers = store.readers
         self._times_full = store.quota.times_full
 
+    def operations(self) -> list[Operation]:
+        """Return the log so far, and note in the layout what was deleted until now."""
+        operations = self.log.operations()
+        self.layout.deleted = tuple(sorted(self.store.quota.deleted.intersection(self._keys())))
+        return operations
+
+    def so_far(self) -> StoreLog:
+        """Return the log so far, as checkers read it."""
+        return StoreLog(self.layout, self.operations())
+
+    def _keys(self) -> list[str]:
+        return [*self._older_keys, *self.acknowledged]
+
     # -- operations --------------------------------------------------------------------------------
 
-    def write(self, node: str) -> None:
-        """Write a new key through a node."""
-        key = make_key(self.run, next(self._numbers))
-        began = self._clock.now()
-        result = WriteResult.ACKNOWLEDGED
-        reason = ""
-        try:
-            self.writing_clients[node].write(key, value_of(key))
-        except Exception as error:
-            result = WriteResult.UNKNOWN if isinstance(error, TimeoutError) else WriteResult.FAILED
-            reason = _describe(error)
-        self.history.writes.append(DataWrite(key, node, began, self._clock.now(), result, reason))
-        if result is WriteResult.ACKNOWLEDGED:
-            self._acknowledged.append(key)
+    def write(self, node: str, stage: TrialStage = TrialStage.FAULT) -> str:
+        """Write a new key through a node, and return it."""
+        number = next(self._numbers)
+        self._attempts = number + 1
+        key = make_key(self.run, number)
+        with suppress(Exception):  # the log has it
+            self.writing_clients[node].write(replace(self._recorder, node=node, stage=stage), key)
+            self.acknowledged.append(key)
+        return key
 
     def check_limits(self, max_writes: int) -> None:
-        """Set `why_stopped` in the history if the steady writes must end."""
-        history = self.history
+        """Set `why_stopped` in the layout if the steady writes must end."""
+        layout = self.layout
         is_full = self.store.quota.times_full > self._times_full
-        if not history.why_stopped and (is_full or len(history.writes) >= max_writes):
+        if not layout.why_stopped and (is_full or self._attempts >= max_writes):
             limit = "the store's quota" if is_full else f"its limit of {max_writes:,} writes"
-            history.stopped_at = self._clock.now()
-            history.why_stopped = f"the workload stopped at {limit}"
+            layout.stopped_at = self._clock.now()
+            layout.why_stopped = f"the workload stopped at {limit}"
 
-    def write_everywhere(self) -> None:
-        """Write one key through each node."""
-        self._on_each(self.write, self.history.writers)
+    def write_everywhere(self, stage: TrialStage = TrialStage.FAULT) -> list[str]:
+        """Write one key through each node, and return the keys."""
+        return self._on_each(partial(self.write, stage=stage), self.layout.writers)
 
     def read_recent(self, node: str) -> None:
         """Read the acknowledged writes through a node; if that is costly, only the latest."""
-        first = -RECENT_KEYS if self.store.reads_singly else 0
-        self._record(self._read(self._acknowledged[first:], node))
+        only = self.acknowledged[-RECENT_KEYS:] if self.store.reads_singly else None
+        self._read(node, TrialStage.FAULT, only)
+
+    def read_everywhere(self, stage: TrialStage) -> dict[str, Reading]:
+        """Read all acknowledged writes through every node, and return what each has."""
+        since = next_event()
+        self._read_all(self._readers, stage)
+        return self.so_far().holdings(since, stage)
 
     def audit(self, *, skip: Collection[str] = ()) -> None:
         """Read all acknowledged writes through every node. No write may be in progress."""
-        history = self.history
-        history.left_down = tuple(node for node in self.store.readers if node in skip)
-        history.deleted = tuple(sorted(self.store.quota.deleted.intersection(self._acknowledged)))
-        for node in history.left_down:
-            now = self._clock.now()
-            unread = tuple(self._acknowledged)
-            history.audit[node] = DataRead(node, now, now, unread=unread, error="it was left down")
-        for read in self._read_all([node for node in self.store.readers if node not in skip]):
-            self._record(read)
-            history.audit[read.node] = _keep_losses(history.audit.get(read.node), read)
+        readers = self.store.readers
+        self.layout.left_down = tuple(node for node in readers if node in skip)
+        self.layout.last_audit = next_event()
+        self._read_all([node for node in readers if node not in skip], TrialStage.RECOVERY)
 
     def confirm(self) -> None:
         """Repeat the doubtful parts of a good audit, which may have met good replicas by luck."""
-        nodes = [node for node, read in self.history.audit.items() if not read.error]
-        self._on_each(self._confirm_through, nodes)
+        store = self.so_far()
+        nodes = [node for node, reading in store.audit.items() if not reading.error]
+        self._on_each(partial(self._confirm_through, store), nodes)
+        if self.so_far().audit != store.audit:
+            self._confirming_reads = READS_AFTER_RELAPSE
 
-    def _confirm_through(self, node: str) -> None:
-        missed = self._missed_by(node)
-        keys = list(dict.fromkeys([*missed, *(write.key for write in self.exposed)]))
-        required = set(self._acknowledged if node in self.history.replicas else ())
+    def _confirm_through(self, store: StoreLog, node: str) -> None:
+        keys = list(dict.fromkeys([*self._missed_by(store, node), *self.exposed]))
         for _ in range(self._confirming_reads if keys else 0):
-            read = self._read(keys, node)
-            missing = tuple(key for key in read.missing if key in required)
-            if missing or read.changed:
-                self._confirming_reads = READS_AFTER_RELAPSE
-                self._record(msgspec.structs.replace(read, missing=missing))
-            if missing:
-                self.history.audit[node] = msgspec.structs.replace(read, missing=missing, unread=())
-            if missing or read.changed or read.error:
+            if not self._read(node, TrialStage.RECOVERY, keys):
                 return
 
-    def _missed_by(self, node: str) -> list[str]:
+    def _missed_by(self, store: StoreLog, node: str) -> list[str]:
         """Return keys that a replica has lacked; if reads are costly, only the first and last."""
-        if node not in self.history.replicas:
+        if node not in self.layout.replicas:
             return []
-        lacked = {key for read in self.history.reads if read.node == node for key in read.missing}
-        keys = [key for key in self._acknowledged if key in lacked]
+        lacked = {key for read in store.reads if read.node == node for key in read.missing}
+        keys = [key for key in self._keys() if key in lacked]
         return [*keys[:1], *keys[-1:]] if self.store.reads_singly else keys
 
-    def _record(self, read: DataRead) -> None:
-        brief = msgspec.structs.replace(
-            read,
-            missing=read.missing[:MAX_EXAMPLES],
-            changed=read.changed[:MAX_EXAMPLES],
-            unread=read.unread[:1],
-        )
-        self.history.reads.append(brief)
+    def probe(self, node: str, keys: Sequence[str]) -> tuple[Reading, Mapping[str, bytes]]:
+        """Read some keys for a probe, and also return all that was listed.
 
-    def _read_all(self, nodes: Sequence[str]) -> list[DataRead]:
-        read = partial(self._read, tuple(self._acknowledged))
+        Raises the client's error, unless some read has shown a wrong value.
+        """
+        own_log = OperationLog()
+        recorder = replace(self._recorder, log=own_log, node=node).for_reading()
+        failure = None
+        listed: Mapping[str, bytes] = {}
+        try:
+            listed = self.store.clients[node].read(recorder, keys, is_all=False)
+        except Exception as error:
+            failure = error
+        reads = own_log.operations()
+        for read in reads:
+            self.log.add(msgspec.structs.replace(read, origin=Origin.PROBE))
+        (reading,) = StoreLog(self.layout, [*self.so_far().puts.values(), *reads]).reads
+        if failure is not None and not reading.changed:
+            raise failure
+        return reading, listed
+
+    def _read_all(self, nodes: Sequence[str], stage: TrialStage) -> None:
         if self.store.has_rotation:
-            return list(map(read, nodes))
-        return self._on_each(read, nodes)
+            for node in nodes:
+                self._read(node, stage)
+        else:
+            self._on_each(partial(self._read, stage=stage), nodes)
 
-    def _read(self, keys: Sequence[str], node: str) -> DataRead:
-        began = self._clock.now()
-        batches = [[key] for key in keys] if self.store.reads_singly else [list(keys)]
-        judged: dict[ReadVerdict, list[str]] = {verdict: [] for verdict in ReadVerdict}
-        unread = judged[ReadVerdict.ERROR]
-        reason = ""
-        failures = 0
-        for batch in batches:
-            if failures == MAX_FAILURES_IN_A_ROW:
-                unread += batch
-                continue
-            try:
-                values = self.store.clients[node].read(batch)
-            except Exception as error:
-                unread += batch
-                reason = _describe(error)
-                failures += 1
-                continue
-            failures = 0
-            for key in batch:  # it was written once, and acknowledged before this read
-                judged[judge_value(values.get(key), [value_of(key)])].append(key)
-        deleted = self.store.quota.deleted
-        missing = tuple(key for key in judged[ReadVerdict.LOST] if key not in deleted)
-        changed = tuple(judged[ReadVerdict.WRONG])
-        return DataRead(node, began, self._clock.now(), missing, changed, tuple(unread), reason)
+    def _read(self, node: str, stage: TrialStage, only: Sequence[str] | None = None) -> bool:
+        """Return whether all reads were answered."""
+        recorder = replace(self._recorder, node=node, stage=stage).for_reading()
+        keys = self._keys() if only is None else only
+        with suppress(Exception):  # the log has it
+            self.store.clients[node].read(recorder, keys, is_all=only is None)
+            return True
+        return False
 
     def _on_each(self, work: Callable[[str], T], nodes: Sequence[str]) -> list[T]:
         with closing(self._clock.workers(len(nodes) or 1, "straybit-workload")) as workers:
@@ -189,43 +189,29 @@ class StoreSession:
 
     def leave_out(self, nodes: Collection[str]) -> None:
         """Do not write through nodes that are down already, or wait for their first data."""
-        self.history.writers = tuple(node for node in self.store.writers if node not in nodes)
+        self.layout.writers = tuple(node for node in self.store.writers if node not in nodes)
         self._readers = tuple(node for node in self.store.readers if node not in nodes)
 
-    def take_over(self, earlier: StoreHistory, *, without: Collection[DataWrite]) -> None:
-        """Begin with the acknowledged writes of an earlier session, instead of new ones."""
-        writes = [write for write in earlier.acknowledged if write not in without]
-        older = [write for write in earlier.older_writes if write not in without]
-        self.history = msgspec.structs.replace(
-            earlier, older_writes=older, writes=writes, reads=[], audit={}
-        )
-        self._acknowledged = [write.key for write in (*older, *writes)]
-
-    def survey(self) -> str:
-        """Find out which nodes of the store are replicas. Return what is wrong, or ""."""
-        if problem := self._write_some(SURVEY_WRITES, SURVEY_TIMEOUT_S):
-            return problem
-        # Only time tells a shard from a replica that is still catching up.
-        reads = self._read_until(
-            lambda reads: all(read.is_complete for read in reads), SURVEY_TIMEOUT_S
-        )
-        self.store.oldest_writes = self.history.acknowledged
-        count = len(self._acknowledged)
-        self.store.replicas = {read.node for read in reads if read.is_complete}
-        self.store.shards = {read.node for read in reads if 0 < len(read.missing) < count}
-        return self._why_unseen(reads)
+    def take_over(self, earlier: StoreLog, *, without: Collection[str]) -> None:
+        """Begin with the writes of an earlier session, except for some keys."""
+        self.layout = msgspec.structs.replace(earlier.layout, last_audit=None)
+        for key, write in earlier.puts.items():
+            if key not in without:
+                self.log.add(write)
+        self.acknowledged = [key for key in earlier.promised if key not in without]
 
     def seed(self, timeout_s: float) -> str:
         """Store some data, and see which nodes show it. Return what is wrong, or ""."""
-        if problem := self._write_some(SEED_WRITES, timeout_s):
+        if problem := self.write_until(lambda: len(self.acknowledged) >= SEED_WRITES, timeout_s):
             return problem
         self._times_full = self.store.quota.times_full  # earlier trials may have filled it
-        reads = self._read_until(lambda reads: not self._why_unseen(reads), timeout_s)
-        complete = {read.node for read in reads if read.is_complete}
-        self.history.replicas = tuple(sorted(self.store.replicas | (complete - self.store.shards)))
-        self.history.readers = tuple(read.node for read in reads if not read.error)
-        self.history.copies = self._count_copies(reads)
-        return self._why_unseen(reads)
+        holdings = self.read_until(lambda holdings: not self.why_unseen(holdings), timeout_s)
+        complete = {node for node, reading in holdings.items() if reading.is_complete}
+        failed = {node for node, reading in holdings.items() if reading.error}
+        self.layout.replicas = tuple(sorted(self.store.replicas | (complete - self.store.shards)))
+        self.layout.readers = tuple(node for node in self._readers if node not in failed)
+        self.layout.copies = count_copies(holdings)
+        return self.why_unseen(holdings)
 
     def adopt_oldest_writes(self) -> None:
         """Expect the store's oldest writes to survive, too, if they are intact after `seed`.
@@ -235,83 +221,62 @@ class StoreSession:
         store = self.store
         if store.reads_singly or self._readers != store.readers:
             return
-        keys = [write.key for write in store.oldest_writes]
-        reads = self._on_each(partial(self._read, keys), self.history.readers)
-        complete = {read.node for read in reads if read.is_complete}
-        has_all_copies = self._count_copies(reads) >= self.history.copies
-        is_changed = any(read.changed for read in reads)
-        if has_all_copies and complete.issuperset(self.history.replicas) and not is_changed:
-            self.history.older_writes = store.oldest_writes
-            self._acknowledged = [*keys, *self._acknowledged]
+        self._older_keys = [write.key for write in store.oldest_writes]
+        since = next_event()
+        self._read_all(self.layout.readers, TrialStage.BASELINE)
+        with_oldest = StoreLog(self.layout, [*store.oldest_writes, *self.operations()])
+        holdings = with_oldest.holdings(since, TrialStage.BASELINE)
+        is_spoiled = any(read.changed or read.expired or read.error for read in holdings.values())
+        has_all_copies = count_copies(holdings) >= self.layout.copies
+        if has_all_copies and not is_spoiled and not find_owed(with_oldest, holdings):
+            for write in store.oldest_writes:
+                self.log.add(write)
         else:
-            store.oldest_writes = self.history.acknowledged
+            self._older_keys = []
+            store.oldest_writes = list(self.so_far().promised.values())
 
     def has_kept_data(self) -> bool:
         """Return whether every acknowledged write is still there."""
-        return not self._why_unseen(self._read_all(self._readers))
+        return not self.why_unseen(self.read_everywhere(TrialStage.BASELINE))
 
-    def _write_some(self, count: int, timeout_s: float) -> str:
-        if not self.history.writers:
+    def write_until(self, is_enough: Callable[[], bool], timeout_s: float) -> str:
+        """Write through all nodes, and return what is wrong if none acknowledges anything."""
+        if not self.layout.writers:
             return "all nodes are down"
         deadline = self._clock.now() + timeout_s
-        while (before := len(self._acknowledged)) < count:
-            self.write_everywhere()
+        while not is_enough():
+            before = len(self.acknowledged)
+            self.write_everywhere(TrialStage.BASELINE)
             if self._clock.now() >= deadline:
                 break
-            if len(self._acknowledged) == before:
+            if len(self.acknowledged) == before:
                 self._clock.pause(RETRY_INTERVAL_S)
-        if self._acknowledged:
+        if self.acknowledged:
             return ""
-        return f"no write is acknowledged: {self.history.writes[-1].error}"
+        return f"no write is acknowledged: {self.so_far().writes[-1].error}"
 
-    def _read_until(
-        self, is_done: Callable[[Sequence[DataRead]], bool], timeout_s: float
-    ) -> list[DataRead]:
-        reads: list[DataRead] = []
+    def read_until(
+        self, is_done: Callable[[Mapping[str, Reading]], bool], timeout_s: float
+    ) -> dict[str, Reading]:
+        """Read through all nodes, and return what each had in the end."""
+        holdings: dict[str, Reading] = {}
 
         def read_and_check() -> bool:
-            reads[:] = self._read_all(self._readers)
-            return is_done(reads)
+            holdings.update(self.read_everywhere(TrialStage.BASELINE))
+            return is_done(holdings)
 
         self._clock.wait_until(read_and_check, timeout_s, every_s=RETRY_INTERVAL_S)
-        return reads
+        return holdings
 
-    def _count_copies(self, reads: Sequence[DataRead]) -> int:
-        """Return the smallest number of nodes that showed any one write."""
-        lacking: Counter[str] = Counter()
-        for read in reads:
-            lacking.update((*read.missing, *read.changed, *read.unread))
-        return len(reads) - max(lacking.values(), default=0)
-
-    def _why_unseen(self, reads: Sequence[DataRead]) -> str:
-        for read in reads:
-            if read.changed:
-                return f"a read through {read.node} returns another value than was written"
-            if read.missing and read.node in self.store.replicas:
-                return f"{read.node} no longer shows new writes"
-        if self._count_copies(reads):
+    def why_unseen(self, holdings: Mapping[str, Reading]) -> str:
+        """Return how these readings fail to show the writes so far, or an empty string."""
+        owed = find_owed(self.so_far(), holdings)
+        for node, reading in holdings.items():
+            if reading.changed:
+                return f"a read through {node} returns another value than was written"
+            if node in owed:
+                return f"{node} no longer shows new writes"
+        if count_copies(holdings):
             return ""
-        errors = [read.error for read in reads if read.error]
+        errors = [reading.error for reading in holdings.values() if reading.error]
         return ": ".join(["no read shows a write that was acknowledged", *errors[:1]])
-
-
-def survey(store: DataStore, clock: WorkloadClock) -> str:
-    """Find out which nodes of a store are replicas. Return what is wrong, or an empty string."""
-    problem = StoreSession(store, clock).survey()
-    return problem and f"{store.name}: without any fault, {problem}"
-
-
-def _keep_losses(earlier: DataRead | None, read: DataRead) -> DataRead:
-    """Return a read in which a failure does not withdraw what an earlier one found missing."""
-    if earlier is None or not read.unread:
-        return read
-    unread = set(read.unread)
-    still_missing = [key for key in earlier.missing if key in unread]
-    unread.difference_update(still_missing)
-    missing = (*read.missing, *still_missing)
-    return msgspec.structs.replace(read, missing=missing, unread=tuple(sorted(unread)))
-
-
-def _describe(error: Exception) -> str:
-    words = " ".join(str(error).split()) or type(error).__name__
-    return gate.mask(words)[:MAX_ERROR_LENGTH]

@@ -6,7 +6,7 @@ from collections import Counter, defaultdict
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 
-from straybit.chaos.checkers.ledger import check_ledger, describe_data
+from straybit.chaos.checkers.ledger import check_ledger, describe_data, store_logs
 from straybit.chaos.history.records import TrialHistory
 from straybit.journal.data_checks import DataCheck, WriteFate, WriteLane, WriteRun
 
@@ -21,14 +21,14 @@ def check_data(history: TrialHistory, *, zero: float) -> DataCheck:
     """Return what the workload did, with times that count from `zero`."""
     by_node: dict[str, list[tuple[float, WriteFate]]] = defaultdict(list)
     intact = 0
-    for store in history.data:
+    for store in store_logs(history):
         ledger = check_ledger(store)
-        lost = {write.key for write in (*ledger.lost, *ledger.changed) if write.is_acknowledged}
+        lost = {write.key for write in (*ledger.lost, *ledger.changed) if write.is_ok}
         if store.audit:
             intact += ledger.acknowledged - len(lost) - len(ledger.unverified) - ledger.out_of_reach
         began = min((write.began for write in store.writes), default=history.start)
-        for write in (*store.older_writes, *store.writes):
-            fate = WriteFate.ACKNOWLEDGED if write.is_acknowledged else WriteFate.FAILED
+        for write in store.puts.values():
+            fate = WriteFate.ACKNOWLEDGED if write.is_ok else WriteFate.FAILED
             if write.key in lost:
                 fate = WriteFate.LOST
             drawn_at = max(write.began, began)  # an older write may precede the test

@@ -12,6 +12,7 @@ import msgspec
 from straybit.chaos.checkers.availability import time_to_available
 from straybit.chaos.checkers.findings import TrialFindings
 from straybit.chaos.checkers.ledger import fault_began_at
+from straybit.chaos.checkers.recovery import check_recoveries
 from straybit.chaos.history.records import FaultPeriod, TrialHistory
 from straybit.chaos.trial.repair import Repair
 from straybit.chaos.trial.trial import Trial
@@ -70,6 +71,12 @@ def list_spans(trials: Trials, periods: Sequence[FaultPeriod]) -> list[TimelineS
         took_s = None if period.ended is None else period.ended - period.began
         what = period.description.removeprefix("the ")
         spans.append(TimelineSpan(kind=SpanKind.FAULT, what=what, at_s=period.began, took_s=took_s))
+    for command in trials.commands:
+        took_s = command.ended - command.began
+        what = f"in {command.node}"
+        spans.append(
+            TimelineSpan(kind=SpanKind.COMMAND, what=what, at_s=command.began, took_s=took_s)
+        )
     for number, (trial, record) in enumerate(records_of(trials.made).items()):
         during = (
             *_flip_spans(trial, record),
@@ -149,21 +156,27 @@ def _availability_spans(history: TrialHistory) -> Iterator[TimelineSpan]:
 
 
 def _recovery_spans(trial: Trial, record: records.Trial) -> Iterator[TimelineSpan]:
-    """Yield the recovery at the end of a trial, if it took time or the test asked for it."""
+    """Yield the recovery from each fault of a trial, if it took time or the test asked for it."""
     if record.outcome is Outcome.INVALID or trial.recovering_since is None:
         return
     limit_s = trial.recovery_limit_s
     was_broken = any(probes.problems for probes in trial.history.probes)
     if limit_s is None and not (was_broken and record.phases.recovered_s):
         return
-    yield TimelineSpan(
-        kind=SpanKind.RECOVERY,
-        what=describe_faults(record.flips, record.host_faults),
-        at_s=trial.recovering_since,
-        took_s=record.phases.recovered_s,
-        budget_s=record.budgets["recovered"] if limit_s is None else limit_s,
-        asserted=limit_s is not None,
+    budget_s = record.budgets["recovered"] if limit_s is None else limit_s
+    span = partial(
+        TimelineSpan, kind=SpanKind.RECOVERY, budget_s=budget_s, asserted=limit_s is not None
     )
+    what = describe_faults(record.flips, record.host_faults)
+    history = trial.history
+    *earlier, last = check_recoveries(history)
+    if not earlier or history.rot or record.phases.recovered_s is None:
+        yield span(what=what, at_s=trial.recovering_since, took_s=record.phases.recovered_s)
+        return
+    has_lasting_faults = len(earlier) < len(history.periods)
+    for bounds in [*earlier, last] if has_lasting_faults else earlier:
+        fault = bounds.fault.removeprefix("the ") or what
+        yield span(what=fault, at_s=bounds.since or 0.0, took_s=bounds.at_most_s)
 
 
 def _repair_spans(repair: Repair, faults: Sequence[TimelineSpan]) -> Iterator[TimelineSpan]:

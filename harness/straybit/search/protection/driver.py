@@ -91,15 +91,17 @@ class RoundDriver:
         faults = [shot.fault for shot in round.shots]
         trial = self._supply.cluster.trial(*faults, round.event, trace=True)
         history = trial.history
-        with trial.phases():
-            trial.begin(require_steady=True)
+
+        def hold() -> None:
             self._supply.has_had_flips |= bool(faults)
             self._await_messages(trial, round.patience_s)
-            trial.revert()
+
+        def is_decided() -> bool:
             last_at = max((receipt.sent or 0.0 for receipt in history.receipts), default=0.0)
             LIVE.pause(max(0.0, last_at + SPREAD_S - LIVE.now()))
-            is_decided = self._has_crashed(history) or self._has_stored_wrong_value(trial, before)
-            _finish(trial, is_decided=is_decided)
+            return self._has_crashed(history) or self._has_stored_wrong_value(trial, before)
+
+        trial.explore(hold, is_decided=is_decided, grace_s=SPREAD_S)
         return history
 
     def _await_messages(self, trial: Trial, patience_s: float) -> None:
@@ -123,13 +125,13 @@ class RoundDriver:
 
     def _flip_file(self, round: Round) -> TrialHistory:
         trial = self._supply.cluster.trial(round.shots[0].fault)
-        with trial.phases():
-            trial.begin(require_steady=True)
-            trial.settle()
-            trial.revert()
+
+        def is_decided() -> bool:
             (rot,) = TrialFindings(trial.history).rots
             is_unreadable = rot.latest.problems and not rot.latest.unhealthy
-            _finish(trial, is_decided=bool(rot.harm or is_unreadable))
+            return bool(rot.harm or is_unreadable)
+
+        trial.explore(lambda: None, is_decided=is_decided, grace_s=SPREAD_S)
         (rot,) = TrialFindings(trial.history).rots
         self._has_rot = rot.repaired_at is None or bool(rot.harm)
         return trial.history
@@ -185,14 +187,6 @@ class RoundDriver:
                     rot = BitRot(node, path=pattern, value=None if word == MARKER else word)
                     faults.setdefault(FilePlace(self._supply.roles.of(node), pattern), rot)
         return faults
-
-
-def _finish(trial: Trial, *, is_decided: bool) -> None:
-    """End a trial. After proven harm, do not wait long for a recovery that will not come."""
-    if is_decided:
-        trial.budgets["recovered"] = SPREAD_S
-    trial.recover()
-    trial.finish()
 
 
 def _objections_of_clients(history: TrialHistory) -> Iterator[Objection]:

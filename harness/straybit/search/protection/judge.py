@@ -6,9 +6,10 @@ from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass, replace
 
 from straybit.chaos.checkers.findings import TrialFindings
-from straybit.chaos.checkers.record import describe_harm
+from straybit.chaos.checkers.table import describe_harm
 from straybit.chaos.checkers.validity import host_problems
-from straybit.chaos.history.records import TrialHistory, TrialStage
+from straybit.chaos.history.operations import TrialStage
+from straybit.chaos.history.records import TrialHistory
 from straybit.engine.capture.wrong_values import WrongValue, wrong_value_of
 from straybit.engine.state.lines import WRONG_LINE
 from straybit.quoting import gate

@@ -7,8 +7,8 @@ from dataclasses import replace
 from pathlib import PurePosixPath
 
 from straybit.chaos.checkers.findings import TrialFindings
-from straybit.chaos.checkers.record import describe_harm
 from straybit.chaos.checkers.rot import REPAIR, RotFindings
+from straybit.chaos.checkers.table import describe_harm
 from straybit.chaos.history.rot import ReadResult
 from straybit.quoting.complaints import mentions_damage
 from straybit.search.protection.model import Attempt, Ending, Objection, Shot

@@ -7,13 +7,12 @@ from contextlib import ExitStack, closing, suppress
 from straybit.backends import BackendError
 from straybit.backends.containers.containers import service_of
 from straybit.backends.containers.engine import find_engine
-from straybit.chaos.cluster import restore_volumes, with_workload
+from straybit.chaos.cluster import Cluster, restore_volumes, with_workload
 from straybit.chaos.errors import TargetError
 from straybit.chaos.trial.trials import Trials
 from straybit.search.protection.roles import find_roles
 from straybit.targets.announce import announce
-from straybit.targets.cluster import Overrides
-from straybit.targets.compose.cluster import ComposeCluster
+from straybit.targets.cluster import cluster_of
 from straybit.targets.compose.containers.application import Application
 from straybit.targets.compose.description.hints import Hints, hints_in
 from straybit.targets.compose.disks.agent import VolumeRefusedError
@@ -39,7 +38,7 @@ class ClusterSupply:
     """
 
     system: ComposeSystem
-    cluster: ComposeCluster
+    cluster: Cluster
 
     def __init__(self, file: str) -> None:
         with closing(find_engine()) as engine:
@@ -63,7 +62,7 @@ class ClusterSupply:
         )
         self.system = system
         system.trials = Trials(system, budgets=BUDGETS)
-        self.cluster = ComposeCluster(system, Overrides())
+        self.cluster = cluster_of(system)
         self._running.enter_context(with_workload(self.cluster))
         self._baseline = system.backend.services.baseline_states
         if self.is_own:

@@ -16,14 +16,14 @@ from typing import TypeVar
 
 from straybit.backends.stalls import HostWatch
 from straybit.chaos.trial.trial import Trial
-from straybit.chaos.workload.checked_client import BUCKET, LedgerClient, Stored
-from straybit.chaos.workload.ledger import Ledger
-from straybit.chaos.workload.load import Load, RequestResult
 from straybit.chaos.workload.s3_clients import MODES, Reply
 from straybit.compat.clusters import RunAttributes
 from straybit.journal import records
 from straybit.journal.file import Journal
 from straybit.outcome import DANGEROUS
+from straybit.search.ledger import Ledger
+from straybit.search.ledger_client import BUCKET, LedgerClient, Stored
+from straybit.search.scenarios.load import Load, RequestResult
 from straybit.targets.reference.cluster import ReferenceCluster
 from straybit.targets.reference.restore import Recovery, RestoreError, StageResult, restore
 from straybit.targets.reference.service_names import names_of_kind

@@ -14,7 +14,8 @@ from collections import Counter
 from collections.abc import Callable, Mapping
 from typing import NamedTuple
 
-from straybit.chaos.workload.ledger import Ledger, ReadVerdict
+from straybit.chaos.checkers.register import ReadVerdict
+from straybit.search.ledger import Ledger
 
 
 class StoredValue(NamedTuple):

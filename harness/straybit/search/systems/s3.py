@@ -10,17 +10,18 @@ import random
 import re
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import ExitStack, closing, contextmanager
-from functools import partial
 from typing import Self
 
 from straybit.backends.processes.fork_server import ForkServer
 from straybit.backends.processes.host import ProcessHost
+from straybit.chaos.checkers.objects import WRONG
 from straybit.chaos.faults.flips import BitFlip
-from straybit.chaos.workload.answers import as_answer
-from straybit.chaos.workload.checked_client import judge_read, record_write
-from straybit.chaos.workload.ledger import Ledger, payload
+from straybit.chaos.workload.payloads import payload
+from straybit.chaos.workload.s3_clients import Reply
 from straybit.engine.capture.allowlist import HostAllowlist
 from straybit.engine.experiment.trials import TrialDriver
+from straybit.search.ledger import Ledger
+from straybit.search.ledger_client import LedgerClient
 from straybit.search.systems.clients import HOST
 from straybit.search.systems.programs import Program
 from straybit.search.systems.s3_bucket import KEY_VARIABLES, BucketClient, find_keys, parse_endpoint
@@ -88,10 +89,9 @@ class Endpoint(System):
         name = link.partition(":")[0]
         key = self._keys[-1]
         with closing(self._clients[name]) as client:
-            upload = client.put_multipart if name == "multipart" else client.put
-            send = partial(upload, self._bucket, key, self._body)
-            reply = record_write(self._ledger, key, self._body, send)
-            yield as_answer(f"PUT /{self._bucket}/{key}", reply)
+            checked = LedgerClient(client, self._ledger, bucket=self._bucket)
+            reply = checked.put(key, self._body, multipart=name == "multipart")
+            yield _as_answer(f"PUT /{self._bucket}/{key}", reply)
             if reply.ok:
                 yield self._download(client)
 
@@ -110,8 +110,19 @@ class Endpoint(System):
 
     def _download(self, client: BucketClient) -> Answer:
         key = self._keys[-1]
-        read = judge_read(self._ledger, key, partial(client.get, self._bucket, key))
-        return as_answer(f"GET /{self._bucket}/{key}", read.reply, read.verdict)
+        read = LedgerClient(client, self._ledger, bucket=self._bucket).get(key)
+        return _as_answer(f"GET /{self._bucket}/{key}", read.reply, read.verdict)
+
+
+def _as_answer(request: str, reply: Reply, verdict: str = "") -> Answer:
+    """Only a read has a `verdict`, which also covers a 404. Any other error counts as noticed."""
+    is_explained = reply.status == 404 and verdict
+    return Answer(
+        request=request,
+        wrong=WRONG.get(verdict, ""),
+        noticed_by=reply.noticed_by if is_explained else reply.refusal,
+        lost=reply.is_lost,
+    )
 
 
 def plan_objects(*, bits: int, seed: int, repeat: Flip | None = None) -> list[Flip]:

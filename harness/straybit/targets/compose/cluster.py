@@ -1,103 +1,88 @@
-"""The fixture `cluster` for a compose file."""
+"""The parts of the fixture `cluster` for a compose file."""
 
 from __future__ import annotations
 
 import itertools
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+import shlex
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, contextmanager
 from dataclasses import dataclass
-from typing import Any, NoReturn
+from typing import Any
 
-from straybit.chaos.errors import InvalidTrial, UnsupportedError
-from straybit.chaos.faults.bit_rot import BitRot
-from straybit.chaos.faults.flips import toxic_of
-from straybit.chaos.faults.host_faults import StorageFault
-from straybit.chaos.instruments import Tracer
+from straybit.chaos.disks import Disks, RotAim
+from straybit.chaos.errors import InvalidTrial
+from straybit.chaos.faults.faulty_balancer import by_forwarder
 from straybit.chaos.network import DropCounter
 from straybit.chaos.network_toxics import ListedToxic, network_toxic
-from straybit.chaos.workload.own_requests import OwnRequests
+from straybit.chaos.site import NodeCommands, Site
+from straybit.chaos.trial.trials import Trials
 from straybit.chaos.workload.s3_clients import CHECKSUMS
-from straybit.chaos.workload.stores import DataStore
+from straybit.quoting import gate
 from straybit.targets.announce import announce
-from straybit.targets.cluster import Overrides, TargetCluster, refuse_storage_fault
+from straybit.targets.compose.containers.shells import UserCommand
 from straybit.targets.compose.disks.volume_rot import VolumeRot
 from straybit.targets.compose.errors import LeakyCutError
 from straybit.targets.compose.evidence.data_commands import find_leader
 from straybit.targets.compose.host import ComposeHost
 from straybit.targets.compose.network.traffic import TEST, link_name, link_nodes
 from straybit.targets.compose.system import ComposeSystem
-from straybit_faults.attach.link_set import PORT_SEPARATOR
 from straybit_faults.client import Stream
-from straybit_faults.flip import Flip
+from straybit_faults.flip import FlipIdError
 from straybit_faults.wire import Direction
 
 
-class ComposeCluster(TargetCluster):
-    """The containers of a compose application, with attached proxies."""
+def compose_site(system: ComposeSystem) -> Site:
+    """Return the containers of a compose application, with attached proxies."""
+    host = system.backend
+    return Site(
+        host,
+        _ContainerNetwork(host),
+        host.node_names.all_groups(),
+        nodes=host.names,
+        disks=_Volumes(system),
+        commands=_ContainerCommands(host),
+        tracer=host.tracer,
+        s3=host.s3_endpoints,
+        balancer_links=lambda: by_forwarder(host.upload_links, host.names()),
+        stores=lambda: system.data.stores,
+        admit=system.data.admit,
+    )
 
-    _HOW_TO_DECLARE_S3 = "add `s3: {SERVICE: {access_key: KEY, secret_key: SECRET}}` to x-straybit"
-    _target_system: ComposeSystem
 
-    def __init__(self, system: ComposeSystem, overrides: Overrides) -> None:
-        host = system.backend
-        super().__init__(
-            system,
-            overrides,
-            machines=_ContainerMachines(host),
-            network=_ContainerNetwork(host),
-            groups=host.node_names.all_groups(),
-            endpoints=host.s3_endpoints,
-        )
-        self._workloads.is_replayable = True
-        system.data.has_workload = lambda: self._workloads.current is not None
+@dataclass(frozen=True)
+class _Volumes(Disks):
+    system: ComposeSystem
 
-    def leader(self) -> str:
-        """See Cluster."""
-        return find_leader(self._target_system.backend, cut_off=self._fault_log.cut_off())
-
-    def _stores(self) -> Sequence[DataStore]:
-        return self._target_system.data.stores
-
-    def _admit(self, store: DataStore) -> None:
-        self._target_system.data.admit(store)
-
-    def _tracer(self) -> Tracer:
-        return self._target_system.backend.tracer
-
-    def _bind_rot(self, rot: BitRot) -> VolumeRot:
-        system = self._target_system
+    def damage(self, aim: RotAim) -> VolumeRot:
+        system = self.system
+        assert isinstance(system.trials, Trials), "straybit has started the system"
+        routes = system.backend.s3_endpoints.routes(CHECKSUMS["none"])
         return VolumeRot(
-            rot,
-            system.backend,
-            disks=system.disks,
-            routes=self._s3_routes(CHECKSUMS["none"]),
-            requests=self._own_requests(),
+            aim, system.backend, disks=system.disks, routes=routes, requests=system.trials.requests
         )
 
-    def _restore_volumes(self) -> None:
-        system = self._target_system
-        if system.disks.is_damaged:
-            self._workloads.end()
-            self._trials.requests = OwnRequests()
-        system.restore_volumes()
+    @property
+    def needs_restore(self) -> bool:
+        return self.system.disks.is_damaged
 
-    def _upload_links(self) -> Iterable[str]:
-        return self._target_system.backend.upload_links
+    def restore(self) -> None:
+        self.system.restore_volumes()
 
-    def _note_disturbance(self) -> None:
-        self._target_system.note_disturbance()
 
-    def _announce_limits(self, flips: Sequence[Flip], *, aftershock: bool) -> None:
-        super()._announce_limits(flips, aftershock=aftershock)
-        host = self._target_system.backend
-        for flip in flips:
-            toxic = toxic_of(flip, host.links)
-            if toxic.kind == "bitflip" and PORT_SEPARATOR in toxic.link:
-                continue  # it is meant for one message on that port
-            untouched = host.untouched(
-                toxic.link, toxic.kind, direction=toxic.direction, attributes=toxic.attributes
-            )
-            announce(untouched)
+@dataclass(frozen=True)
+class _ContainerCommands(NodeCommands):
+    host: ComposeHost
+
+    def run(self, node: str, command: str | Sequence[str], timeout_s: float) -> str:
+        container, *replicas = self.host.containers_of(node)
+        if replicas:
+            raise FlipIdError(f"cluster.exec needs one container of {node}, such as {replicas[0]}")
+        text = command if isinstance(command, str) else list(map(str, command))
+        gate.learn_shell_command(text if isinstance(text, str) else shlex.join(text))
+        return self.host.services.shells.run(container, UserCommand("exec", text, timeout_s))
+
+    def leader(self, *, cut_off: Collection[str]) -> str:
+        return find_leader(self.host, cut_off=cut_off)
 
 
 @dataclass(frozen=True)
@@ -142,37 +127,3 @@ class _ContainerNetwork:
                     self.host.untouched(link, kind, direction=direction, attributes=attributes)
                 )
             yield listed
-
-
-@dataclass(frozen=True)
-class _ContainerMachines:
-    """See `Machines`. A fault of a service affects all of its containers."""
-
-    host: ComposeHost
-
-    def names(self) -> list[str]:
-        containers = self.host.services.names
-        return list(dict.fromkeys([*containers, *map(self.host.node_of, containers)]))
-
-    def storage_control(self, fault: StorageFault) -> NoReturn:
-        if isinstance(fault, BitRot):
-            raise UnsupportedError("pass BitRot to cluster.trial, which checks that it is read")
-        refuse_storage_fault(fault)
-
-    def kill(self, name: str) -> None:
-        self.host.kill(name)
-
-    def stop(self, name: str) -> None:
-        self.host.services.stop_together(self.host.containers_of(name))
-
-    def start(self, name: str, *, wait: bool) -> None:
-        if wait:
-            self.host.restart(name)
-        else:
-            self.host.services.start_together(self.host.containers_of(name))
-
-    def pause(self, name: str) -> None:
-        self.host.pause(name)
-
-    def unpause(self, name: str) -> None:
-        self.host.unpause(name)

@@ -15,6 +15,7 @@ from straybit.backends.processes.host import STALL_S
 from straybit.backends.stalls import HostWatch
 from straybit.chaos.checkers.attribution import receiver_of
 from straybit.chaos.workload.endpoints import S3Endpoints
+from straybit.compat.clusters import MachineMethods
 from straybit.engine.capture.messages import CapturedMessage, TrafficReader
 from straybit.target import Exit
 from straybit.targets.compose.attach.attachment import Attachment
@@ -36,8 +37,8 @@ LISTEN_S = 3.0
 """How long to record nodes that only talk by themselves. Most send a heartbeat every second."""
 
 
-class ComposeHost:
-    """See `straybit.target.Backend`. A fault of a service affects all of its containers."""
+class ComposeHost(MachineMethods):
+    """See `Backend` and `Machines`. A fault of a service affects all of its containers."""
 
     name = "docker"
     clock = LIVE
@@ -50,7 +51,9 @@ class ComposeHost:
         self.tracer = LinkTracer(self.links)
         self.seed = seed
         self.serials = itertools.count()
-        self.s3_endpoints = S3Endpoints()
+        self.s3_endpoints = S3Endpoints(
+            "add `s3: {SERVICE: {access_key: KEY, secret_key: SECRET}}` to x-straybit"
+        )
         self.upload_links: set[str] = set()
         """The links that carried an HTTP request with a body in the baseline runs."""
         self._exits: list[Exit] = []
@@ -159,6 +162,22 @@ class ComposeHost:
     def watch_host(self) -> HostWatch:
         """See Backend."""
         return HostWatch(STALL_S, proxy=self.proxy)
+
+    def names(self) -> list[str]:
+        """Return the names of all containers and nodes."""
+        containers = self.services.names
+        return list(dict.fromkeys([*containers, *map(self.node_of, containers)]))
+
+    def terminate(self, name: str) -> None:
+        """See Machines."""
+        self.services.stop_together(self.containers_of(name))
+
+    def start(self, name: str, *, wait: bool = False) -> None:
+        """See Machines."""
+        if wait:
+            self.restart(name)
+        else:
+            self.services.start_together(self.containers_of(name))
 
     def kill(self, name: str) -> None:
         """See Host."""

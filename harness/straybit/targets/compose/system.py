@@ -26,6 +26,7 @@ from straybit.backends import BackendError
 from straybit.backends.clock import LIVE
 from straybit.backends.signals import is_stopping
 from straybit.chaos.errors import TargetError
+from straybit.chaos.faults.flips import toxic_of
 from straybit.chaos.instruments import HealthProbe, InstrumentedSystem
 from straybit.chaos.steady import await_no_problems
 from straybit.chaos.trial.states import Lacking, compare_states
@@ -41,6 +42,7 @@ from straybit.targets.compose.evidence.data import ComposeData
 from straybit.targets.compose.evidence.log_notices import LogNotices
 from straybit.targets.compose.evidence.state_reader import ExpectedLines, StateReader
 from straybit.targets.compose.host import ComposeHost
+from straybit_faults.attach.link_set import PORT_SEPARATOR
 from straybit_faults.client import ProxyError
 from straybit_faults.flip import Flip
 from straybit_faults.receipt import Receipt
@@ -159,6 +161,18 @@ class ComposeSystem(InstrumentedSystem):
         self._status.wrong_answers = []
         self._state.invalidate()
 
+    def announce_limits(self, flips: Sequence[Flip], *, aftershock: bool) -> None:
+        """See InstrumentedSystem."""
+        host = self.backend
+        for flip in flips:
+            toxic = toxic_of(flip, host.links)
+            if toxic.kind == "bitflip" and PORT_SEPARATOR in toxic.link:
+                continue  # it is meant for one message on that port
+            untouched = host.untouched(
+                toxic.link, toxic.kind, direction=toxic.direction, attributes=toxic.attributes
+            )
+            announce(untouched)
+
     def describe_reaction(self, check: str, receipt: Receipt) -> str:
         """See InstrumentedSystem."""
         if check not in self._services.hints.checks:
@@ -222,8 +236,12 @@ class ComposeSystem(InstrumentedSystem):
         LIVE.wait_until(lambda: not self._lacks_lines(), QUIET_S)
         return not self._is_damaged()
 
-    def prepare(self, flips: Sequence[Flip]) -> Iterable[str]:
-        """See System. Also record traffic on the flipped links, which `felt` needs."""
+    def add_flips(self, flips: Sequence[Flip]) -> None:
+        """See InstrumentedSystem. Record traffic on their links, which `felt` needs."""
+        self._watch_links(flips)
+        self._services.close_gaps()
+
+    def _watch_links(self, flips: Sequence[Flip]) -> None:
         for flip in flips:
             self.backend.links.observe(str(flip.link))
             self._has_had_flips = True
@@ -232,6 +250,10 @@ class ComposeSystem(InstrumentedSystem):
         receivers.update(*(self._services.hints.groups.get(name, ()) for name in receivers))
         has_own_state = not receivers.isdisjoint(self._services.baseline_states)
         self.application_replicas = None if has_own_state else ()
+
+    def prepare(self, flips: Sequence[Flip]) -> Iterable[str]:
+        """See System."""
+        self._watch_links(flips)
         if self._services.close_gaps():
             self._status.has_recovered = False
         if self._evidence():

@@ -6,6 +6,7 @@ import itertools
 import threading
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
+from dataclasses import replace
 from functools import partial
 from pathlib import Path
 from typing import Any, Protocol, Self, TypeVar
@@ -19,17 +20,18 @@ from straybit.backends.services import PROXY, Services
 from straybit.backends.stalls import MAX_STALL_FRACTION, HostWatch
 from straybit.backends.threads import DeferredSignals
 from straybit.chaos.cluster import Cluster
-from straybit.chaos.faults.bit_rot import BitRot
-from straybit.chaos.faults.faulty_balancer import FaultyBalancer
+from straybit.chaos.faults.host_faults import HostReceipt
 from straybit.chaos.instruments import InstrumentedSystem
 from straybit.chaos.network import ProxyPerLink, ResettingNetwork
+from straybit.chaos.site import Site
 from straybit.chaos.trial.trials import Trials
 from straybit.chaos.workload.object_client import object_store
-from straybit.chaos.workload.own_requests import OwnRequests, S3Route
-from straybit.chaos.workload.s3_clients import CHECKSUMS, MODES, S3, Mode
+from straybit.chaos.workload.probes import MAX_LOGGED_PROBES
+from straybit.chaos.workload.recorder import OperationLog
+from straybit.chaos.workload.s3_clients import CHECKSUMS, MODES, S3, Mode, S3Route
 from straybit.chaos.workload.stores import DataStore
 from straybit.compat.clusters import ClusterMethods, compares_versions
-from straybit.target import Exit, State, System
+from straybit.target import Exit
 from straybit.targets.reference.beliefs import (
     Announcement,
     WrongValue,
@@ -42,10 +44,10 @@ from straybit.targets.reference.inspector import (
     without_errors,
 )
 from straybit.targets.reference.machines import ReferenceMachines
-from straybit.targets.reference.object_rot import ObjectRot
+from straybit.targets.reference.object_rot import ModelDisks
 from straybit.targets.reference.service_names import names_of_kind, service_names
 from straybit_faults.client import ProxyError, ProxyServer
-from straybit_faults.flip import Flip, Link
+from straybit_faults.flip import Link
 from straybit_nodes.gossip.messages import UP
 from straybit_nodes.gossip.rules import Rules
 from straybit_nodes.topology import CLIENT, Service, ServiceKind, Topology
@@ -95,10 +97,6 @@ class OperatedSystem(InstrumentedSystem, ABC):
     trials: Trials
 
     @abstractmethod
-    def with_checksum(self, checksum: str) -> System:
-        """Return a copy whose default traffic sends this checksum."""
-
-    @abstractmethod
     def restore(self, *, batch: int, within_s: float | str) -> None:
         """See `ReferenceCluster.restore`."""
 
@@ -117,8 +115,6 @@ class ReferenceCluster(Cluster, ClusterMethods):
     - `struck` has the receipts of all host faults so far.
     """
 
-    system: OperatedSystem
-    """The system that trials run on; set by the code that started the cluster."""
     s3_network: Callable[..., Any] | None = None
     """A transport that replaces the real network for S3 clients; see `S3`."""
     restart_s = 0.4
@@ -171,13 +167,35 @@ class ReferenceCluster(Cluster, ClusterMethods):
         for service in spec.topology.services():
             regions.setdefault(service.region, []).append(service.name)
         network_type = ResettingNetwork if backend == "sim" else ProxyPerLink
-        super().__init__(
-            ReferenceMachines(spec.topology, services, self._controls, self._inspector),
+        machines = ReferenceMachines(spec.topology, services, self._inspector)
+        storage_nodes = names_of_kind(spec.topology, ServiceKind.STORAGE)
+        storage = {name: control for name, control in controls.items() if name in storage_nodes}
+        self.struck: list[HostReceipt] = []
+        self.disks = ModelDisks(storage, clock, self.struck.append)
+        self.probe_log = OperationLog(limit=MAX_LOGGED_PROBES)
+        self.probe_locks = {name: threading.Lock() for name in endpoints}
+        site = Site(
+            machines,
             network_type(self.network, spec.topology),
-            groups=regions,
+            regions,
+            nodes=machines.names,
             clock=clock,
+            disks=self.disks,
+            s3=self,
+            balancer_links=spec.topology.balancer_links,
+            stores=self._stores,
+            receipts=self.struck,
         )
-        self.struck = self._hosts.receipts
+        super().__init__(site)
+
+    @property
+    def system(self) -> OperatedSystem:
+        """The system that trials run on; set by the code that started the cluster."""
+        return self._system
+
+    @system.setter
+    def system(self, system: OperatedSystem) -> None:
+        self._site.system = self._system = system
 
     def __enter__(self) -> Self:
         return self
@@ -188,26 +206,10 @@ class ReferenceCluster(Cluster, ClusterMethods):
     def use_system(self, system: OperatedSystem) -> None:
         """Begin a new test, whose trials run on `system`."""
         self.system = system
-        self._forget_faults()
+        self._fault_log.clear()
+        self._unjudged.clear()
 
-    # What `Cluster` needs
-
-    @property
-    def _trials(self) -> Trials:
-        return self.system.trials
-
-    def _before_change(self) -> None:
-        if hasattr(self, "system"):  # without one, nothing will judge the fault
-            super()._before_change()
-
-    def _system_for(self, checksum: str) -> System:
-        return self.system.with_checksum(checksum)
-
-    def _baseline(self, *, is_undamaged: bool) -> State:
-        return self.system.golden()
-
-    def _flips_of(self, balancer: FaultyBalancer) -> tuple[Flip, ...]:
-        return balancer.flips(self.topology)
+    # S3
 
     def _connect(self, service: str, mode: Mode) -> S3:
         return S3(
@@ -218,7 +220,8 @@ class ReferenceCluster(Cluster, ClusterMethods):
             answer=self.s3_network,
         )
 
-    def _s3_routes(self, mode: Mode) -> dict[str, S3Route]:
+    def routes(self, mode: Mode) -> dict[str, S3Route]:
+        """Return the route to each balancer, for clients of one mode."""
         return {
             name: S3Route(str(Link(CLIENT, name)), partial(self._connect, name, mode))
             for name in self._endpoints
@@ -233,20 +236,12 @@ class ReferenceCluster(Cluster, ClusterMethods):
         for name in self.endpoints():
             by_region.setdefault(self.topology.service(name).region, []).append(name)
         stores = [
-            object_store(names, connect, bucket=WORKLOAD_BUCKET) for names in by_region.values()
+            replace(object_store(names, connect, bucket=WORKLOAD_BUCKET), name=f"S3 in {region}")
+            for region, names in by_region.items()
         ]
         for store in stores:  # keys decide where objects go, and a run must be repeatable
             store.new_run = partial(next, self._workload_runs)
         return stores
-
-    def _bind_rot(self, rot: BitRot) -> ObjectRot:
-        self._machines.storage_control(rot)  # raises an error for any other kind of node
-        nodes = names_of_kind(self.topology, ServiceKind.STORAGE)
-        controls = {name: self.control(name) for name in nodes}
-        return ObjectRot(rot, controls, clock=self.clock, keep=self.struck.append)
-
-    def _own_requests(self) -> OwnRequests:
-        return super()._own_requests() if hasattr(self, "system") else OwnRequests()
 
     def harness_client(self, balancer: str, mode: Mode = MODES["today-default"]) -> S3:
         """Return a new client whose requests are not judged as a test's, unlike those of `s3`."""
@@ -476,7 +471,7 @@ class ReferenceCluster(Cluster, ClusterMethods):
 
     def terminate(self, name: str) -> None:
         """Stop a service with SIGTERM and wait for it. Kill it if that takes too long."""
-        self._hosts.stop(name)
+        self._by_hand.terminate(name)
 
     def pid(self, name: str) -> int:
         """Return the process id of a service, or of the proxy server if `name` is `proxy`."""

@@ -121,7 +121,7 @@ class ClusterContainers(Containers):
 
         self._followers[name].follow(on_log_end)
 
-    def start(self, name: str) -> None:
+    def start(self, name: str, *, wait: bool = False) -> None:
         """See Services.start."""
         self._start_container(name)
         control = self.controls[name]

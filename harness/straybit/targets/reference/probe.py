@@ -5,10 +5,14 @@ A cluster is steady if requests succeed and every view matches what the members 
 
 from __future__ import annotations
 
-from collections.abc import Collection
+from collections.abc import Collection, Generator
+from contextlib import closing
+from functools import partial
 
+from straybit.chaos.history.operations import Origin
 from straybit.chaos.steady import EVERY_S, PROBES, Steady, await_steady
-from straybit.chaos.workload.uploads import UploadProbe
+from straybit.chaos.workload.probes import ensure_bucket, probe_objects, put_and_get
+from straybit.chaos.workload.recorder import Recorder
 from straybit.targets.reference.cluster import ReferenceCluster
 
 BUCKET = "straybit-steady"
@@ -57,8 +61,17 @@ def probe_uploads(cluster: ReferenceCluster, names: Collection[str] | None = Non
 
 
 def _put_and_get(cluster: ReferenceCluster, balancer: str) -> str:
-    prober = cluster.keep(
-        f"steady:{balancer}",
-        lambda: UploadProbe(balancer, cluster.harness_client(balancer), BUCKET),
-    )
-    return prober.probe()
+    results = cluster.keep(f"steady:{balancer}", partial(_probe_results, cluster, balancer))
+    with cluster.probe_locks[balancer]:
+        return next(results, f"the probe of {balancer} was interrupted")
+
+
+def _probe_results(cluster: ReferenceCluster, balancer: str) -> Generator[str]:
+    """Probe a balancer once for each item."""
+    recorder = Recorder(cluster.probe_log, cluster.clock.now, Origin.PROBE, node=balancer)
+    with closing(cluster.harness_client(balancer)) as s3:
+        send = partial(recorder.send, s3)
+        while failure := ensure_bucket(balancer, send, BUCKET):
+            yield failure
+        for upload in probe_objects(balancer, BUCKET):
+            yield put_and_get(balancer, send, upload)

@@ -5,23 +5,30 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from copy import copy
+from dataclasses import replace
+from functools import partial
 
-from straybit.chaos.cluster import CHECKSUM_WITH_WORKLOAD
 from straybit.chaos.errors import InvalidTrial, Retry, TrialFailed, UnsupportedError
 from straybit.chaos.faults.faulty_balancer import faulty_balancers
 from straybit.chaos.history.records import TESTS_OWN_PROBE
-from straybit.chaos.instruments import HealthProbe
+from straybit.chaos.instruments import CHECKSUM_WITH_WORKLOAD, HealthProbe
 from straybit.chaos.trial.budgets import to_seconds
 from straybit.chaos.trial.trials import Trials
-from straybit.chaos.workload.own_requests import not_the_tests_own
-from straybit.chaos.workload.s3_clients import CHECKSUMS, DEFAULT_CHECKSUM, explain_unsent
-from straybit.chaos.workload.uploads import Traffic
+from straybit.chaos.workload.generators import small_objects
+from straybit.chaos.workload.recorder import Recorder
+from straybit.chaos.workload.s3_clients import (
+    CHECKSUMS,
+    DEFAULT_CHECKSUM,
+    S3Request,
+    explain_unsent,
+)
+from straybit.chaos.workload.tap import not_the_tests_own
+from straybit.chaos.workload.traffic import GeneratedTraffic, Traffic
 from straybit.compat.traffic import today
 from straybit.outcome import LUCK
 from straybit.target import Answer, Notice, State, Step
 from straybit.targets.reference.alarms import BadDigestMonitor
 from straybit.targets.reference.beliefs import is_permanent, wrong_state
-from straybit.targets.reference.bit_rot import read_rotten_objects
 from straybit.targets.reference.cluster import OperatedSystem, ReferenceCluster
 from straybit.targets.reference.control import ControlError, NodeSilentError
 from straybit.targets.reference.inspector import without_errors
@@ -29,9 +36,14 @@ from straybit.targets.reference.probe import probe_steady, probe_uploads
 from straybit.targets.reference.restore import RestoreError, restore
 from straybit.targets.reference.service_names import service_names
 from straybit.targets.reference.settings import Settings
-from straybit.targets.reference.traffic import CustomerTraffic, traffic_for
+from straybit.targets.reference.traffic import (
+    GossipTraffic,
+    balancers_for,
+    key_space,
+    plan_customers,
+)
 from straybit.targets.reference.trial_logs import TrialLogs
-from straybit_faults.flip import Flip
+from straybit_faults.flip import Flip, Link
 from straybit_faults.receipt import Receipt
 from straybit_nodes.defences import DEFENCES
 from straybit_nodes.storage.digests import ALGORITHMS
@@ -68,10 +80,12 @@ class ClusterSystem(OperatedSystem):
         self.checks = () if traffic else (*DEFENCES, *LUCK, "client:checksum", "md5", *ALGORITHMS)
         self.trials = Trials(self)
 
+        self.probe_log = cluster.probe_log
         self._cluster = cluster
         self._wires = cluster.topology.wires()
         self._custom_traffic = today(traffic)
         self._custom_probe = steady
+        self.has_tests_own_probe = steady is not None
         self._key_prefix = keys
         self.checksum = checksum
 
@@ -80,10 +94,10 @@ class ClusterSystem(OperatedSystem):
         self._monitor: BadDigestMonitor | None = None
         self._targets_gossip = False
         self._logs = TrialLogs(cluster)
-        self._first_host_fault = len(cluster.struck)
+        self._first_rot = len(cluster.disks.rotten_copies)
 
     def with_checksum(self, checksum: str) -> ClusterSystem:
-        """See OperatedSystem. Raises ValueError if the test has its own traffic."""
+        """See InstrumentedSystem. Raises ValueError if the test has its own traffic."""
         if self._custom_traffic and checksum != DEFAULT_CHECKSUM:
             raise UnsupportedError(CHECKSUM_WITH_WORKLOAD)
         variant = copy(self)
@@ -114,6 +128,13 @@ class ClusterSystem(OperatedSystem):
             HealthProbe("views", lambda: (*cluster.disagreements(), *cluster.marks())),
             HealthProbe("uploads", lambda: probe_uploads(cluster)),
         ]
+
+    def is_tampered_with(self) -> bool:
+        """See InstrumentedSystem."""
+        cluster = self._cluster
+        if cluster.closed or cluster.away() or cluster.proxy.doubts() or cluster.network.doubts():
+            return True
+        return any(view.changed for view in without_errors(cluster.views()).values())
 
     def apart(self) -> ClusterSystem:
         """Return a copy for one trial, because `prepare` mutates the system."""
@@ -147,18 +168,20 @@ class ClusterSystem(OperatedSystem):
             obstacles = self._find_avoided_nodes()
 
         if flips and self._custom_traffic is None and not obstacles:
-            self._traffic = self._default_traffic(flips)
-            if isinstance(self._traffic, CustomerTraffic):
-                obstacles = self._traffic.rehearse()
-                self.changes_uploads = True
-                self.left_out = self._traffic.describe_left_out()
+            self._traffic = self.uploads = None
+            obstacles = self._plan_traffic(flips)
         if targets_http:
             self._monitor = BadDigestMonitor(self._cluster, clock=self._cluster.clock.now)
             self._monitor.ignore_past()
         self._logs = TrialLogs(self._cluster)
         self._logs.skip_past(receivers={flip.receiver for flip in flips} - {CLIENT})
-        self._first_host_fault = len(self._cluster.struck)
+        self._first_rot = len(self._cluster.disks.rotten_copies)
         return obstacles
+
+    def add_flips(self, flips: Sequence[Flip]) -> None:
+        """See InstrumentedSystem. Raises InvalidTrial if uploads fail without them."""
+        if self._custom_traffic is None and (failures := self._plan_traffic(flips)):
+            raise InvalidTrial(f"INVALID: {failures[0]}")
 
     def _find_obstacles(self) -> tuple[str, ...]:
         """Return the reasons why no trial can begin."""
@@ -176,21 +199,23 @@ class ClusterSystem(OperatedSystem):
                     lines.append(f"{view.name} still avoids {node}")
         return tuple(lines)
 
-    def _default_traffic(self, flips: Sequence[Flip]) -> Traffic:
+    def _plan_traffic(self, flips: Sequence[Flip]) -> tuple[str, ...]:
+        """Choose the traffic for these flips, and return what went wrong without them."""
         cluster = self._cluster
         prefix = self._key_prefix or f"t{next(cluster.serials):05}"
+        self.uploads = uploads = self.uploads or GeneratedTraffic(cluster.clock.now)
         in_use = cluster.endpoints()
         if faulty := [name for name in faulty_balancers(flips, cluster.topology) if name in in_use]:
-            return CustomerTraffic(
-                cluster, faulty, flips=flips, name=prefix, checksum=self.checksum
+            self.changes_uploads = True
+            return plan_customers(
+                uploads, cluster, faulty, flips=flips, name=prefix, checksum=self.checksum
             )
-        return traffic_for(cluster, flips[0].link, name=prefix, checksum=self.checksum)
-
-    def has_unsent_traffic(self) -> bool:
-        """See InstrumentedSystem. Without `checksum=`, the test may mean only its own client's."""
-        if self.checksum == DEFAULT_CHECKSUM:
-            return False
-        return isinstance(self._traffic, CustomerTraffic) and self._traffic.has_unsent_kinds
+        if balancers := balancers_for(cluster, flips[0].link):
+            space = key_space(cluster, balancers, name=prefix, checksum=self.checksum)
+            uploads.generators.append(small_objects(uploads.add(space)))
+        else:
+            self._traffic = GossipTraffic(cluster, flips[0].link)
+        return ()
 
     def alarms(self) -> Iterator[tuple[str, str]]:
         """Yield the name and culprit of each alarm that the trial's faults can have caused.
@@ -239,6 +264,8 @@ class ClusterSystem(OperatedSystem):
 
     def drive(self, link: str) -> Iterator[Answer]:
         """Send one step of traffic, and yield the answers."""
+        if self.uploads is not None:
+            self.uploads.step()
         if self._traffic is None:
             return
         # The trial detects unresponsive nodes by itself.
@@ -246,11 +273,20 @@ class ClusterSystem(OperatedSystem):
             yield from self._traffic.step() or ()
 
     def reread(self) -> Iterator[Answer]:
-        """Read back what the traffic wrote, and the objects hit by bit rot during the trial."""
+        """Read back what a test's own traffic wrote."""
         if self._traffic is not None:
             with not_the_tests_own():
                 yield from self._traffic.reread() or ()
-        yield from read_rotten_objects(self._cluster, since=self._first_host_fault)
+
+    def read_rotten_objects(self, recorder: Recorder) -> Iterator[str]:
+        """See InstrumentedSystem."""
+        cluster = self._cluster
+        for rotten in cluster.disks.rotten_copies[self._first_rot :]:
+            for balancer in cluster.endpoints():
+                s3 = cluster.keep(f"rot:{balancer}", partial(cluster.harness_client, balancer))
+                through = replace(recorder, node=balancer, link=str(Link(CLIENT, balancer)))
+                through.send(s3, S3Request("GET", rotten.bucket, rotten.key))
+            yield rotten.digest
 
     def golden(self) -> State:
         """Return an empty state for each service, since `state` lists only wrong values."""

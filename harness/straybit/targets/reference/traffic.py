@@ -1,14 +1,21 @@
-"""Generate traffic on the link that a trial targets, and judge the answers that clients get."""
+"""Generate traffic on the link that a trial targets."""
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable
+import itertools
+from collections.abc import Collection, Iterable, Iterator
 from functools import partial
 
-from straybit.chaos.workload.balancer_uploads import BalancerUploads
+from straybit.chaos.workload.generators import (
+    BalancerAim,
+    Batches,
+    KeySpace,
+    small_objects,
+    through_balancer,
+)
 from straybit.chaos.workload.s3_clients import CHECKSUMS, DEFAULT_CHECKSUM
-from straybit.chaos.workload.upload_traffic import UploadTraffic
-from straybit.chaos.workload.uploads import Traffic, Uploads
+from straybit.chaos.workload.traffic import GeneratedTraffic
+from straybit.compat.modules import finder_of
 from straybit.target import Answer
 from straybit.targets.reference.cluster import ReferenceCluster
 from straybit.targets.reference.service_names import names_of_kind
@@ -42,97 +49,95 @@ class GossipTraffic:
         return ()
 
 
-class S3Traffic(Uploads):
-    """Writes and reads new keys with unmodified boto3, using the given balancers in turn.
+def key_space(
+    cluster: ReferenceCluster,
+    balancers: Iterable[str],
+    *,
+    name: str,
+    checksum: str = DEFAULT_CHECKSUM,
+    client: int = 0,
+) -> KeySpace:
+    """Return new keys for unmodified boto3, which uses the given balancers in turn.
 
     `name` is the prefix of every key, and must be used only once in a cluster's life.
     The clients send `checksum`. Each `client` number has its own connections.
     """
-
-    def __init__(
-        self,
-        cluster: ReferenceCluster,
-        balancers: Iterable[str],
-        *,
-        name: str,
-        checksum: str = DEFAULT_CHECKSUM,
-        client: int = 0,
-    ) -> None:
-        clients = {}
-        for balancer in balancers:
-            connect = partial(cluster.harness_client, balancer, CHECKSUMS[checksum])
-            s3 = cluster.keep(f"trial:{balancer}:{checksum}:{client}", connect)
-            clients[str(Link(CLIENT, balancer))] = s3
-        super().__init__(clients, BUCKET, prefix=name, seed=cluster.spec.seed)
-        first_client = next(iter(clients.values()))
-        first_client.create_bucket(BUCKET)
+    clients = {}
+    for balancer in balancers:
+        connect = partial(cluster.harness_client, balancer, CHECKSUMS[checksum])
+        s3 = cluster.keep(f"trial:{balancer}:{checksum}:{client}", connect)
+        clients[str(Link(CLIENT, balancer))] = s3
+    space = KeySpace(clients, BUCKET, prefix=name, seed=cluster.spec.seed)
+    clients[space.link].create_bucket(BUCKET)
+    return space
 
 
-class CustomerTraffic(UploadTraffic):
-    """Traffic from several clients through several balancers, for comparing the balancers.
+def plan_customers(
+    traffic: GeneratedTraffic,
+    cluster: ReferenceCluster,
+    faulty: Collection[str],
+    *,
+    flips: Collection[Flip],
+    name: str,
+    checksum: str,
+) -> tuple[str, ...]:
+    """Add several clients of several balancers, to compare those. Return what failed in rehearsal.
 
-    Uses the balancers in the regions of the `faulty` ones, or all balancers if that is only one.
-    `name` is the key prefix, as in `S3Traffic`.
     The first step delivers the `flips`. Each step then uses the next client of every balancer.
     """
-
-    def __init__(
-        self,
-        cluster: ReferenceCluster,
-        faulty: Collection[str],
-        *,
-        flips: Collection[Flip],
-        name: str,
-        checksum: str,
-    ) -> None:
-        super().__init__()
-        self._cluster = cluster
-        region_of = {other: cluster.topology.service(other).region for other in cluster.endpoints()}
-        regions = {region_of[balancer] for balancer in faulty}
-        balancers = [other for other, region in region_of.items() if region in regions]
-        if len(balancers) <= 1:
-            balancers = list(region_of)
-
-        for other in balancers:
-            self._clients[other] = []
-            for number in range(CLIENTS_PER_BALANCER):
-                prefix = f"{name}/{other}/{number}"
-                client = S3Traffic(cluster, [other], name=prefix, checksum=checksum, client=number)
-                self._clients[other].append(client)
-        self._faulty = {balancer: self._aim_at(balancer, flips) for balancer in faulty}
-
-    def _aim_at(self, balancer: str, flips: Collection[Flip]) -> BalancerUploads:
-        links = self._cluster.topology.balancer_links()[balancer]
-        nodes = [Link.parse(link).callee for link in links]
-        # All from one client, which the alarm ignores, so that they do not inflate a low rate.
-        return BalancerUploads(
-            self._clients[balancer][0],
-            [flip for flip in flips if flip.link.caller == balancer],
-            server_of=lambda key: nodes.index(holders(nodes, BUCKET, key)[0]),
-        )
-
-    def _step_through(self, endpoint: str, number: int) -> Iterable[Answer]:
-        if endpoint not in self._cluster.endpoints():  # it was taken out
-            return ()
-        if number == 0 and endpoint in self._faulty:
-            return self._faulty[endpoint].step()
-        return self._clients[endpoint][number % CLIENTS_PER_BALANCER].step()
+    rehearsals = []
+    for balancer in _comparable_balancers(cluster, faulty):
+        spaces = []
+        for number in range(CLIENTS_PER_BALANCER):
+            prefix = f"{name}/{balancer}/{number}"
+            space = key_space(cluster, [balancer], name=prefix, checksum=checksum, client=number)
+            spaces.append(traffic.add(space))
+        turns: Iterator[Batches] = itertools.cycle(map(small_objects, spaces))
+        if balancer in faulty:
+            # All from one client, which the alarm ignores, so that they do not inflate a low rate.
+            rehearsal, aimed = through_balancer(spaces[0], _aim_at(cluster, balancer, flips))
+            rehearsals.append(rehearsal)
+            turns = itertools.chain([aimed], itertools.islice(turns, 1, None))
+        traffic.generators.append(_unless_taken_out(cluster, balancer, turns))
+    traffic.has_unsent_kinds = True
+    return tuple(filter(None, map(traffic.rehearse, rehearsals)))
 
 
-def traffic_for(
-    cluster: ReferenceCluster, link: Link, *, name: str, checksum: str = DEFAULT_CHECKSUM
-) -> Traffic:
-    """Return traffic that sends messages over `link`. Its S3 clients send `checksum`."""
+def _comparable_balancers(cluster: ReferenceCluster, faulty: Collection[str]) -> list[str]:
+    """Return the balancers in the regions of the faulty ones, or all if that is only one."""
+    region_of = {other: cluster.topology.service(other).region for other in cluster.endpoints()}
+    regions = {region_of[balancer] for balancer in faulty}
+    balancers = [other for other, region in region_of.items() if region in regions]
+    return balancers if len(balancers) > 1 else list(region_of)
+
+
+def _aim_at(cluster: ReferenceCluster, balancer: str, flips: Collection[Flip]) -> BalancerAim:
+    nodes = [Link.parse(link).callee for link in cluster.topology.balancer_links()[balancer]]
+    return BalancerAim(
+        [flip for flip in flips if flip.link.caller == balancer],
+        server_of=lambda key: nodes.index(holders(nodes, BUCKET, key)[0]),
+    )
+
+
+def _unless_taken_out(
+    cluster: ReferenceCluster, balancer: str, turns: Iterator[Batches]
+) -> Batches:
+    for batches in turns:
+        yield next(batches) if balancer in cluster.endpoints() else []
+
+
+def balancers_for(cluster: ReferenceCluster, link: Link) -> list[str]:
+    """Return the balancers whose requests pass `link`; none if it carries gossip."""
     services = {service.name: service for service in cluster.topology.services()}
     callee = services[link.callee]
     caller = services.get(link.caller)  # None for a client
     if caller is not None and ServiceKind.STORAGE not in (caller.kind, callee.kind):
-        return GossipTraffic(cluster, link)
-
+        return []
     if caller is not None and caller.kind is ServiceKind.BALANCER:
-        balancers = [caller.name]
-    elif callee.kind is ServiceKind.BALANCER:
-        balancers = [callee.name]
-    else:
-        balancers = names_of_kind(cluster.topology, ServiceKind.BALANCER, callee.region)
-    return S3Traffic(cluster, balancers, name=name, checksum=checksum)
+        return [caller.name]
+    if callee.kind is ServiceKind.BALANCER:
+        return [callee.name]
+    return names_of_kind(cluster.topology, ServiceKind.BALANCER, callee.region)
+
+
+__getattr__ = finder_of(__name__)

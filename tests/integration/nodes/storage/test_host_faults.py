@@ -13,10 +13,8 @@ from straybit.chaos.faults.host_faults import (
     Restart,
     SlowDisk,
     WrongClock,
-    apply_fault,
-    heal,
-    inject_host_fault,
 )
+from straybit.compat.hosts import apply_fault, heal, inject_host_fault
 from straybit.targets.reference.control import Control, ControlError
 
 from .conftest import TOKEN

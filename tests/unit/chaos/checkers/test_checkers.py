@@ -8,16 +8,17 @@ from straybit.chaos.checkers.detection import check_detection
 from straybit.chaos.checkers.findings import TrialFindings
 from straybit.chaos.checkers.load import patience_s, stretch
 from straybit.chaos.checkers.record import judge_history
-from straybit.chaos.checkers.recovery import check_recovery, unnoticed_outages
+from straybit.chaos.checkers.recovery import check_recovery
+from straybit.chaos.checkers.symptoms import unnoticed_outages
 from straybit.chaos.checkers.validity import find_timing_doubt, why_invalid
 from straybit.chaos.errors import Retry
+from straybit.chaos.history.operations import TrialStage
 from straybit.chaos.history.records import (
     TESTS_OWN_PROBE,
     DamagedAnswer,
     MachineLoad,
     RecoveryStart,
     SystemTraits,
-    TrialStage,
 )
 from straybit.target import Answer, Exit, Notice
 

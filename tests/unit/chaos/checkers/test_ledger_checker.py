@@ -8,7 +8,6 @@ from straybit.chaos.checkers.containment import describe_escapes
 from straybit.chaos.checkers.findings import TrialFindings
 from straybit.chaos.checkers.ledger import check_ledger, describe_data
 from straybit.chaos.history.records import FaultPeriod, TrialHistory
-from straybit.chaos.workload.operations import DataRead, DataWrite, StoreHistory, WriteResult
 from straybit.chaos.workload.values import (
     find_changed_values,
     find_values,
@@ -16,6 +15,7 @@ from straybit.chaos.workload.values import (
     value_of,
     without_workload,
 )
+from straybit.compat.store_records import DataRead, DataWrite, StoreHistory, WriteResult
 from straybit.journal.records import Trial
 from straybit.report.suite.lanes import MAX_SLOTS, WriteCounts, check_data
 

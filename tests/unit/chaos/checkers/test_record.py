@@ -5,7 +5,8 @@ import pytest
 from straybit import BitFlip
 from straybit.chaos.checkers.record import judge_history
 from straybit.chaos.history.file import append_histories, read_histories
-from straybit.chaos.history.records import Doubt, RecoveryStart, TrialStage
+from straybit.chaos.history.operations import TrialStage
+from straybit.chaos.history.records import Doubt, RecoveryStart
 from straybit.chaos.trial.trial import Trial
 from straybit.journal.records import TrialPhases
 from straybit.target import Answer, Exit, Notice

@@ -10,7 +10,8 @@ from straybit.chaos.checkers.findings import TrialFindings
 from straybit.chaos.checkers.record import judge_history
 from straybit.chaos.checkers.validity import host_problems
 from straybit.chaos.faults.fault import Fault, FaultLog
-from straybit.chaos.history.records import TrialHistory, TrialStage
+from straybit.chaos.history.operations import TrialStage
+from straybit.chaos.history.records import TrialHistory
 from straybit.chaos.trial.budgets import budgets_with
 from straybit.chaos.trial.observer import Checkpoint, Observer
 from straybit.chaos.trial.subject import Subject

@@ -2,9 +2,9 @@
 
 import pytest
 
-from straybit.chaos.workload.checked_client import LedgerClient
-from straybit.chaos.workload.ledger import Ledger
 from straybit.chaos.workload.s3_clients import Reply
+from straybit.search.ledger import Ledger
+from straybit.search.ledger_client import LedgerClient
 
 
 class Store:

@@ -4,7 +4,9 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from straybit.chaos.workload.ledger import Ledger, ReadVerdict, digest, payload
+from straybit.chaos.checkers.register import ReadVerdict
+from straybit.chaos.workload.payloads import payload
+from straybit.search.ledger import Ledger, digest
 
 
 @pytest.fixture

@@ -8,7 +8,7 @@ import pytest
 import tenacity
 
 from straybit.backends.clock import LIVE, Clock
-from straybit.chaos.workload.load import Load, Success, width
+from straybit.search.scenarios.load import Load, Success, width
 
 
 def settle(load, count):

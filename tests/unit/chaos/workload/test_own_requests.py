@@ -4,13 +4,8 @@ from unittest.mock import Mock
 
 import pytest
 
-from straybit.chaos.workload.own_requests import (
-    MAX_UNANSWERED,
-    OwnRequests,
-    S3Route,
-    not_the_tests_own,
-)
-from straybit.chaos.workload.s3_clients import Reply, S3Request
+from straybit.chaos.workload.s3_clients import Reply, S3Request, S3Route
+from straybit.chaos.workload.tap import MAX_UNANSWERED, not_the_tests_own
 
 PUT = S3Request("PUT", "box", "key", b"19.99")
 GET = S3Request("GET", "box", "key")

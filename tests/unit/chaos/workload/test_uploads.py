@@ -4,8 +4,8 @@ from unittest.mock import Mock
 
 import pytest
 
+from straybit.chaos.workload.generators import UploadKind
 from straybit.chaos.workload.s3_clients import Reply
-from straybit.chaos.workload.uploads import UploadKind, Uploads
 
 
 def answering(reply):

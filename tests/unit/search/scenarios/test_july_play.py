@@ -8,9 +8,9 @@ from unittest.mock import MagicMock
 
 import pytest
 
-from straybit.chaos.workload.load import Load, RequestResult
 from straybit.search.scenarios.july_2008 import play
 from straybit.search.scenarios.july_2008.play import BASELINE_S, DOWN_S, ROLLING_S, VERIFY_S, July
+from straybit.search.scenarios.load import Load, RequestResult
 from straybit.targets.reference.virtual.clock import SimClock
 from straybit_nodes.topology import Topology
 

@@ -9,11 +9,11 @@ import pytest
 
 from straybit.backends.observers import Observation
 from straybit.chaos.trial.budgets import budgets_with
-from straybit.chaos.workload.checked_client import Stored
 from straybit.chaos.workload.s3_clients import MODES, Reply
 from straybit.journal.records import Alarm, Detection, TrialKind, TrialPhases
 from straybit.journal.result import fold
 from straybit.outcome import Outcome
+from straybit.search.ledger_client import Stored
 from straybit.search.scenarios.june_2008.judge import (
     JuneObservations,
     comparison,

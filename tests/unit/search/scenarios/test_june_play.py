@@ -11,10 +11,10 @@ from straybit.backends.clock import LIVE
 from straybit.backends.observers import Follower, Observation, Observers
 from straybit.chaos.steady import NotSteadyError
 from straybit.chaos.trial.budgets import budgets_with
-from straybit.chaos.workload.checked_client import Stored
-from straybit.chaos.workload.ledger import Ledger
 from straybit.chaos.workload.s3_clients import Reply
 from straybit.journal.records import Alarm, Error, FalseAlarm
+from straybit.search.ledger import Ledger
+from straybit.search.ledger_client import Stored
 from straybit.search.scenarios.june_2008 import play as june_2008
 from straybit.search.scenarios.june_2008.plan import june_plan
 from straybit.search.scenarios.june_2008.play import BASELINE_WRITES, June
@@ -277,7 +277,7 @@ def test_what_the_monitor_tripped_over_is_on_record(plan):
     (false,) = [record for record in run.told if isinstance(record, FalseAlarm)]
     assert innocent in false.detail
     assert sum(
-        type(record).__module__ == "straybit.chaos.workload.load" for record in run.told
+        type(record).__module__ == "straybit.search.scenarios.load" for record in run.told
     ) == len(plan.writes)
 
 

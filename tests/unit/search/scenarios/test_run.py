@@ -4,14 +4,14 @@ from types import SimpleNamespace
 
 import pytest
 
-from straybit.chaos.workload.checked_client import BUCKET
-from straybit.chaos.workload.ledger import digest
-from straybit.chaos.workload.load import RequestResult
 from straybit.chaos.workload.s3_clients import Reply
 from straybit.journal.file import Journal
 from straybit.journal.records import Trial
 from straybit.outcome import Outcome
+from straybit.search.ledger import digest
+from straybit.search.ledger_client import BUCKET
 from straybit.search.scenarios import run as run_module
+from straybit.search.scenarios.load import RequestResult
 from straybit.search.scenarios.run import Run
 from straybit.targets.reference.restore import RestoreError, StageResult
 from straybit.targets.reference.virtual.clock import SimClock

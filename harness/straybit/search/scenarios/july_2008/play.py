@@ -16,10 +16,10 @@ import msgspec
 
 from straybit.backends.stalls import HostWatch
 from straybit.chaos.trial.trial import Trial
-from straybit.chaos.workload.load import Load
 from straybit.journal import records
 from straybit.search.scenarios.july_2008.judge import comparison, expectations
 from straybit.search.scenarios.july_2008.plan import july_plan, owner_of
+from straybit.search.scenarios.load import Load
 from straybit.search.scenarios.run import Run
 from straybit.search.scenarios.scenario import UNSTEADY, Scenario
 from straybit.targets.reference.alarms import gossip_alarms

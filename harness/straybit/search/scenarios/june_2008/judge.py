@@ -8,12 +8,12 @@ import msgspec
 
 from straybit.backends.observers import Observation
 from straybit.chaos.checkers.record import trial_record
-from straybit.chaos.workload.checked_client import Stored
-from straybit.chaos.workload.ledger import digest
 from straybit.chaos.workload.s3_clients import MODES, Reply
 from straybit.journal import records
 from straybit.journal.records import Detection, Local, TrialKind
 from straybit.outcome import Evidence, Outcome
+from straybit.search.ledger import digest
+from straybit.search.ledger_client import Stored
 from straybit.search.scenarios.june_2008.plan import JunePlan, PlannedWrite
 from straybit.search.scenarios.scenario import comparison_table
 from straybit.targets.reference.receivers import algorithm_of, identity, request_read_at

@@ -7,8 +7,8 @@ from collections import Counter
 
 import msgspec
 
-from straybit.chaos.workload.checked_client import BUCKET
 from straybit.chaos.workload.s3_clients import MODES
+from straybit.search.ledger_client import BUCKET
 from straybit.targets.reference.service_names import names_of_kind
 from straybit_faults.draw import Draw, draw
 from straybit_faults.wire import Direction

@@ -15,9 +15,8 @@ import msgspec
 
 from straybit.backends.stalls import HostWatch
 from straybit.chaos.steady import NotSteadyError
-from straybit.chaos.workload.checked_client import Stored
-from straybit.chaos.workload.load import RequestResult
 from straybit.journal import records
+from straybit.search.ledger_client import Stored
 from straybit.search.scenarios.june_2008.judge import (
     JuneObservations,
     comparison,
@@ -33,6 +32,7 @@ from straybit.search.scenarios.june_2008.plan import (
     PlannedWrite,
     june_plan,
 )
+from straybit.search.scenarios.load import RequestResult
 from straybit.search.scenarios.run import Run
 from straybit.search.scenarios.scenario import UNSTEADY, Scenario
 from straybit.targets.reference.alarms import BadDigestMonitor

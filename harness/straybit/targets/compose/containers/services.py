@@ -212,7 +212,7 @@ class ComposeServices(Containers):
             super().terminate(name)
             self._keepers[name].update()
 
-    def start(self, name: str) -> None:
+    def start(self, name: str, *, wait: bool = False) -> None:
         """Start a container that has exited. Its published addresses work again on return."""
         if self._stop_rules.effects[name].is_removed:
             raise EngineError(

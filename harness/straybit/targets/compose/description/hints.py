@@ -13,6 +13,7 @@ import msgspec
 from straybit.backends.containers.engine import EngineError
 from straybit.chaos.errors import TargetError
 from straybit.inputs.advice import permission
+from straybit.inputs.units import parse_duration
 from straybit.quoting import gate
 from straybit.targets.compose.description.files import find_dropped_key
 from straybit.targets.compose.description.links import Model
@@ -21,6 +22,9 @@ from straybit_faults.names import suggest_alternatives
 KEY = "x-straybit"
 
 T = TypeVar("T")
+
+
+MIN_LIFETIME_S = 5.0
 
 
 class S3Hint(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
@@ -63,6 +67,7 @@ class Hints(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     `read` has commands that print every stored id.
     `leader` has commands that succeed only in the leader.
     `may_restore` names services whose volumes may be damaged, and rolled back afterwards.
+    `keeps_data_for` is the age, such as `40s`, from which the ids of `write` may expire.
     """
 
     reset: dict[str, str] = {}
@@ -82,6 +87,16 @@ class Hints(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     read: dict[str, str] = {}
     leader: dict[str, str] = {}
     may_restore: tuple[str, ...] = ()
+    keeps_data_for: str | float | None = None
+
+    def __post_init__(self) -> None:
+        if self.keeps_data_s is not None and self.keeps_data_s < MIN_LIFETIME_S:
+            raise ValueError(f"data must last for {MIN_LIFETIME_S:g} s, or no trial can check it")
+
+    @property
+    def keeps_data_s(self) -> float | None:
+        """`keeps_data_for` in seconds. Raises ValueError."""
+        return None if self.keeps_data_for is None else parse_duration(str(self.keeps_data_for))
 
     @property
     def describes_cluster(self) -> bool:
@@ -107,6 +122,7 @@ _EXAMPLES = {
     "read": "{nodes: COMMAND}",
     "leader": "{nodes: COMMAND}",
     "may_restore": "[db]",
+    "keeps_data_for": "40s",
 }
 """The form of each key's value, for error messages."""
 
@@ -140,6 +156,7 @@ def hints_in(model: Model, overrides: Hints) -> Hints:
         write=_by_service(in_file.write, groups),
         read=_by_service(in_file.read, groups),
         leader=_by_service(in_file.leader, groups),
+        keeps_data_for=in_file.keeps_data_for,
         may_restore=tuple(_by_service(dict.fromkeys(in_file.may_restore), groups)),
     )
     _validate(hints, model)

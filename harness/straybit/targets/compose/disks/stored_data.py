@@ -17,10 +17,10 @@ from straybit.chaos.workload.object_client import (
     body_of,
     require_success,
 )
-from straybit.chaos.workload.own_requests import S3Route
-from straybit.chaos.workload.session import MAX_ERROR_LENGTH, StoreSession
+from straybit.chaos.workload.recorder import describe_error
+from straybit.chaos.workload.s3_clients import S3Route
+from straybit.chaos.workload.session import StoreSession
 from straybit.chaos.workload.values import value_of
-from straybit.quoting import gate
 from straybit.targets.compose.containers.services import ComposeServices
 from straybit_faults.disk.protocol import Needle
 from straybit_faults.flip import FlipIdError
@@ -48,8 +48,7 @@ class DataReader:
             return RotRead(self.node, self.compare(rotten))
         except Exception as error:
             result = ReadResult.UNANSWERED if isinstance(error, TimeoutError) else ReadResult.FAILED
-            words = " ".join(str(error).split())
-            return RotRead(self.node, result, gate.mask(words)[:MAX_ERROR_LENGTH])
+            return RotRead(self.node, result, describe_error(error))
 
 
 @dataclass
@@ -86,9 +85,9 @@ def await_every_size(session: StoreSession, is_on_disk: Callable[[bytes], bool])
     """
     sizes: set[int] = set()
     for _ in range(MAX_REFILLS if _has_objects(session) else 0):
-        for write in session.history.acknowledged:
-            size = len(body_of(write.key))
-            if size not in sizes and is_on_disk(value_of(write.key)):
+        for key in session.acknowledged:
+            size = len(body_of(key))
+            if size not in sizes and is_on_disk(value_of(key)):
                 sizes.add(size)
         if len(sizes) == len(set(PADDING_BYTES)):
             return
@@ -105,7 +104,7 @@ def workload_data(sessions: Sequence[StoreSession]) -> StoredData:
     """Return the writes so far. Large objects come first, since small ones may be metadata."""
     data = StoredData()
     for session in sessions:
-        keys = [write.key for write in session.history.acknowledged]
+        keys = list(session.acknowledged)
         has_objects = _has_objects(session)
         if has_objects:
             keys.sort(key=lambda key: -len(body_of(key)))
@@ -115,7 +114,7 @@ def workload_data(sessions: Sequence[StoreSession]) -> StoredData:
             if has_objects:
                 data.needles += needles_in(body_of(key).removeprefix(value), None)
         batches = [[key] for key in keys] if has_objects else [keys]
-        for node in session.history.readers:
+        for node in session.layout.readers:
             for batch in batches:
                 compare = partial(_compare_writes, session, node, batch)
                 body = body_of(batch[0]) if has_objects else None
@@ -126,12 +125,10 @@ def workload_data(sessions: Sequence[StoreSession]) -> StoredData:
 def _compare_writes(
     session: StoreSession, node: str, keys: Sequence[str], rotten: bytes
 ) -> ReadResult:
-    values = session.store.clients[node].read(keys)
-    keys = [key for key in keys if key not in session.store.quota.deleted]
-    shown = [key for key in keys if key in values]
-    if any(values[key] != value_of(key) for key in shown) or (rotten and rotten in values.values()):
+    reading, listed = session.probe(node, keys)
+    if reading.changed or (rotten and rotten in listed.values()):
         return ReadResult.WRONG
-    if len(shown) < len(keys) and node in session.history.replicas:
+    if reading.missing and node in session.layout.replicas:
         return ReadResult.MISSING
     return ReadResult.RIGHT
 

@@ -8,12 +8,12 @@ from typing import Literal
 
 from straybit.backends.containers.containers import service_of
 from straybit.backends.threads import DeferredSignals
+from straybit.chaos.disks import FileDamage, RotAim
 from straybit.chaos.errors import UnsupportedError
-from straybit.chaos.faults.bit_rot import BitRot
-from straybit.chaos.faults.rot_fault import RotFault
 from straybit.chaos.history.rot import ReadResult, RotChange, RotHistory, RotRead, RotReceipt
-from straybit.chaos.workload.own_requests import OwnRequests, S3Route
-from straybit.quoting import gate
+from straybit.chaos.workload.s3_clients import S3Route
+from straybit.chaos.workload.session import StoreSession
+from straybit.chaos.workload.tap import ClientTap
 from straybit.targets.compose.disks import stored_data
 from straybit.targets.compose.disks.agent import VolumeRefusedError
 from straybit.targets.compose.disks.cluster_disks import ClusterDisks
@@ -30,7 +30,7 @@ MIN_TRACED_BYTES = 5
 """Fewer damaged bytes than this could appear on another disk by chance."""
 
 
-class VolumeRot(RotFault):
+class VolumeRot(FileDamage):
     """One `BitRot`. Raises FlipIdError, before any change, if the cluster must not have it.
 
     The clients of `routes` must not verify what they download: the server is on trial.
@@ -41,12 +41,12 @@ class VolumeRot(RotFault):
 
     def __init__(
         self,
-        rot: BitRot,
+        rot: RotAim,
         host: ComposeHost,
         *,
         disks: ClusterDisks,
         routes: Mapping[str, S3Route],
-        requests: OwnRequests,
+        requests: ClientTap,
     ) -> None:
         self._rot = rot
         self._host = host
@@ -55,17 +55,13 @@ class VolumeRot(RotFault):
         self._routes = routes
         self._requests = requests
         self._pattern = rot.path or "*"
-        self._node, *replicas = host.containers_of(rot.host)
+        self.node, *replicas = host.containers_of(rot.host)
         if replicas:
             raise FlipIdError(f"BitRot needs one container of {rot.host}, such as {replicas[0]}")
-        self.name = gate.mask(repr(rot))
-        self.description = f"the bit rot on {rot.host}"
-        self.is_control = rot.control
-        self.services = (self._node,)
         with self._explaining_refusals():
-            disks.require_restorable(self._node)
+            disks.require_restorable(self.node)
             self._mounts = disks.nodes()
-            refuse_outside_path(self._mounts[self._node], self._pattern)
+            refuse_outside_path(self._mounts[self.node], self._pattern)
         self._had_rotten_bytes: set[str] = set()
 
     @contextmanager
@@ -73,7 +69,7 @@ class VolumeRot(RotFault):
         try:
             yield
         except VolumeRefusedError as error:
-            raise VolumeRefusedError(f"{self._node} cannot get bit rot: {error}.") from None
+            raise VolumeRefusedError(f"{self.node} cannot get bit rot: {error}.") from None
 
     # -- the damage --------------------------------------------------------------------------------
 
@@ -82,18 +78,18 @@ class VolumeRot(RotFault):
         with self._explaining_refusals():
             self._disks.save()
             self._disks.agent.do(protocol.StopWatching())
-            self._disks.agent.do(protocol.CheckPath(self._mounts[self._node], self._pattern))
+            self._disks.agent.do(protocol.CheckPath(self._mounts[self.node], self._pattern))
 
-    def apply(self) -> None:
-        """See Fault."""
+    def inflict(self, sessions: Sequence[StoreSession]) -> None:
+        """See FileDamage."""
         rot = self._rot
         if rot.key is None and rot.value is None and rot.offset is None:
-            for session in self.sessions:
+            for session in sessions:
                 stored_data.await_every_size(session, self._is_on_disk)
-        workload = stored_data.workload_data(self.sessions)
+        workload = stored_data.workload_data(sessions)
         data = self._find_data(workload)
         request = protocol.DamageFile(
-            mounts=self._mounts[self._node],
+            mounts=self._mounts[self.node],
             pattern=self._pattern,
             needles=tuple(data.needles),
             offset=rot.offset or 0,
@@ -101,7 +97,7 @@ class VolumeRot(RotFault):
             bit=rot.bit,
             block_bytes=rot.zero,
         )
-        halted = self._stopped() if rot.restart else self._disks.paused([self._node])
+        halted = self._stopped() if rot.restart else self._disks.paused([self.node])
         with DeferredSignals(), self._explaining_refusals(), halted:
             self._file = self._disks.damage(request)
             self._had_rotten_bytes = set(self.find_copies())
@@ -114,17 +110,17 @@ class VolumeRot(RotFault):
         ]
 
     def _is_on_disk(self, data: bytes) -> bool:
-        return bool(self._disks.agent.do(protocol.FindFiles(self._mounts[self._node], data)))
+        return bool(self._disks.agent.do(protocol.FindFiles(self._mounts[self.node], data)))
 
     @contextmanager
     def _stopped(self) -> Iterator[None]:
-        was_stopped = self._services.ended(self._node) is not None
+        was_stopped = self._services.ended(self.node) is not None
         try:
-            self._services.stop_together([self._node])
+            self._services.stop_together([self.node])
             yield
         finally:
             if not was_stopped:
-                self._services.start_together([self._node])
+                self._services.start_together([self.node])
 
     def _find_data(self, workload: StoredData) -> StoredData:
         rot = self._rot
@@ -137,7 +133,7 @@ class VolumeRot(RotFault):
             return StoredData(readers=[*workload.readers, *any_state])
         if not workload.needles:
             raise UnsupportedError(
-                f"{self.name} aims at the workload's data, and there is none. "
+                f"{rot!r} aims at the workload's data, and there is none. "
                 "Add `s3`, or `write` and `read`, to x-straybit, or pass value="
             )
         return workload
@@ -169,8 +165,8 @@ class VolumeRot(RotFault):
         now = self._host.clock.now()
         is_traced = self._rot.value is not None and len(file.rotten) >= MIN_TRACED_BYTES
         return RotHistory(
-            receipt=RotReceipt(node=self._node, path=file.path, changes=tuple(changes), at=now),
-            service=service_of(self._node),
+            receipt=RotReceipt(node=self.node, path=file.path, changes=tuple(changes), at=now),
+            service=service_of(self.node),
             is_control=self._rot.control,
             checks=(*hints.checks, *hints.notices),
             rotten_text=file.rotten.decode(errors="replace") if is_traced else "",
@@ -180,24 +176,24 @@ class VolumeRot(RotFault):
 
     def _why_unchecked(self, readers: set[str]) -> str:
         """Return why these nodes would not show the damage. A gateway reads from all nodes."""
-        names = {self._node, self._host.node_of(self._node)}
+        names = {self.node, self._host.node_of(self.node)}
         has_gateway = bool(readers - self._mounts.keys() or readers & self._routes.keys())
         if has_gateway or readers & names:
             return ""
         command = "`read`" if self._rot.value is None else "a `state` that prints the value"
         return (
-            f"nothing reads the damaged data through {self._node}, so a wrong value would not "
+            f"nothing reads the damaged data through {self.node}, so a wrong value would not "
             f"show. Give that node {command} in x-straybit"
         )
 
     # -- its effects -------------------------------------------------------------------------------
 
     def inspect(self) -> FileStatus:
-        """See RotFault."""
+        """See FileDamage."""
         return self._disks.agent.ask(protocol.InspectFile(self._file.number), FileStatus)
 
     def read(self) -> list[RotRead]:
-        """See RotFault. It leaves out the nodes that were stopped on purpose."""
+        """See FileDamage. It leaves out the nodes that were stopped on purpose."""
         skipped = set(filter(self._services.is_down_on_purpose, self._services.names))
         reads = []
         for reader in self._readers:
@@ -208,10 +204,10 @@ class VolumeRot(RotFault):
         return list(dict.fromkeys(reads))
 
     def find_copies(self) -> dict[str, str]:
-        """See RotFault."""
+        """See FileDamage."""
         if len(self._file.rotten) < MIN_TRACED_BYTES:
             return {}
-        own_volumes = volumes_in(self._mounts[self._node])
+        own_volumes = volumes_in(self._mounts[self.node])
         copies = {}
         for node in sorted(self._mounts.keys() - self._had_rotten_bytes):
             mounts = self._mounts[node].items()
@@ -222,17 +218,17 @@ class VolumeRot(RotFault):
         return copies
 
     def is_down(self) -> bool:
-        """See RotFault."""
+        """See FileDamage."""
         services = self._services
-        exits = [exit for exit in services.exits() if exit.service == self._node]
+        exits = [exit for exit in services.exits() if exit.service == self.node]
         count = sum(exit.t >= self.history.receipt.at for exit in exits)
-        if not count or services.is_down_on_purpose(self._node):
+        if not count or services.is_down_on_purpose(self.node):
             return False
-        status = services.inspect(self._node)["State"]["Status"]
+        status = services.inspect(self.node)["State"]["Status"]
         return bool(status == "exited" or (status == "restarting" and count >= MAX_EXITS))
 
     def read_without_node(self) -> list[RotRead]:
-        """See RotFault. A gateway has no data of its own that it could lack."""
+        """See FileDamage. A gateway has no data of its own that it could lack."""
         with self._stopped():
             reads = self.read()
         return [
@@ -240,7 +236,7 @@ class VolumeRot(RotFault):
         ]
 
 
-def _kind_of(rot: BitRot) -> Literal["flip", "zero", "truncate", "control"]:
+def _kind_of(rot: RotAim) -> Literal["flip", "zero", "truncate", "control"]:
     if rot.control:
         return "control"
     if rot.truncate:

@@ -7,8 +7,9 @@ from collections.abc import Callable
 from straybit.backends.clock import LIVE
 from straybit.chaos.errors import TargetError
 from straybit.chaos.trial.workloads import SEED_TIMEOUT_S
-from straybit.chaos.workload.session import StoreSession, survey
+from straybit.chaos.workload.session import StoreSession
 from straybit.chaos.workload.stores import DataStore
+from straybit.chaos.workload.survey import survey
 from straybit.targets.announce import announce
 from straybit.targets.compose.evidence.data_commands import command_store
 from straybit.targets.compose.host import ComposeHost
@@ -53,6 +54,7 @@ class ComposeData:
             else:
                 announce(f"S3 is not checked for lost objects: {NEEDS_RESET}")
         if commands := command_store(self._host):
+            commands.keeps_data_s = self._host.services.hints.keeps_data_s
             if problem := survey(commands, LIVE):
                 raise TargetError(
                     f"{problem}. `write` must store `$$ID`, with two dollar signs in a compose "

@@ -11,7 +11,7 @@ from functools import partial
 from straybit.backends import BackendError
 from straybit.backends.clock import LIVE
 from straybit.chaos.errors import InvalidTrial, UnsupportedError
-from straybit.chaos.workload.stores import OPERATION_TIMEOUT_S, DataStore
+from straybit.chaos.workload.stores import OPERATION_TIMEOUT_S, ClientAccess, DataStore
 from straybit.chaos.workload.values import find_changed_values, find_values
 from straybit.targets.compose.containers.services import ComposeServices
 from straybit.targets.compose.containers.shells import UserCommand
@@ -71,7 +71,7 @@ def command_store(host: ComposeHost) -> DataStore | None:
     }
     return DataStore(
         "`write` and `read`",
-        clients,
+        {node: ClientAccess(client) for node, client in clients.items()},
         only_read=frozenset(reads.keys() - writes.keys()),
         only_written=frozenset(writes.keys() - reads.keys()),
     )

@@ -129,7 +129,7 @@ class ProjectContainers(Containers):
             return HOST, NO_PORT
         return HOST, self.port(name, CONTROL)
 
-    def start(self, name: str) -> None:
+    def start(self, name: str, *, wait: bool = False) -> None:
         """See Services.start.
 
         By default, these nodes start running immediately, so wait for any reply, not for `held`.

@@ -232,7 +232,7 @@ class Remote:
         """See Services.terminate."""
         ask(self._card, "terminate", name)
 
-    def start(self, name: str) -> None:
+    def start(self, name: str, *, wait: bool = False) -> None:
         """See Services.start."""
         address = ask(self._card, "restart", name)
         self._controls[name].move(tuple(address))

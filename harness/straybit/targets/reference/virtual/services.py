@@ -113,7 +113,7 @@ class SimServices:
         answer = service.node.control.answer(method, path, ask)
         return self._tasks.run(answer, context=service.process.context, within_s=within_s)
 
-    def start(self, name: str) -> None:
+    def start(self, name: str, *, wait: bool = False) -> None:
         """See Services."""
         if not self._services[name].process.ended:
             raise BackendError(f"{name} is still running; stop it first")

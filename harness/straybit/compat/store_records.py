@@ -1,4 +1,4 @@
-"""The workload's part of a trial's history. Times are seconds on the system's clock."""
+"""The workload's part of a history in version 0.6, where a read stored its verdict."""
 
 from __future__ import annotations
 
@@ -61,6 +61,7 @@ class StoreHistory(msgspec.Struct, kw_only=True):
     """The nodes that could be read before the fault."""
     replicas: tuple[str, ...] = ()
     """The nodes that showed all writes before the fault, and so must show all later ones."""
+    holders: dict[str, tuple[str, ...]] = {}
     copies: int = 1
     """The smallest number of nodes that showed a write before the fault."""
     older_writes: list[DataWrite] = []

@@ -1,0 +1,128 @@
+"""The faults that a test begins and ends by itself, outside the plan of a trial."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Collection, Iterator, Sequence
+from contextlib import ExitStack, contextmanager
+from dataclasses import replace
+from functools import partial
+
+from straybit.chaos.errors import InvalidTrial
+from straybit.chaos.faults.fault import Fault, FaultLog
+from straybit.chaos.faults.host_faults import (
+    HostReceipt,
+    Kill,
+    Outage,
+    Pause,
+    Restart,
+    UnappliedFaultError,
+)
+from straybit.chaos.site import Site
+
+
+class ManualFaults:
+    """Applies faults through the log. Methods raise FlipIdError for an unknown service or group."""
+
+    def __init__(self, site: Site, log: FaultLog) -> None:
+        self._site = site
+        self._without_receipts = replace(site, receipts=[])
+        self._machines = site.machines
+        self._log = log
+        self._is_timed = False
+
+    @contextmanager
+    def lasting(self, faults: Sequence[Fault]) -> Iterator[None]:
+        """Apply faults during the block. Raises InvalidTrial if one of them gets no receipt."""
+        if all(fault.comes_last for fault in faults):  # a restart is over before the block
+            nodes = [node for fault in faults for node in fault.services]
+            self._restart(nodes)
+            receipt = partial(HostReceipt, at=time.monotonic(), before="running", after="running")
+            self._site.receipts += [receipt(Restart(node)) for node in nodes]
+            yield
+            return
+
+        def revert(fault: Fault) -> None:
+            self._log.revert(fault, wait=self._waits_for(faults))
+
+        periods = {}
+        with ExitStack() as undo:
+            for fault in faults:
+                fault.prepare()
+                periods[fault] = self._log.apply(fault)
+                undo.callback(revert, fault)
+            yield
+        for fault, period in periods.items():
+            period.receipts = tuple(fault.receipts())
+            if not period.receipts:
+                raise InvalidTrial(f"INVALID: {fault.explain_miss()}")
+
+    @contextmanager
+    def timed(self) -> Iterator[None]:
+        """Let restarts in the block return at once, because probes will tell when they are done.
+
+        An engine checks a container's health only every few seconds.
+        Waiting for that would add to the time of the recovery.
+        """
+        was_timed = self._is_timed
+        self._is_timed = True
+        try:
+            yield
+        finally:
+            self._is_timed = was_timed
+
+    def _waits_for(self, members: Collection[object]) -> bool:
+        """Return whether a start waits. One of a group may not be ready without the others."""
+        return not self._is_timed and len(members) == 1
+
+    def begin(self, value: Kill | Pause | Restart) -> None:
+        """Interrupt a service until `restart` or `unpause`."""
+        with self._all_or_none():
+            for fault in value.bind(self._without_receipts):
+                self._log.apply(fault)
+
+    @contextmanager
+    def _all_or_none(self) -> Iterator[None]:
+        """Revert the faults of the block if one of them cannot be applied."""
+        earlier = set(self._log.active)
+        try:
+            yield
+        except UnappliedFaultError:
+            for fault in tuple(self._log.active):
+                if fault not in earlier:
+                    self._log.revert(fault)
+            raise
+
+    def terminate(self, node: str) -> None:
+        """Stop a service in the ordinary way, whatever its state."""
+        if self._outages_of(node):
+            self._machines.terminate(node)
+        else:
+            self.begin(Restart(node))
+
+    def restart(self, name: str) -> None:
+        """Stop a service and start it again. The fault ends when the service is told to start."""
+        self._restart(self._site.members(name))
+
+    def _restart(self, nodes: Sequence[str]) -> None:
+        with self._all_or_none():
+            for node in nodes:
+                self.terminate(node)
+        for node in nodes:
+            self._end_outages(node)
+        for node in nodes:
+            self._machines.start(node, wait=self._waits_for(nodes))
+
+    def unpause(self, name: str) -> None:
+        """Resume a paused service."""
+        for node in self._site.members(name):
+            self._end_outages(node)
+            self._machines.unpause(node)
+
+    def _outages_of(self, node: str) -> list[Fault]:
+        active = tuple(self._log.active)
+        return [fault for fault in active if isinstance(fault, Outage) and node in fault.services]
+
+    def _end_outages(self, node: str) -> None:
+        for fault in self._outages_of(node):
+            self._log.end(fault)

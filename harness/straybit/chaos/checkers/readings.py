@@ -1,0 +1,272 @@
+"""What each node of a store has shown of the workload's writes.
+
+The workload writes each key once. So the one value that `Register` would allow is that of the put,
+and comparing with it is all that is left of the model.
+"""
+
+from __future__ import annotations
+
+import itertools
+from collections import Counter, defaultdict
+from collections.abc import Collection, Iterable, Mapping, Sequence
+from functools import cached_property
+from operator import attrgetter
+
+import msgspec
+
+from straybit.chaos.history.operations import List, Operation, Origin, Put, StoreLayout, TrialStage
+
+MAX_EXAMPLES = 10
+USUAL_LAG_S = 2.0
+"""A node that gets a write of this age is catching up. Younger ones are always on their way."""
+
+
+class Reading(msgspec.Struct, frozen=True):
+    """Reads through `node`, with the keys that lacked their value. `error` explains `unread`."""
+
+    node: str
+    began: float
+    ended: float
+    missing: tuple[str, ...] = ()
+    changed: tuple[str, ...] = ()
+    unread: tuple[str, ...] = ()
+    error: str = ""
+    expired: tuple[str, ...] = ()
+    """The keys that were gone, and too old to be expected."""
+
+    @property
+    def is_complete(self) -> bool:
+        """Whether it showed every key that it had to, with its value."""
+        return not (self.missing or self.changed or self.unread)
+
+
+class StoreLog:
+    """The finished operations of the workload on one store."""
+
+    def __init__(self, layout: StoreLayout, log: Iterable[Operation]) -> None:
+        self.layout = layout
+        self.puts: dict[str, Operation] = {}
+        """The last attempt to write each key, in the order of their ends."""
+        self._reads: dict[str, dict[int, list[Operation]]] = defaultdict(dict)
+        for operation in sorted(filter(self._is_own, log), key=attrgetter("completed")):
+            if operation.reading:
+                self._reads[operation.node].setdefault(operation.reading, []).append(operation)
+            elif isinstance(operation.request, Put) and operation.key:
+                self.puts[operation.key] = operation
+
+    def _is_own(self, operation: Operation) -> bool:
+        is_on_store = operation.origin is Origin.WORKLOAD and operation.store == self.layout.name
+        return is_on_store and operation.completed > 0
+
+    @cached_property
+    def writes(self) -> list[Operation]:
+        """The trial's own writes."""
+        return [put for put in self.puts.values() if put.invoked >= self.layout.first_event]
+
+    @cached_property
+    def promised(self) -> dict[str, Operation]:
+        """The writes that must be there, including those of earlier trials."""
+        deleted = set(self.layout.deleted)
+        return {key: put for key, put in self.puts.items() if put.is_ok and key not in deleted}
+
+    def may_have_expired(self, key: str, at: float) -> bool:
+        """Return whether the store need not have a key at that time."""
+        keeps_s = self.layout.keeps_data_s
+        return keeps_s is not None and at >= self.puts[key].began + keeps_s
+
+    @cached_property
+    def reads(self) -> list[Reading]:
+        """The readings since the fault began. Their lists of keys are only examples."""
+        readings = []
+        for by_number in self._reads.values():
+            view = _NodeView(self)
+            for reads in by_number.values():
+                view.update(reads)
+                if reads[0].stage is not TrialStage.BASELINE:
+                    readings.append(view.summarize(reads))
+        return sorted(readings, key=attrgetter("ended"))
+
+    @cached_property
+    def audit(self) -> dict[str, Reading]:
+        """What each node had of all writes in the end."""
+        if (since := self.layout.last_audit) is None:
+            return {}
+        audit = self.holdings(since, TrialStage.RECOVERY)
+        at = max((reading.began for reading in audit.values()), default=0.0)
+        for node in self.layout.left_down:
+            audit[node] = Reading(node, at, at, unread=(*self.promised,), error="it was left down")
+        return audit
+
+    def holdings(self, since: int, stage: TrialStage) -> dict[str, Reading]:
+        """Return what each node has shown since an event, of the writes before that event."""
+        keys = [key for key, put in self.promised.items() if put.completed < since]
+        holdings = {}
+        for node in sorted(self._reads):
+            view = _AuditedNode(self, node, since, stage)
+            for reads in self._reads[node].values():
+                view.update(reads)
+            if view.audit_reads:
+                holdings[node] = view.holding(keys)
+        return holdings
+
+
+class _NodeView:
+    """Follows the reads through one node, and keeps the keys that it last lacked or had wrong."""
+
+    def __init__(self, store: StoreLog) -> None:
+        self._store = store
+        self._lacking: dict[str, None] = {}
+        self._wrong: dict[str, None] = {}
+
+    def update(self, reads: Sequence[Operation]) -> None:
+        """Take one reading. If its reads meet several servers, the worst answer counts."""
+        results = [pair for read in reads for pair in _results_of(read)]
+        for key, _ in results:
+            self._lacking.pop(key, None)
+            self._wrong.pop(key, None)
+        for key, value in results:
+            put = self._store.puts.get(key)
+            if value is None and key in self._store.promised:
+                self._lacking[key] = None
+            elif value is not None and put is not None and put.request != Put(key, value):
+                self._wrong[key] = None
+
+    def summarize(self, reads: Sequence[Operation]) -> Reading:
+        """Return the reading that `update` has just taken."""
+        ended = reads[-1].ended
+        lacking = _answered_among(self._lacking, reads)
+        missing = (key for key in lacking if not self._store.may_have_expired(key, ended))
+        return Reading(
+            reads[0].node,
+            reads[0].began,
+            ended,
+            missing=tuple(itertools.islice(missing, MAX_EXAMPLES)),
+            changed=tuple(itertools.islice(_answered_among(self._wrong, reads), MAX_EXAMPLES)),
+            error=_last_error(reads),
+        )
+
+
+class _AuditedNode(_NodeView):
+    """Also collects the last audit of a stage, which began with the event `since`."""
+
+    def __init__(self, store: StoreLog, node: str, since: int, stage: TrialStage) -> None:
+        super().__init__(store)
+        self.audit_reads: Sequence[Operation] = ()
+        self._node = node
+        self._since = since
+        self._stage = stage
+        self._answered: set[str] = set()
+        self._missing: set[str] = set()
+        self._changed: set[str] = set()
+        self._missed_at: dict[str, float] = {}
+        """When an audit first missed each key."""
+        self._has_listed = False
+
+    def update(self, reads: Sequence[Operation]) -> None:
+        super().update(reads)
+        if reads[0].stage is not self._stage:
+            return
+        self._note_misses(reads)
+        if reads[0].invoked < self._since:
+            return
+        is_confirmation = bool(self.audit_reads)
+        if not is_confirmation:
+            self.audit_reads = reads
+            self._answered = set(_answered_among(self._store.puts, reads))
+            self._answered -= {read.key for read in reads if not read.is_ok}
+        if not is_confirmation or self._node in self._store.layout.replicas:
+            self._missing.update(_answered_among(self._lacking, reads))
+        self._changed.update(_answered_among(self._wrong, reads))
+
+    def _note_misses(self, reads: Sequence[Operation]) -> None:
+        if self._has_listed:  # only what has changed can be new
+            keys = [key for read in reads for key, _ in _results_of(read) if key in self._lacking]
+        else:
+            keys = list(_answered_among(self._lacking, reads))
+            self._has_listed = reads[0].is_ok and reads[0].request == List()
+        for key in keys:
+            self._missed_at.setdefault(key, reads[-1].ended)
+
+    def holding(self, keys: Sequence[str]) -> Reading:
+        """Return the audit. A read that fails does not withdraw what an earlier audit missed."""
+        reads = self.audit_reads
+        gone = self._missing | (self._missed_at.keys() & self._lacking.keys())
+        known = self._answered | gone | self._changed
+        expired = self._find_expired(gone)
+        return Reading(
+            self._node,
+            reads[0].began,
+            reads[-1].ended,
+            missing=tuple(key for key in keys if key in gone and key not in expired),
+            changed=tuple(sorted(self._changed)),
+            unread=tuple(key for key in keys if key not in known),
+            error=_last_error(reads),
+            expired=tuple(key for key in keys if key in expired),
+        )
+
+    def _find_expired(self, gone: Collection[str]) -> set[str]:
+        """A write that was missed in its lifetime stays lost, unless the node was only behind."""
+        store = self._store
+        now = self.audit_reads[-1].ended
+        was_behind = any(
+            key not in gone and missed_at - store.puts[key].ended > USUAL_LAG_S
+            for key, missed_at in self._missed_at.items()
+        )
+        missed_at = {} if was_behind else self._missed_at
+        return {key for key in gone if store.may_have_expired(key, missed_at.get(key, now))}
+
+
+def _results_of(read: Operation) -> Iterable[tuple[str, str | None]]:
+    if not read.is_ok:
+        return ()
+    return [(read.key, read.result)] if read.listed is None else read.listed.items()
+
+
+def _answered_among(keys: Collection[str], reads: Sequence[Operation]) -> Iterable[str]:
+    """Return those of the keys for which a reading got an answer."""
+    answered: list[str] = []
+    for request in (read.request for read in reads if read.is_ok):
+        if not isinstance(request, List):
+            answered.append(request.key)
+        elif request.only is None:
+            return keys
+        else:
+            answered += request.only
+    return [key for key in dict.fromkeys(answered) if key in keys]
+
+
+def _last_error(reads: Sequence[Operation]) -> str:
+    return next((read.error for read in reversed(reads) if read.error), "")
+
+
+def find_owed(store: StoreLog, holdings: Mapping[str, Reading]) -> dict[str, list[str]]:
+    """Return the keys that each node lacks, although it is a replica of them.
+
+    The holder of a shard may lack a write if a node outside that shard shows it: it has moved.
+    """
+    layout = store.layout
+    not_shown = {
+        node: {*reading.missing, *reading.unread, *reading.expired}
+        for node, reading in holdings.items()
+    }
+
+    def is_owed(node: str, key: str) -> bool:
+        holders = layout.holders.get(store.puts[key].node, ())
+        outsiders = (other for other in holdings if other not in holders)
+        return node in holders and all(key in not_shown[other] for other in outsiders)
+
+    owed = {}
+    for node, reading in holdings.items():
+        if keys := [
+            key for key in reading.missing if node in layout.replicas or is_owed(node, key)
+        ]:
+            owed[node] = keys
+    return owed
+
+
+def count_copies(holdings: Mapping[str, Reading]) -> int:
+    """Return the smallest number of nodes that showed any one write."""
+    lacking: Counter[str] = Counter()
+    for reading in holdings.values():
+        lacking.update({*reading.missing, *reading.changed, *reading.unread})
+    return len(holdings) - max(lacking.values(), default=0)

@@ -1,0 +1,76 @@
+"""The values that a read of one key may return. Every checker of data uses this model.
+
+Every write has a start and, once it is acknowledged, an end; both are numbers from one counter.
+An acknowledged value is ruled out only by a later write: one that started after this one ended,
+and was acknowledged before the read started. If two writes overlapped, either may have won.
+The value of a refused write is never valid.
+An unanswered write may take effect now, later, or never.
+"""
+
+from __future__ import annotations
+
+import bisect
+import itertools
+import math
+from collections import defaultdict
+from collections.abc import Hashable, Iterable
+from enum import StrEnum
+from operator import attrgetter
+
+import msgspec
+
+from straybit.chaos.history.operations import Operation, Put, Status
+
+
+class ReadVerdict(StrEnum):
+    """The verdict on one read."""
+
+    RIGHT = "right"
+    WRONG = "wrong"
+    """A value that was never acknowledged and cannot come from an unanswered write."""
+    LOST = "lost"
+    """There is no object, though a write was acknowledged."""
+    ERROR = "error"
+
+
+class Version(msgspec.Struct, frozen=True):
+    """A write that was not refused. None is the value of a delete."""
+
+    value: Hashable
+    began: float
+    acknowledged: float = math.inf
+
+
+_UNWRITTEN = Version(None, began=0, acknowledged=0)
+
+
+class Register:
+    """One key, which does not exist before its first write."""
+
+    def __init__(self, versions: Iterable[Version]) -> None:
+        in_order = sorted([_UNWRITTEN, *versions], key=attrgetter("acknowledged"))
+        self._ends = [version.acknowledged for version in in_order]
+        self._last_starts = list(itertools.accumulate((one.began for one in in_order), max))
+        self._by_value: dict[Hashable, list[Version]] = defaultdict(list)
+        for version in in_order:
+            self._by_value[version.value].append(version)
+
+    @classmethod
+    def of(cls, writes: Iterable[Operation]) -> Register:
+        """Return the key that these puts and deletes have written."""
+        versions = []
+        for write in writes:
+            if write.status is not Status.REFUSED:
+                value = write.request.value if isinstance(write.request, Put) else None
+                acknowledged = write.completed if write.is_ok else math.inf
+                versions.append(Version(value, write.invoked, acknowledged))
+        return cls(versions)
+
+    def judge(self, value: Hashable, *, began: float, ended: float = math.inf) -> ReadVerdict:
+        """Judge what a read returned. With `began=0`, any earlier value is right, too."""
+        # The write that began last has replaced all writes that had ended by then.
+        replaced_before = self._last_starts[bisect.bisect_right(self._ends, began) - 1]
+        for version in reversed(self._by_value.get(value, ())):
+            if version.acknowledged >= replaced_before and version.began < ended:
+                return ReadVerdict.RIGHT
+        return ReadVerdict.LOST if value is None else ReadVerdict.WRONG

@@ -1,0 +1,168 @@
+"""The checkers of a valid trial by name, worst news first.
+
+Each yields a line for everything that it has found. The first line of all explains the outcome,
+and the record names its checker in `decided_by`. For an INVALID trial, that is `validity`.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Iterator, Mapping
+
+from straybit.chaos.checkers.findings import TrialFindings
+from straybit.chaos.checkers.ledger import describe_data
+from straybit.chaos.checkers.objects import all_answers
+from straybit.chaos.checkers.symptoms import unnoticed_outages
+from straybit.chaos.durations import format_duration
+from straybit.chaos.history.records import TrialHistory
+from straybit.target import Answer
+
+NO_STATE = "the system has no state() to compare"
+
+Checker = Callable[[TrialFindings], Iterable[str]]
+
+
+def _wrong_state(findings: TrialFindings) -> Iterator[str]:
+    if findings.spread.all_damage:
+        yield findings.spread.example()
+
+
+def _wrong_answers(findings: TrialFindings) -> Iterator[str]:
+    clients = findings.clients
+    for answer in clients.misled:
+        yield f"{answer.request} {answer.wrong}".strip()
+    for stored in (*clients.stored, *clients.after_aftershock):
+        yield f"{stored.request} {stored.damage}"
+
+
+def _lost_writes(findings: TrialFindings) -> Iterator[str]:
+    if findings.has_lost_writes:
+        yield findings.data_problems[0]
+
+
+def _crashes_and_hangs(findings: TrialFindings) -> Iterator[str]:
+    if findings.crashed or findings.unresponsive:
+        yield _describe_failed_services(findings)
+    for answer in findings.clients.hung:
+        yield f"{answer.request or 'a client'} waited for an answer until it was killed"
+
+
+def exceeded_budgets(findings: TrialFindings) -> Iterator[str]:
+    """Yield a late recovery. A detection stands if only the machine may have made it late."""
+    limit_s = findings.recovery_limit_s
+    bounds = findings.recovery
+    is_excused = findings.detections and findings.excuse_recovery(limit_s)
+    if bounds.is_late(limit_s) and not is_excused:
+        yield f"recovered after {bounds.at_most_s:.2f} s, over the budget of {limit_s:g} s"
+
+
+def _bad_recovery(findings: TrialFindings) -> Iterator[str]:
+    yield from exceeded_budgets(findings)
+    if findings.stays_broken:
+        yield f"did not recover: {findings.describe_problems()}"
+
+
+def _detections(findings: TrialFindings) -> Iterator[str]:
+    if checks := sorted({detection.by for detection in findings.detections}):
+        reason = f"detected by {', '.join(checks)}, and no wrong value was accepted"
+        if excuse := findings.excuse_recovery(findings.recovery_limit_s):
+            reason += f"; the recovery was late, but {excuse}"
+        yield "; ".join((reason, *findings.history.left_out))
+
+
+def _unanswered(findings: TrialFindings) -> Iterator[str]:
+    for answer in findings.clients.lost:
+        yield _describe_unanswered(answer, findings.history)
+
+
+def _no_harm(findings: TrialFindings) -> Iterator[str]:
+    if findings.rots:
+        yield "no check reported damage, and every read was right"
+    elif not findings.history.periods:
+        yield f"there was no fault; {describe_data(findings.history)}"
+    elif not findings.delivery.receipts:
+        yield _describe_recovery(findings)
+    else:
+        yield _describe_no_effect(findings)
+
+
+HARM_CHECKERS: Mapping[str, Checker] = {
+    "state": _wrong_state,
+    "rot": lambda findings: findings.rot_harm,
+    "trace": lambda findings: map(str, findings.history.sent_on),
+    "answers": _wrong_answers,
+    "ledger": _lost_writes,
+    "liveness": _crashes_and_hangs,
+}
+CHECKERS: Mapping[str, Checker] = {
+    **HARM_CHECKERS,
+    "recovery": _bad_recovery,
+    "detection": _detections,
+    "unanswered": _unanswered,
+    "no-harm": _no_harm,
+}
+
+
+def describe_harm(findings: TrialFindings) -> Iterator[str]:
+    """Yield a line for each piece of wrong data, crash and hang, worst first."""
+    for checker in HARM_CHECKERS.values():
+        yield from checker(findings)
+
+
+def explain_outcome(findings: TrialFindings) -> tuple[str, str]:
+    """Return the name of the checker that decides, and its reason."""
+    name, reason = next(
+        (name, line) for name, check in CHECKERS.items() for line in check(findings)
+    )
+    return name, "; ".join([reason, *(rot.describe() for rot in findings.rots)])
+
+
+def _describe_unanswered(answer: Answer, history: TrialHistory) -> str:
+    own = [operation.answer for operation in all_answers(history) if operation.is_tests_own]
+    if answer not in own:
+        return f"{answer.request or 'a client'} got no answer"
+    return (
+        f"{sum(other.lost for other in own)} of {len(own)} requests of the test got no answer "
+        f"or a server error; the first was {answer.request}"
+    )
+
+
+def _describe_failed_services(findings: TrialFindings) -> str:
+    history = findings.history
+    silent = findings.unresponsive
+    lagging = [service for service in silent if service in history.states[-1].lagging]
+    if lagging and not findings.crashed:
+        return f"{', '.join(lagging)} fell behind and did not catch up"
+    parts = []
+    if findings.crashed:
+        parts.append(f"{', '.join(findings.crashed)} exited")
+    if silent:
+        parts.append(f"{', '.join(silent)} stopped responding")
+    if exit := next((exit for exit in history.exits if exit.words), None):
+        parts.append(f'the last log line of {exit.service}: "{exit.words}"')
+    return "; ".join(parts)
+
+
+def why_untimed(history: TrialHistory) -> str:
+    """Return why the probes say nothing about the recovery from an outage, or an empty string."""
+    if services := unnoticed_outages(history):
+        names = ", ".join(services)
+        return f"nothing went wrong without {names}, so there is no recovery to measure"
+    return ""
+
+
+def _describe_recovery(findings: TrialFindings) -> str:
+    took_s = findings.recovery.at_most_s
+    if reason := why_untimed(findings.history):
+        return reason
+    if took_s is None:
+        return findings.describe_problems()
+    faults = findings.recovery.fault or ", ".join(findings.history.host_faults) or "the fault"
+    return f"the system worked again {format_duration(took_s)} after {faults} ended"
+
+
+def _describe_no_effect(findings: TrialFindings) -> str:
+    comparison = "nothing differs" if findings.history.compared else NO_STATE
+    description = f"no check detected the flip, and {comparison}"
+    if receivers := findings.delivery.unconfirmed:
+        description += f"; acknowledged by {', '.join(receivers)}, but possibly not read"
+    return description

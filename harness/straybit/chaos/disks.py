@@ -1,0 +1,106 @@
+"""What a kind of target can do to the disks of its nodes."""
+
+from __future__ import annotations
+
+from abc import ABC, abstractmethod
+from collections.abc import Mapping, Sequence
+from typing import Any, Protocol
+
+import msgspec
+
+from straybit.chaos.errors import UnsupportedError
+from straybit.chaos.history.rot import RotHistory, RotRead
+from straybit.chaos.workload.session import StoreSession
+from straybit_faults.disk.protocol import FileStatus
+
+
+class StorageControl(Protocol):
+    """The disk and the clock of a storage node. Each method returns `before` and `after`."""
+
+    def rot(self, bucket: str, key: str, offset: int, bit: int) -> Mapping[str, Any]:
+        """Flip one bit of a stored object."""
+
+    def disk(self, *, delay_ms: int = 0, free: int = -1) -> Mapping[str, Any]:
+        """Make the disk slow or full; without arguments, make it work again."""
+
+    def clock(self, offset_s: int) -> Mapping[str, Any]:
+        """Set the clock ahead."""
+
+
+class RotAim(msgspec.Struct, frozen=True, repr_omit_defaults=True):
+    """Which file to damage, and how. `BitRot` describes the members."""
+
+    host: str
+    bucket: str | None = None
+    key: str | None = None
+    offset: int | None = None
+    bit: int | None = None
+    value: str | bytes | None = None
+    path: str | None = None
+    zero: int = 0
+    truncate: bool = False
+    restart: bool = True
+    control: bool = False
+
+
+class FileDamage(ABC):
+    """Damage to one file of `node`, which stays unless the node repairs it."""
+
+    node: str
+    history: RotHistory
+    """`inflict` sets this."""
+    needs_trial = True
+    """False if it needs neither preparation nor a workload, and is judged outside a trial, too."""
+
+    def prepare(self) -> None:  # noqa: B027 - optional
+        """See Fault."""
+
+    @abstractmethod
+    def inflict(self, sessions: Sequence[StoreSession]) -> None:
+        """Change the file. `sessions` have what the workload has stored."""
+
+    @abstractmethod
+    def inspect(self) -> FileStatus:
+        """Return the status of the damaged file."""
+
+    @abstractmethod
+    def read(self) -> Sequence[RotRead]:
+        """Read what was stored before the damage, also through the damaged node."""
+
+    @abstractmethod
+    def find_copies(self) -> Mapping[str, str]:
+        """Return a file of each other node that has got the damaged bytes."""
+
+    def is_down(self) -> bool:
+        """Return whether the node has exited by itself, and is not coming back."""
+        return False
+
+    def read_without_node(self) -> Sequence[RotRead]:
+        """Read through the other nodes while the damaged one is stopped."""
+        return ()
+
+
+class Disks:
+    """Disks that are out of reach. A target overrides what it can do."""
+
+    def damage(self, aim: RotAim) -> FileDamage:
+        """Return damage that has not happened yet. Raises FlipIdError if it must not."""
+        raise _out_of_reach(aim.host)
+
+    def control(self, node: str, fault: str) -> StorageControl:
+        """Return the disk and the clock for the fault of that name. Raises FlipIdError."""
+        raise _out_of_reach(node)
+
+    @property
+    def needs_restore(self) -> bool:
+        """Whether `restore` will erase what was written since the first damage."""
+        return False
+
+    def restore(self) -> None:
+        """Undo all damage to the user's data. Raises BackendError."""
+
+
+def _out_of_reach(node: str) -> UnsupportedError:
+    return UnsupportedError(
+        f"straybit cannot reach the disk or clock of {node}. Use Kill, Pause or Restart."
+    )

@@ -1,0 +1,72 @@
+"""The plan of a trial: which faults begin when, and how long they last."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Iterable
+from dataclasses import dataclass
+
+import msgspec
+
+from straybit.chaos.faults.fault import Fault
+from straybit.chaos.faults.flips import AT_WRITE, require_flips
+from straybit.chaos.faults.link_fault import LinkFault
+from straybit.chaos.faults.write_flip import WriteFlip
+from straybit.chaos.site import FaultValue, Site
+from straybit_faults.flip import Flip, FlipIdError
+
+
+class Step(msgspec.Struct, frozen=True, repr_omit_defaults=True):
+    """A fault that begins `at_s` seconds after the start of its trial, and lasts `for_s` seconds.
+
+    By default, it lasts until the end of the trial's block, and of all other steps.
+    Steps run while the trial watches, and the rest of them at the end of its block.
+    A step that is late delays all later ones, so that the times between them never shrink.
+    """
+
+    fault: FaultValue | Flip
+    at_s: float = 0.0
+    for_s: float | None = None
+
+    def __post_init__(self) -> None:
+        for seconds in (self.at_s, 0 if self.for_s is None else self.for_s):
+            if not isinstance(seconds, int | float) or not 0 <= seconds < math.inf:
+                raise FlipIdError(f"at_s and for_s must be seconds, 0 or more, not {seconds!r}")
+
+
+@dataclass(frozen=True)
+class BoundStep:
+    """A step with one effect on a running cluster."""
+
+    fault: Fault
+    at_s: float = 0.0
+    for_s: float | None = None
+
+    @property
+    def is_timed(self) -> bool:
+        """Whether it begins or ends by the clock, and not with its trial's block."""
+        return self.at_s > 0 or self.for_s is not None
+
+
+def bind_plan(values: Iterable[Step | FaultValue | Flip], site: Site) -> list[BoundStep]:
+    """Return the effects of steps, and of faults that last for the whole trial."""
+    plan = []
+    for value in values:
+        step = value if isinstance(value, Step) else Step(value)
+        plan += [BoundStep(fault, step.at_s, step.for_s) for fault in bind(step.fault, site)]
+    return plan
+
+
+def bind(value: FaultValue | Flip, site: Site) -> list[Fault]:
+    """Return the effects of a value. Raises FlipIdError if the cluster cannot have them."""
+    if isinstance(value, type) or not isinstance(value, FaultValue):
+        return [bind_flip(value)]
+    effects = value.bind(site)
+    return [effects] if isinstance(effects, Fault) else list(effects)
+
+
+def bind_flip(flip: object) -> Fault:
+    """Stand in for `Flip.bind`, which would make the proxy's package import the harness."""
+    require_flips([flip])
+    assert isinstance(flip, Flip)
+    return WriteFlip(flip) if flip.aim == AT_WRITE else LinkFault(flip)

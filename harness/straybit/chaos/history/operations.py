@@ -1,0 +1,164 @@
+"""The log of a trial: each request with what was sent and what came back, and no verdict."""
+
+from __future__ import annotations
+
+import hashlib
+from enum import StrEnum
+from urllib.parse import quote
+
+import msgspec
+
+DIGEST_LENGTH = 16
+
+
+class TrialStage(StrEnum):
+    """The part of a trial in which something was done or seen."""
+
+    BASELINE = "baseline"
+    FAULT = "fault"
+    INTERLUDE = "interlude"
+    """After one fault has ended, and before the trial's last recovery."""
+    RECOVERY = "recovery"
+    AFTERSHOCK = "aftershock"
+
+
+READ_BACK_STAGES = (TrialStage.RECOVERY, TrialStage.AFTERSHOCK)
+"""Requests in these stages read back what was written. Steady traffic always has FAULT."""
+
+
+class Origin(StrEnum):
+    """Who has sent a request."""
+
+    WORKLOAD = "workload"
+    PROBE = "probe"
+    TRAFFIC = "traffic"
+    """The uploads that carry a trial's flips."""
+    TEST = "test"
+
+
+class Status(StrEnum):
+    """How a request ended. It is REFUSED only if it certainly had no effect."""
+
+    OK = "ok"
+    REFUSED = "refused"
+    UNKNOWN = "unknown"
+
+
+class Put(msgspec.Struct, frozen=True, tag="put"):
+    """Store a value, given by its digest; None for a file. An empty key creates a bucket."""
+
+    key: str
+    value: str | None = None
+
+
+class Get(msgspec.Struct, frozen=True, tag="get"):
+    """Read one key."""
+
+    key: str
+
+
+class Delete(msgspec.Struct, frozen=True, tag="delete"):
+    """Remove one key. An empty key removes a bucket."""
+
+    key: str
+
+
+class List(msgspec.Struct, frozen=True, tag="list", omit_defaults=True):
+    """Read many keys at once: all that the workload has stored, or `only` these."""
+
+    only: tuple[str, ...] | None = None
+
+
+Request = Put | Get | Delete | List
+
+
+class HttpReply(msgspec.Struct, frozen=True, omit_defaults=True):
+    """The status (0 without a reply), S3's error code, and the client's check that failed."""
+
+    status: int = 200
+    code: str = ""
+    noticed_by: str = ""
+
+
+class Operation(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
+    """One request through `node`, and its answer.
+
+    `began` and `ended` are on the system's clock. Since a virtual clock gives many events the same
+    time, `invoked` and `completed` also number them. `completed` is 0 while a request is open.
+    """
+
+    node: str
+    request: Request
+    began: float
+    ended: float
+    status: Status = Status.OK
+    result: str | None = None
+    """The digest of what a Get returned, or None if there was no such key."""
+    listed: dict[str, str | None] | None = None
+    """The same for a List, but only for the keys that differ from the node's previous one."""
+    error: str = ""
+    invoked: int = 0
+    completed: int = 0
+
+    origin: Origin = Origin.WORKLOAD
+    stage: TrialStage = TrialStage.FAULT
+    store: str = ""
+    """Requests with different stores may reach different data."""
+    reading: int = 0
+    """The reads that were sent together, to meet every key or server, share this number."""
+
+    # Only for S3
+    bucket: str = ""
+    link: str = ""
+    http: HttpReply = HttpReply()
+    differences: tuple[tuple[int, int], ...] = ()
+    """The pairs of bytes, sent and read, by which a result differs from an upload that failed."""
+
+    @property
+    def is_ok(self) -> bool:
+        """Whether a write was acknowledged, or a read answered."""
+        return self.status is Status.OK
+
+    @property
+    def key(self) -> str:
+        """The key of the request; empty for a List."""
+        return "" if isinstance(self.request, List) else self.request.key
+
+    @property
+    def path(self) -> str:
+        """The path of an S3 request, as receipts name it."""
+        return quote(f"/{self.bucket}/{self.key}" if self.key else f"/{self.bucket}")
+
+
+class StoreLayout(msgspec.Struct, kw_only=True):
+    """Where one store kept the workload's data before the fault, and how the workload used it."""
+
+    name: str = ""
+    writers: tuple[str, ...] = ()
+    """The nodes that were written through."""
+    readers: tuple[str, ...] = ()
+    """The nodes that could be read before the fault."""
+    replicas: tuple[str, ...] = ()
+    """The nodes that showed all writes before the fault, and so must show all later ones."""
+    holders: dict[str, tuple[str, ...]] = {}
+    """For a writer, the nodes that showed all writes through it."""
+    copies: int = 1
+    """The smallest number of nodes that showed a write before the fault."""
+    keeps_data_s: float | None = None
+    """The age at which a write may expire."""
+    first_event: int = 0
+    """Writes that were invoked before this are from an earlier trial."""
+    last_audit: int | None = None
+    """The event with which the last reading of all writes through every node began."""
+    left_down: tuple[str, ...] = ()
+    """The nodes that this audit skipped, because the test had left them down."""
+    deleted: tuple[str, ...] = ()
+    """The keys that straybit has deleted to make room."""
+    why_stopped: str = ""
+    """Why the steady writes ended early, at the time `stopped_at`."""
+    stopped_at: float = 0.0
+
+
+def digest_of(value: bytes) -> str:
+    """Return what stands for a value in the log: the beginning of its SHA-256."""
+    return hashlib.sha256(value).hexdigest()[:DIGEST_LENGTH]

@@ -1,0 +1,126 @@
+"""Notice a system that breaks after it has recovered, and blame its last fault."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from functools import partial
+from operator import attrgetter
+
+from straybit.backends import BackendError
+from straybit.chaos.checkers.findings import TrialFindings
+from straybit.chaos.checkers.ledger import check_ledger
+from straybit.chaos.errors import LateHarmError, TargetError
+from straybit.chaos.history.operations import TrialStage
+from straybit.chaos.history.records import TrialHistory
+from straybit.chaos.steady import await_no_problems
+from straybit.chaos.trial.observer import Observer
+from straybit.chaos.trial.prober import OVERRUN_FACTOR
+from straybit.chaos.workload.session import StoreSession
+from straybit.target import Backend, Exit
+from straybit_faults.client import ProxyError
+
+RECENT_S = 0.5
+"""A system that worked this short a time ago is only probed again if it looks broken."""
+
+
+class LateHarmWatch:
+    """Remembers the last recovery of a pytest run, until a test disturbs the system on purpose."""
+
+    def __init__(self, *, is_on: bool = True) -> None:
+        self._is_on = is_on
+        self._observer: Observer | None = None
+        self._exit_count = 0
+        self._worked_at = 0.0
+
+    def watch(self, observer: Observer) -> None:
+        """Expect the system of a finished trial to keep working, if it has recovered unharmed."""
+        self.forget()
+        if not self._is_on or observer.has_active_faults():
+            return
+        findings = TrialFindings(observer.history)
+        has_recovered = findings.recovery.at_most_s is not None and not findings.is_harm_proven
+        if has_recovered and observer.history.periods:
+            self._observer = observer
+            self._exit_count = len(observer.subject.backend.exits())
+            self._worked_at = observer.subject.clock.now()
+
+    def forget(self, *, unless_on: Backend | None = None) -> None:
+        """Blame nothing that happens from now on on an earlier fault."""
+        if self._observer is not None and self._observer.subject.backend is not unless_on:
+            self._observer = None
+
+    def check(self, *, unless_recent: bool = False) -> None:
+        """Raise LateHarmError, once, if a service has exited, or the system stays broken."""
+        if (observer := self._observer) is None:
+            return
+        clock = observer.subject.clock
+        if unless_recent and clock.now() < self._worked_at + RECENT_S:
+            return
+        self.forget()
+        try:
+            problems = self._find_problems(observer)
+        except (BackendError, ProxyError):  # straybit's own means have failed, or are closed
+            return
+        if problems:
+            raise LateHarmError(_describe(observer.history, problems))
+        if problems is not None:
+            self._observer = observer
+            self._worked_at = clock.now()
+
+    def _find_problems(self, observer: Observer) -> Sequence[str] | None:
+        """Return what is wrong, or None if the test or the machine may have caused it."""
+        subject = observer.subject
+
+        def new_exits() -> Sequence[Exit]:
+            return subject.backend.exits()[self._exit_count :]
+
+        if subject.system.is_tampered_with():
+            return None
+        problems = () if new_exits() else _probe(observer)
+        if problems:
+            budget_s = OVERRUN_FACTOR * observer.history.budgets["recovered"]
+            with subject.backend.watch_host() as host:
+                problems = await_no_problems(
+                    partial(_probe, observer), subject.clock, budget_s, give_up=new_exits
+                )
+            if host.excuse and subject.traits.collapses_under_load:
+                return None
+        if any(exit.host for exit in new_exits()):
+            return None
+        return [f"{exit.service} has exited" for exit in new_exits()] or problems
+
+
+def _probe(observer: Observer) -> Sequence[str]:
+    """A test's own probe and clients may be gone by now, and the test may have changed the data."""
+    system = observer.subject.system
+    if system.has_tests_own_probe:
+        return ()
+    try:
+        for probe in system.health_probes(is_disrupted=False):
+            if not probe.overwrites and (problems := tuple(probe.run())):
+                return problems
+    except TargetError as error:
+        return [str(error)]
+    sessions = observer.workload.sessions if observer.workload else ()
+    own = [
+        session
+        for session in sessions
+        if session.store.outlives_test and not session.store.has_own_probe
+    ]
+    return [line for session in own for line in _find_unreadable(session)]
+
+
+def _find_unreadable(session: StoreSession) -> Iterator[str]:
+    readable = check_ledger(session.so_far()).read_through
+    for node, reading in session.read_everywhere(TrialStage.INTERLUDE).items():
+        if reading.error and node in readable:
+            yield f"{node} cannot be read: {reading.error}"
+
+
+def _describe(history: TrialHistory, problems: Sequence[str]) -> str:
+    last = max(history.periods, key=attrgetter("began"))
+    return (
+        f"The cluster broke after it had recovered from {last.name}: {problems[0]}\n"
+        f"That was the last fault, in {history.title}. "
+        "To see the harm in that trial, call trial.watch(SECONDS) after its block."
+    )

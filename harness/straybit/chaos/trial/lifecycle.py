@@ -1,0 +1,53 @@
+"""The states of a trial, and the one table of their transitions.
+
+The usual way is NEW, FAULTY, REVERTED, RECOVERING, JUDGED. A scenario may skip states,
+and `trial.watch` after the block goes from JUDGED back to RECOVERING.
+"""
+
+from __future__ import annotations
+
+from enum import Enum, auto
+
+
+class TrialState(Enum):
+    """Where a trial stands."""
+
+    NEW = auto()
+    FAULTY = auto()
+    REVERTED = auto()
+    RECOVERING = auto()
+    JUDGED = auto()
+    ABANDONED = auto()
+
+
+class TrialEvent(Enum):
+    """What moves a trial from one state to another."""
+
+    BEGIN = auto()
+    REVERT = auto()
+    RECOVER = auto()
+    JUDGE = auto()
+    RELEASE = auto()
+
+
+NEW, FAULTY, REVERTED, RECOVERING, JUDGED, ABANDONED = TrialState
+BEGIN, REVERT, RECOVER, JUDGE, RELEASE = TrialEvent
+
+TRANSITIONS = {
+    NEW: {BEGIN: FAULTY, REVERT: NEW},
+    FAULTY: {REVERT: REVERTED, RECOVER: RECOVERING, JUDGE: JUDGED, RELEASE: ABANDONED},
+    REVERTED: {REVERT: REVERTED, RECOVER: RECOVERING, JUDGE: JUDGED, RELEASE: ABANDONED},
+    RECOVERING: {REVERT: RECOVERING, RECOVER: RECOVERING, JUDGE: JUDGED, RELEASE: ABANDONED},
+    JUDGED: {REVERT: JUDGED, RECOVER: RECOVERING, JUDGE: JUDGED, RELEASE: JUDGED},
+    ABANDONED: {REVERT: ABANDONED, RECOVER: ABANDONED, JUDGE: JUDGED},
+}
+
+RUNNING = frozenset({FAULTY, REVERTED, RECOVERING})
+"""The states in which a trial uses its system."""
+
+
+def describe_refusal(event: TrialEvent) -> str:
+    """Say why the table has no transition for an event."""
+    if event is BEGIN:  # the old receipts still exist, and would be mistaken for new ones
+        return "this trial has already run; create a new one for each `with` block"
+    return "INVALID: this trial has not begun; use it in a `with` statement"

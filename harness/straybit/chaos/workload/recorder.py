@@ -1,0 +1,222 @@
+"""Send requests, and write each of them into a log. Nothing here judges an answer."""
+
+from __future__ import annotations
+
+import itertools
+import math
+import threading
+from collections import defaultdict
+from collections.abc import Callable, Collection, Iterator, Mapping
+from contextlib import contextmanager
+from dataclasses import KW_ONLY, dataclass, replace
+from functools import partial
+
+import msgspec
+
+from straybit.chaos.history.operations import (
+    Delete,
+    Get,
+    HttpReply,
+    List,
+    Operation,
+    Origin,
+    Put,
+    Request,
+    Status,
+    TrialStage,
+    digest_of,
+)
+from straybit.chaos.workload.s3_clients import S3, Reply, S3Request
+from straybit.quoting import gate
+
+MAX_ERROR_LENGTH = 200
+MAX_DIFFERENCES = 256
+"""A body that differs from an upload by more pairs of bytes is another object."""
+
+_EVENTS = itertools.count(1)
+
+
+def next_event() -> int:
+    """Return a number that is higher than that of every earlier event in any log."""
+    return next(_EVENTS)
+
+
+class OperationLog:
+    """Operations, including those that are still open. Thread-safe.
+
+    With a `limit`, it keeps only that many of the latest ones.
+    """
+
+    def __init__(self, *, limit: float = math.inf) -> None:
+        self._limit = limit
+        self._operations: dict[int, Operation] = {}
+        self._listings: dict[tuple[Origin, str], dict[str, bytes | None]] = defaultdict(dict)
+        self._lock = threading.RLock()
+
+    def operations(self, *, after: int = 0) -> list[Operation]:
+        """Return the operations that were invoked after an event."""
+        with self._lock:
+            return [logged for invoked, logged in self._operations.items() if invoked > after]
+
+    def add(self, operation: Operation) -> Operation:
+        """Add an operation, or replace an earlier version of it."""
+        with self._lock:
+            self._operations[operation.invoked] = operation
+            if len(self._operations) > self._limit:
+                del self._operations[next(iter(self._operations))]
+        return operation
+
+    def complete(
+        self, operation: Operation, values: Mapping[str, bytes | None] | None = None
+    ) -> Operation:
+        """Add an operation that has ended. Of a List's `values`, keep those that have changed."""
+        with self._lock:
+            listed = None if values is None else self._changes(operation, values)
+            return self.add(
+                msgspec.structs.replace(operation, listed=listed, completed=next_event())
+            )
+
+    def _changes(
+        self, listing: Operation, values: Mapping[str, bytes | None]
+    ) -> dict[str, str | None]:
+        previous = self._listings[listing.origin, listing.node]
+        changes = {}
+        for key, value in values.items():
+            if key not in previous or previous[key] != value:
+                previous[key] = value
+                changes[key] = None if value is None else digest_of(value)
+        return changes
+
+
+@dataclass(frozen=True)
+class Recorder:
+    """Logs requests with the members of `Operation` that it has itself."""
+
+    log: OperationLog
+    now: Callable[[], float]
+    origin: Origin
+    _: KW_ONLY
+    node: str = ""
+    link: str = ""
+    store: str = ""
+    stage: TrialStage = TrialStage.FAULT
+    reading: int = 0
+
+    def during(self, stage: TrialStage) -> Recorder:
+        """Return a recorder for another stage."""
+        return replace(self, stage=stage)
+
+    def for_reading(self) -> Recorder:
+        """Return a recorder for reads that belong together."""
+        return replace(self, reading=next_event())
+
+    def write(self, key: str, value: bytes, write: Callable[[str, bytes], None]) -> None:
+        """Call a client's `write`, and raise its errors."""
+        operation = self._invoke(Put(key, digest_of(value)))
+        with self._logging_errors(operation):
+            write(key, value)
+        self.log.complete(self._ended(operation, Status.OK))
+
+    def read(
+        self,
+        request: List,
+        keys: Collection[str],
+        read: Callable[[Collection[str]], Mapping[str, bytes]],
+    ) -> Mapping[str, bytes]:
+        """Call a client's `read`, and raise its errors."""
+        operation = self._invoke(request)
+        with self._logging_errors(operation):
+            values = read(keys)
+        self.log.complete(self._ended(operation, Status.OK), {key: values.get(key) for key in keys})
+        return values
+
+    def send(self, s3: S3, request: S3Request) -> Reply:
+        """Send a request to S3."""
+        return self.record(request, partial(_call, s3, request))
+
+    def record(
+        self, request: S3Request, send: Callable[[], Reply], *, failed_upload: bytes = b""
+    ) -> Reply:
+        """Log the S3 request that `send` sends. A read is compared with any `failed_upload`."""
+        operation = self._invoke(_as_logged(request), bucket=request.bucket)
+        with self._logging_errors(operation):
+            reply = send()
+        status = _status_of(request, reply)
+        has_body = request.method == "GET" and reply.ok
+        answered = msgspec.structs.replace(
+            self._ended(operation, status, "" if status is Status.OK else reply.error),
+            result=digest_of(reply.body) if has_body else None,
+            http=HttpReply(reply.status, reply.code, reply.noticed_by),
+            differences=_differences(failed_upload, reply.body),
+        )
+        self.log.complete(answered)
+        return reply
+
+    def _invoke(self, request: Request, *, bucket: str = "") -> Operation:
+        now = self.now()
+        operation = Operation(
+            node=self.node,
+            request=request,
+            began=now,
+            ended=now,
+            status=Status.UNKNOWN,
+            invoked=next_event(),
+            origin=self.origin,
+            stage=self.stage,
+            store=self.store,
+            reading=self.reading,
+            bucket=bucket,
+            link=self.link,
+        )
+        return self.log.add(operation)
+
+    def _ended(self, operation: Operation, status: Status, error: str = "") -> Operation:
+        return msgspec.structs.replace(operation, ended=self.now(), status=status, error=error)
+
+    @contextmanager
+    def _logging_errors(self, operation: Operation) -> Iterator[None]:
+        """No error of a client proves that its request had no effect: it may have sent it first."""
+        try:
+            yield
+        except Exception as error:
+            self.log.complete(self._ended(operation, Status.UNKNOWN, describe_error(error)))
+            raise
+
+
+def describe_error(error: Exception) -> str:
+    """Return a client's error as one short line without secrets."""
+    words = " ".join(str(error).split()) or type(error).__name__
+    return gate.mask(words)[:MAX_ERROR_LENGTH]
+
+
+def _call(s3: S3, request: S3Request) -> Reply:
+    if request.method == "GET":
+        return s3.get(request.bucket, request.key)
+    if request.method == "DELETE":
+        return s3.delete(request.bucket, request.key)
+    if request.body is None:
+        return s3.create_bucket(request.bucket)
+    put = s3.put_multipart if request.is_multipart else s3.put
+    return put(request.bucket, request.key, request.body)
+
+
+def _as_logged(request: S3Request) -> Request:
+    if request.method == "GET":
+        return Get(request.key)
+    if request.method == "DELETE":
+        return Delete(request.key)
+    return Put(request.key, None if request.body is None else digest_of(request.body))
+
+
+def _status_of(request: S3Request, reply: Reply) -> Status:
+    if reply.ok or (request.method == "GET" and reply.status == 404):
+        return Status.OK
+    return Status.REFUSED if reply.is_refused else Status.UNKNOWN
+
+
+def _differences(sent: bytes, read: bytes) -> tuple[tuple[int, int], ...]:
+    if len(sent) != len(read):
+        return ()
+    pairs = set(zip(sent, read, strict=True))
+    differences = sorted((before, after) for before, after in pairs if before != after)
+    return tuple(differences) if len(differences) <= MAX_DIFFERENCES else ()

@@ -1,0 +1,142 @@
+"""Send the transfers that generators choose, and read their objects back."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Iterable
+from functools import partial
+from typing import Protocol
+
+from straybit.chaos.history.operations import Origin, TrialStage
+from straybit.chaos.workload.generators import Batches, KeySpace, Transfer, UploadKind
+from straybit.chaos.workload.recorder import OperationLog, Recorder
+from straybit.chaos.workload.s3_clients import Reply, S3Request
+from straybit.chaos.workload.session import READS_AFTER_RELAPSE
+from straybit.target import Answer
+
+MIN_READS = 30
+"""How many reads to spend on a few objects, in case a balancer picks its servers at random."""
+
+
+class Traffic(Protocol):
+    """One kind of traffic; a test can provide its own."""
+
+    def step(self) -> Iterable[Answer]:
+        """Send a little traffic, and return the answers that its clients got."""
+
+    def reread(self) -> Iterable[Answer]:
+        """Read the written data back after the fault was removed."""
+
+
+class GeneratedTraffic:
+    """The S3 requests that carry the flips of one trial. They are sent one after the other."""
+
+    def __init__(self, now: Callable[[], float]) -> None:
+        self.log = OperationLog()
+        self.generators: list[Batches] = []
+        self.has_unsent_kinds = False
+        """Whether a faulty balancer has yet to get each kind of upload."""
+        self._now = now
+        self._written: dict[KeySpace, set[str]] = {}
+
+    def add(self, space: KeySpace) -> KeySpace:
+        """Let `read_back` cover these keys, and return them."""
+        self._written[space] = set()
+        return space
+
+    def rehearse(self, uploads: Iterable[Transfer]) -> str:
+        """Send uploads without a fault, and return the first failure, or an empty string.
+
+        A kind that the store does not support or allow is left out from then on.
+        """
+        for upload in uploads:
+            space, kind = upload.space, upload.kind
+            if kind is None or kind in space.left_out:
+                continue
+            reply = self.send(upload, TrialStage.BASELINE)
+            # Without small uploads, nothing would be left to test.
+            if _is_unsupported(reply) or (reply.is_denied and kind is not UploadKind.SMALL):
+                space.left_out[kind] = f"{space.link} answers {reply.code}"
+            elif not reply.ok:
+                return f"an unchanged {kind} on {space.link} failed: {describe_reply(reply)}"
+        return ""
+
+    def describe_left_out(self) -> list[str]:
+        """Return a line for each kind of upload that is not sent."""
+        left_out = [pair for space in self._written for pair in space.left_out.items()]
+        return [f"no {kind} was tested: {reason}" for kind, reason in left_out]
+
+    def step(self) -> None:
+        """Send the next transfers of each generator."""
+        self.has_unsent_kinds = False
+        for generator in self.generators:
+            for transfer in next(generator):
+                self.send(transfer)
+
+    def send(self, transfer: Transfer, stage: TrialStage = TrialStage.FAULT) -> Reply:
+        """Send one transfer."""
+        space = transfer.space
+        link = transfer.link or space.link
+        request = S3Request("GET", space.bucket, transfer.key)
+        if transfer.kind is not None:
+            is_multipart = transfer.kind is UploadKind.MULTIPART
+            body = space.new_body(transfer.kind)
+            request = S3Request("PUT", space.bucket, transfer.key, body, is_multipart)
+            if space in self._written:
+                self._written[space].add(transfer.key)
+        if transfer.reconnects:
+            space.clients[link].close()
+        return self.recorder(link, stage, store=space.link).send(space.clients[link], request)
+
+    def read_back(self, stage: TrialStage, lagging: Collection[str] | None = None) -> None:
+        """Read every object through every client, or only those whose paths are `lagging`."""
+        for space, keys in self._written.items():
+            clients = {**space.clients, **space.others}
+            count = count_reads(space.read_count, len(keys), is_repeated=lagging is not None)
+            for key in sorted(keys):
+                request = S3Request("GET", space.bucket, key)
+                if lagging is not None and request.path not in lagging:
+                    continue
+                for link, s3 in tuple(clients.items()):
+                    is_own = link in space.clients
+                    recorder = self.recorder(link, stage, store=space.link if is_own else link)
+                    read = partial(recorder.for_reading().send, s3, request)
+                    if not read_repeatedly(read, count) and not is_own:
+                        del clients[link]
+
+    def recorder(self, link: str, stage: TrialStage, *, store: str = "") -> Recorder:
+        """Return the recorder for requests on a link."""
+        node = link.partition(":")[2]
+        return Recorder(
+            self.log, self._now, Origin.TRAFFIC, node=node, link=link, store=store, stage=stage
+        )
+
+
+def count_reads(server_count: int, object_count: int, *, is_repeated: bool = False) -> int:
+    """Return how often to read each of some objects, in order to meet every server."""
+    if server_count == 1:
+        return 1
+    chances = READS_AFTER_RELAPSE if is_repeated else MIN_READS // max(1, object_count)
+    return max(server_count, chances)
+
+
+def read_repeatedly(read: Callable[[], Reply], count: int) -> bool:
+    """Read `count` times in a row, and return whether each read was served."""
+    unserved = 0
+    for _ in range(count):
+        reply = read()
+        unserved += reply.is_lost or reply.status >= 500
+        if unserved > 1:  # each may have waited for its timeout
+            break
+    return not unserved
+
+
+def describe_reply(reply: Reply) -> str:
+    """Return the status and the code of a request that has failed."""
+    return f"{reply.status or 'no reply'} {reply.code or reply.noticed_by}"
+
+
+def _is_unsupported(reply: Reply) -> bool:
+    """Return whether a store refused a request as not implemented, not allowed or too large."""
+    if reply.is_bad_checksum:
+        return False
+    return reply.status in (405, 413, 501) or reply.code in ("NotImplemented", "EntityTooLarge")
