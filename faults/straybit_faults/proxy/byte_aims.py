@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterable
+from typing import NamedTuple
 
 from straybit_faults.aim import keep_beginning
 from straybit_faults.draw import draw
@@ -16,6 +18,13 @@ from straybit_faults.toxics.copies import FieldPiece
 from straybit_faults.wire import Field, Message
 
 
+class _CopiedId(NamedTuple):
+    """An id that was changed in the last read, and how much the receiver had sent by then."""
+
+    text: bytes
+    answered: int
+
+
 class ByteAims:
     """Adds the patches of such toxics, in one direction of one connection."""
 
@@ -24,6 +33,7 @@ class ByteAims:
         """Toxics that search all bytes for their content,
         each with the last bytes if the content may begin there.
         """
+        self._copied_ids: dict[Matcher, _CopiedId] = {}
         self._record = record
         self._patcher = patcher
 
@@ -44,20 +54,37 @@ class ByteAims:
         ):
             self._aim_at_bytes(matcher, toxic.offset, 1, f"{connection}/{toxic.offset}")
 
-    def search(self, matcher: Matcher, data: bytes, start: int) -> bool:
+    def search(self, matcher: Matcher, data: bytes, start: int, *, answered: int = 0) -> bool:
         """Search the bytes at stream offset `start`, and return whether the toxic will act.
 
         No byte is held back for that, so a flip may be too late if two reads split it.
+        `answered` is the number of bytes that the receiver has sent.
         """
         toxic: Content = matcher.attributes
         before = self.searching[matcher]
-        place = matcher.look(before + data, len(before))
-        self.searching[matcher] = keep_beginning(toxic.content, before + data)
-        if place is not None:
-            self._aim_at_bytes(
-                matcher, start - len(before) + place.start, len(place), str(matcher.seen)
-            )
-        return place is not None
+        searched = before + data
+        place = matcher.look(searched, len(before))
+        self.searching[matcher] = keep_beginning(toxic.content, searched)
+        if place is None:
+            # The head and the body of a message may come apart. After an answer, it is a retry.
+            copied = self._copied_ids.pop(matcher, None)
+            if copied is None or copied.answered != answered:
+                return False
+            return self._aim_at_copies(matcher, copied, data, start)
+
+        offset = start - len(before)
+        self._aim_at_bytes(matcher, offset + place.start, len(place), str(matcher.seen))
+        if text := toxic.copied_id(searched[place.start :]):
+            copied = self._copied_ids[matcher] = _CopiedId(text, answered)
+            self._aim_at_copies(matcher, copied, searched[place.stop :], offset + place.stop)
+        return True
+
+    def _aim_at_copies(self, matcher: Matcher, copied: _CopiedId, data: bytes, start: int) -> bool:
+        length = len(matcher.attributes.content)
+        places = [found.start() for found in re.finditer(re.escape(copied.text), data)]
+        for place in places:
+            self._aim_at_bytes(matcher, start + place, length, str(matcher.seen))
+        return bool(places)
 
     def _aim_at_bytes(self, matcher: Matcher, start: int, length: int, identity: str) -> None:
         """Treat the bytes from stream offset `start` on as a toxic's field.

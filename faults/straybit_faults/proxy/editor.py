@@ -176,7 +176,8 @@ class Editor:
         if self.seek is not None:
             self.seek(data)
         for matcher in self.searching:
-            if self._byte_aims.search(matcher, bytes(data), self.fed):
+            answered = 0 if self.back is None else self.back.fed
+            if self._byte_aims.search(matcher, bytes(data), self.fed, answered=answered):
                 self._byte_aims.name_found(self._last, self.start)
         if not (self.matchers or self.kept or self._marks):
             self._release(data)

@@ -31,6 +31,8 @@ class BitFlip(Content, kw_only=True, omit_defaults=True):
     `ordinal` then counts values. For the attributes from `equals` to `skip`, see `ValueAim`.
     Of the toxics that have a `path` and a `group`, only one changes each message.
     `decoded` extends an aim at a `text` to equal values in other encodings.
+    With `id_length`, the `text` begins an id of that many bytes, and its copies in the same message
+    are changed, too. Each gets a receipt.
     """
 
     bit: int | None = None
@@ -45,6 +47,7 @@ class BitFlip(Content, kw_only=True, omit_defaults=True):
     where: dict[str, str] | None = None
     skip: list[int] | None = None
     decoded: bool = False
+    id_length: Natural = 0
 
     def check(self, direction: Direction) -> None:
         """Raise ValueError for bits that do not exist in any byte or field."""
@@ -69,6 +72,8 @@ class BitFlip(Content, kw_only=True, omit_defaults=True):
     def _check_value_aim(self) -> None:
         if self.decoded and self.text is None:
             raise ValueError("decoded needs a text")
+        if self.id_length and not 0 < len(self.content) <= self.id_length:
+            raise ValueError("id_length needs a text that is not longer than the id")
         if self.path is None:
             parts = (self.equals, self.word, self.start, self.where, self.skip)
             if any(part is not None for part in parts):
@@ -78,6 +83,10 @@ class BitFlip(Content, kw_only=True, omit_defaults=True):
             raise ValueError("a path needs a wire and a message, and no repair")
         others = ("field", "bit", "bits", "classes", "rate", "every", "count", "until")
         forbid(self, "path", *others, "process")
+
+    def copied_id(self, found: bytes) -> bytes:
+        """See Content."""
+        return found[: self.id_length]
 
     @property
     def value_aim(self) -> ValueAim | None:

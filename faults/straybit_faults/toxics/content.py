@@ -154,6 +154,10 @@ class Content(Toxic, kw_only=True, omit_defaults=True):
         middle = len(data) // 2
         return [range(middle, middle + 1)] if len(data) >= self.burst else []
 
+    def copied_id(self, found: bytes) -> bytes:
+        """Return the start of the bytes that were found, if its copies are to be changed, too."""
+        return b""
+
     @property
     def value_aim(self) -> ValueAim | None:
         """Return the decoded values that the toxic is aimed at, if any."""

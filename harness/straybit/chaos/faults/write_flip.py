@@ -2,6 +2,8 @@
 
 It first looks for the beginning of the values that it writes itself. Older values do not count,
 because nodes also exchange those to repair each other.
+A message may have the id twice, as a key and as a value. Nothing on the wire says which of them
+`read` will print, so the same bit changes in each.
 If several writes pass unseen, the link is encrypted, or uses an unknown encoding. The flip then
 takes a byte of what is sent during a write. It tries large pieces first, because heartbeats are
 usually smaller than data.
@@ -18,6 +20,7 @@ from straybit.chaos.errors import UnsupportedError
 from straybit.chaos.faults.link_fault import LinkFault
 from straybit.chaos.instruments import InstrumentedSystem
 from straybit.chaos.workload.runner import Workload
+from straybit.chaos.workload.values import VALUE_LENGTH
 from straybit_faults.receipt import Receipt
 
 _LOG = logging.getLogger("straybit.targets")
@@ -57,14 +60,15 @@ class WriteFlip(LinkFault):
             )
         if not self._is_armed:
             workload.use_checksum(self._checksum)
-            self._arm({**self._toxic.attributes, "text": workload.mark_new_writes()})
+            aim = {"text": workload.mark_new_writes(), "id_length": VALUE_LENGTH}
+            self._arm(self._toxic.attributes | aim)
         elif self._writes_left <= 0 and self._seconds_left <= 0 and self._sizes:
             self._take_next_aim()
         began = self._clock.now()
-        before = _count_acknowledged(workload)
+        before = workload.acknowledged_count
         workload.write_for_flip()
         self._clock.pause(WRITE_INTERVAL_S)
-        self._writes_left -= _count_acknowledged(workload) - before
+        self._writes_left -= workload.acknowledged_count - before
         self._seconds_left -= self._clock.now() - began
         return True
 
@@ -80,7 +84,10 @@ class WriteFlip(LinkFault):
         """See Fault. The flip hits only once, so the workload may then go on by itself."""
         receipts = super().receipts()
         self.selects_messages = not receipts
-        return receipts
+        if not receipts:
+            return []
+        all_copies = tuple(change for receipt in receipts for change in receipt.bytes)
+        return [msgspec.structs.replace(receipts[0], bytes=all_copies)]
 
     def revert(self) -> None:
         """See Fault."""
@@ -102,7 +109,3 @@ class WriteFlip(LinkFault):
         self._writes_left = WRITES_PER_BURST
         self._seconds_left = BURST_S
         self._arm({"burst": self._sizes.popleft(), "bit": 0, "control": self._flip.control})
-
-
-def _count_acknowledged(workload: Workload) -> int:
-    return workload.acknowledged_count

@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Collection
+from collections.abc import Collection, Iterator
 
 MARKER = "sbdata"
 """The beginning of every value. Hexadecimal digits follow."""
+VALUE_LENGTH = 20
 _KEY_MARKER = "sbkey"
 """Keys have their own marker, so that a fault can aim at values alone."""
 
@@ -53,12 +54,30 @@ def find_changed_values(text: str, keys: Collection[str]) -> dict[str, bytes]:
     key_by_value = {value_of(key).decode(): key for key in keys}
     changed = {}
     for start in {value[:-_COUNTING_DIGITS] for value in key_by_value}:
-        variants = [rf"{start[:at]}[^{char}\n]{start[at + 1 :]}" for at, char in enumerate(start)]
-        pattern = f"(?:{'|'.join(variants)})([0-9a-f]{{{_COUNTING_DIGITS}}})"
-        for match in re.finditer(pattern, text):
-            if key := key_by_value.get(start + match[1]):
-                changed[key] = match[0].encode(errors="replace")
+        for shown in _near_matches(text, start):
+            key = key_by_value.get(start + shown[len(start) :])
+            if key and "\n" not in shown and _count_differences(start, shown) == 1:
+                changed[key] = shown.encode(errors="replace")
     return changed
+
+
+def _near_matches(text: str, start: str) -> Iterator[str]:
+    """Yield each part of a text that may be a value whose `start` has one wrong character.
+
+    One half of that is then right, and `str.find` finds it quickly. A pattern with alternatives
+    would keep all other threads waiting for seconds.
+    """
+    middle = len(start) // 2
+    for offset, half in ((0, start[:middle]), (middle, start[middle:])):
+        at = text.find(half, offset)
+        while at >= 0:
+            if not text.startswith(start, at - offset):
+                yield text[at - offset : at - offset + VALUE_LENGTH]
+            at = text.find(half, at + 1)
+
+
+def _count_differences(start: str, shown: str) -> int:
+    return sum(expected != actual for expected, actual in zip(start, shown, strict=False))
 
 
 def without_workload(text: str) -> str:

@@ -51,3 +51,31 @@ def test_a_burst_is_the_first_read_that_is_large_enough():
     assert send(first, b"0000") == b"0000"
     assert send(second, b"00000") == b"00100"
     assert send(first, b"00000") == b"00000"
+
+
+@pytest.fixture
+def talk():
+    """A connection with a flip that waits for an id of four bytes."""
+    talk = Talk("raw")
+    talk.editors[UP].back = talk.editors[DOWN]
+    arm_together([talk], text="id", bit=0, id_length=4)
+    return talk
+
+
+def test_each_copy_of_an_id_is_changed(talk):
+    """Other ids in the same read stay as they are."""
+    assert send(talk, b"SET id01 id01 SET id02 id02") == b"SET hd01 hd01 SET id02 id02"
+
+
+def test_a_copy_may_come_with_the_next_read(talk):
+    """A later one is another message."""
+    assert send(talk, b"PUT /id01") == b"PUT /hd01"
+    assert send(talk, b"id01") == b"hd01"
+    assert send(talk, b"id01") == b"id01"
+
+
+def test_an_id_that_is_sent_again_after_an_answer_is_spared(talk):
+    """That is how a sender repairs a rejected message."""
+    assert send(talk, b"SET id01") == b"SET hd01"
+    send(talk, b"BAD CHECKSUM", DOWN)
+    assert send(talk, b"SET id01") == b"SET id01"
