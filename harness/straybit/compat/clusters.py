@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from functools import wraps
 from importlib import import_module
-from typing import Any, TypeVar
+from typing import TYPE_CHECKING, Any, TypeVar
 
 from straybit.target import System
 
@@ -94,10 +94,12 @@ class HistoryAttributes:
 
     __slots__ = ()
 
-    def __getattr__(self, name: str) -> object:
-        if name not in ("data", "operations"):
-            raise AttributeError(f"{type(self).__name__!r} object has no attribute {name!r}")
-        return getattr(import_module("straybit.compat.histories").as_released(self), name)
+    if not TYPE_CHECKING:  # so that mypy refuses them in our own code
+
+        def __getattr__(self, name: str) -> object:
+            if name not in ("data", "operations"):
+                raise AttributeError(f"{type(self).__name__!r} object has no attribute {name!r}")
+            return getattr(import_module("straybit.compat.histories").as_released(self), name)
 
 
 class MachineMethods:

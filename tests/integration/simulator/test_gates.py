@@ -1,10 +1,10 @@
 """Each gate of a restore stays shut while its condition fails.
 
+import itertools
 Each test breaks one thing in a simulated cluster.
 """
 
 import itertools
-from types import SimpleNamespace
 
 import msgspec
 import pytest
@@ -153,10 +153,8 @@ def test_a_batch_waits_until_its_views_agree(here, monkeypatch):
 
 def test_a_region_waits_until_requests_succeed(here, monkeypatch):
     """If writes through a balancer fail, the next region is not resumed."""
-    broken = SimpleNamespace(
-        probe=lambda: "put through lb-1 failed: 503 SlowDown", close=lambda: None
-    )
-    here.keep("steady:lb-1", lambda: broken)
+    failures = ("put through lb-1 failed: 503 SlowDown" for _ in itertools.count())
+    here.keep("steady:lb-1", lambda: failures)
     stage, says, _ = shut(here, budget_s=3.0)
     assert stage == "region eu"
     assert "put through lb-1 failed" in says

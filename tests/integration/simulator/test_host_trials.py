@@ -1,5 +1,7 @@
 """Trials during which a host fails, on virtual time: what the fault did is part of the verdict."""
 
+import itertools
+
 import pytest
 
 from straybit import BitFlip, BitRot, InvalidTrial, Kill, Pause, Restart, WrongClock
@@ -58,7 +60,7 @@ def test_only_storage_nodes_have_a_clock(cluster):
 def test_a_fault_that_was_not_applied_has_no_verdict(cluster, monkeypatch, fault, method, in_trial):
     """The whole group runs afterwards, even if the failed attempt has taken effect late."""
     running = cluster()
-    services = running._machines.services
+    services = running._services
     act = getattr(services, method)
 
     def fail_once(name):
@@ -79,3 +81,20 @@ def test_a_fault_that_was_not_applied_has_no_verdict(cluster, monkeypatch, fault
         apply(running.topology.service("storage-2").region)
     assert raised.value.retry is Retry.AGAIN
     assert not running.away()
+
+
+@pytest.mark.parametrize(
+    ("bits", "outcome"),
+    [([1], "SILENT"), ([1, 1], "MASKED"), ([1, 1, 1], "SILENT"), ([1, 2, 1], "SILENT")],
+)
+def test_a_bit_that_rots_twice_is_right_again(cluster, bits, outcome):
+    """An object is rotten only if it differs from the one that was written."""
+    running = cluster(Topology.sized(eu=(3, 1)))
+    s3 = running.s3("lb-1", checksum=None)
+    assert s3.create_bucket("box").ok
+    assert s3.put("box", "price", b"19.99").ok
+    with running.trial() as trial:
+        for bit, node in itertools.product(bits, ("storage-1", "storage-2", "storage-3")):
+            with running.fault(BitRot(node, "box", "price", 1, bit)):
+                pass
+        trial.expect_outcome(outcome)

@@ -76,6 +76,7 @@ def test_the_record_is_whole():
         id="t1",
         outcome=Outcome.SPREAD,
         why="gossip-1 holds gossip-3.address = 10.17.0.3, which gossip-3 never announced",
+        decided_by="state",
         flips=(flip,),
         at_s=0.004,
         receipts=trial.receipts,

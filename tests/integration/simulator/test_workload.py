@@ -1,5 +1,6 @@
 """The workload and its ledger, on a store in memory whose defects each test chooses."""
 
+import itertools
 import random
 from contextlib import ExitStack
 from functools import partial
@@ -74,19 +75,17 @@ def test_a_correct_store_passes_and_says_what_was_read(start, is_sharded, fault)
     trial.expect_recovered()
     count = len({key for node in nodes for key in node.data})
     history = trial.history
-    summary, _, shards = describe_data(history).partition("; not checked as replicas: ")
-    assert summary == f"{count} acknowledged writes are intact, read through 3 nodes"
-    assert shards == (", ".join(NODES) if is_sharded else "")
+    assert describe_data(history) == f"{count} acknowledged writes are intact, read through 3 nodes"
     period = history.faults[0]
     times = [write.began for write in history.data[0].writes]
     assert {(at >= period.began) + (at >= period.ended) for at in times} == {0, 1, 2}
 
 
-@pytest.mark.parametrize(("is_sharded", "place"), [(False, "gossip-2"), (True, "every node")])
-def test_one_lost_write_fails_the_trial(start, is_sharded, place):
+@pytest.mark.parametrize("is_sharded", [False, True])
+def test_one_lost_write_fails_the_trial(start, is_sharded):
     """One replica without it is enough."""
     running, nodes = start(is_sharded=is_sharded)
-    with pytest.raises(TrialFailed, match=rf"1 of \d+ acknowledged writes is missing on {place}:"):
+    with pytest.raises(TrialFailed, match=r"1 of \d+ acknowledged writes is missing on gossip-2:"):
         during(running, nodes[1].data.popitem)
 
 
@@ -273,8 +272,11 @@ def test_writes_overlap_only_during_a_fault(start):
         trial.expect_available(within_s=3.5)
     since = running.clock.now()
     trial.watch(5)
-    later = [write.node for write in trial.history.data[0].writes if write.began > since]
-    assert 0 < later.count("gossip-3") < 5  # not one in each second
+    writes = [write for write in trial.history.data[0].writes if write.node == "gossip-3"]
+    later = sorted((write.began, write.ended) for write in writes if write.began > since)
+    overlaps = [second[0] < first[1] for first, second in itertools.pairwise(later)]
+    assert len(overlaps) > 4
+    assert not any(overlaps[:-2])  # only the write before the audit does not wait
 
 
 def test_fresh_reads(start):

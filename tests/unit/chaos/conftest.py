@@ -8,6 +8,7 @@ import pytest
 from straybit.backends.clock import Clock
 from straybit.backends.observers import Observation
 from straybit.backends.stalls import HostWatch
+from straybit.chaos.workload.recorder import OperationLog
 from straybit.targets.reference.beliefs import wrong_values
 from straybit.targets.reference.control import (
     Announcement,
@@ -187,7 +188,8 @@ class FakeCluster:
         self.clock = FakeClock()
         self.proxy = FakeProxy(self.clock)
         self.serials = itertools.count()
-        self.struck = []
+        self.probe_log = OperationLog()
+        self.disks = SimpleNamespace(rotten_copies=[])
         self.slow_motion = 1
         self.defences = frozenset({"gossip-crc", "value-bounds"})
         self.dead = set()

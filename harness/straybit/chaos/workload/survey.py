@@ -33,12 +33,12 @@ def _survey(session: StoreSession) -> str:
         return problem
     # Only time tells a shard from a replica that is still catching up.
     holdings = session.read_until(_are_complete, _patience_s(store))
-    store.oldest_writes = list(session.so_far().promised.values())
     store.replicas = {node for node, reading in holdings.items() if reading.is_complete}
     store.shards = {node for node, read in holdings.items() if 0 < len(read.missing) < len(keys)}
     problem = session.why_unseen(holdings)
     if store.shards and not problem:
         store.holders = _confirm_holders(session, _find_holders(session.so_far(), holdings))
+    store.oldest_writes = list(session.so_far().promised.values())
     return problem
 
 

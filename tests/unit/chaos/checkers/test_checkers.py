@@ -44,16 +44,16 @@ WRONG = Answer(request="GET /k", wrong="was another")
 class TestClients:
     def test_a_wrong_answer_that_is_read_back_was_stored(self):
         """One during the fault only misled its client."""
-        during = check_clients(flip_history(operations=driven(WRONG)))
+        during = check_clients(flip_history(answers=driven(WRONG)))
         assert (during.misled, during.stored) == ([WRONG], ())
-        after = check_clients(flip_history(operations=reread(WRONG)))
+        after = check_clients(flip_history(answers=reread(WRONG)))
         assert [answer.request for answer in after.stored] == ["GET /k"]
 
     @pytest.mark.parametrize(("written", "is_new"), [("PUT /k", True), ("PUT /other", False)])
     def test_earlier_damage_counts_if_the_object_was_written_again(self, written, is_new):
         """Otherwise, it belongs to the earlier trial."""
         history = flip_history(
-            operations=driven(Answer(request=written)) + reread(WRONG),
+            answers=driven(Answer(request=written)) + reread(WRONG),
             earlier_damage=(DamagedAnswer("GET /k", "was another", was_written=True),),
         )
         assert bool(check_clients(history).stored) is is_new

@@ -6,8 +6,8 @@ from suite_samples import RED_SUITE, write_suite
 from straybit.chaos.checkers.availability import time_to_available
 from straybit.chaos.checkers.containment import describe_escapes
 from straybit.chaos.checkers.findings import TrialFindings
-from straybit.chaos.checkers.ledger import check_ledger, describe_data
-from straybit.chaos.history.records import FaultPeriod, TrialHistory
+from straybit.chaos.checkers.ledger import describe_data
+from straybit.chaos.history.records import FaultPeriod
 from straybit.chaos.workload.values import (
     find_changed_values,
     find_values,
@@ -15,6 +15,7 @@ from straybit.chaos.workload.values import (
     value_of,
     without_workload,
 )
+from straybit.compat.histories import TrialHistory, upgraded
 from straybit.compat.store_records import DataRead, DataWrite, StoreHistory, WriteResult
 from straybit.journal.records import Trial
 from straybit.report.suite.lanes import MAX_SLOTS, WriteCounts, check_data
@@ -24,16 +25,22 @@ UNREAD = {"unread": ("k0",), "error": "refused"}
 RESULTS = {"+": WriteResult.ACKNOWLEDGED, "-": WriteResult.FAILED, "?": WriteResult.UNKNOWN}
 
 
-def history_of(results="+", *, replicas=(), **audit):
-    """Return a fault from time 0, with a write through `a` for each sign, one in each second."""
+def history_of(results="+", *, replicas=(), left_down=(), **audit):
+    """Return a fault from time 0, with a write through `a` for each sign, one in each second.
+
+    It is written in the short form of version 0.6, which names what each node lacks.
+    """
     writes = [
         DataWrite(f"k{at}", "a", at, at + 0.5, RESULTS[sign])
         for at, sign in enumerate(results)
         if sign in RESULTS
     ]
     reads = {node: DataRead(node, 99, 99, **fields) for node, fields in audit.items()}
-    store = StoreHistory(writers=("a",), replicas=replicas, writes=writes, audit=reads)
-    return TrialHistory(budgets={}, data=[store], faults=[FaultPeriod(name="cut", began=0)])
+    store = StoreHistory(
+        writers=("a",), replicas=replicas, left_down=left_down, writes=writes, audit=reads
+    )
+    faults = [FaultPeriod(name="cut", began=0)]
+    return upgraded(TrialHistory(budgets={}, data=[store], faults=faults))
 
 
 @pytest.mark.parametrize(
@@ -50,14 +57,14 @@ def history_of(results="+", *, replicas=(), **audit):
 )
 def test_each_replica_or_one_shard_must_show_a_write(replicas, a, b, lost, unverified):
     """A read that failed is evidence of nothing."""
-    ledger = check_ledger(history_of(replicas=replicas, a=a, b=b).data[0])
+    ledger = TrialFindings(history_of(replicas=replicas, a=a, b=b)).ledgers[0]
     assert (len(ledger.lost), len(ledger.unverified)) == (lost, unverified)
 
 
 @pytest.mark.parametrize("sign", "-?")
 def test_only_an_acknowledged_write_can_be_lost(sign):
     """The others were not promised."""
-    assert not check_ledger(history_of(sign, a=MISSING).data[0]).has_wrong_data
+    assert not TrialFindings(history_of(sign, a=MISSING)).has_lost_writes
 
 
 @pytest.mark.parametrize(("b", "has_escaped"), [({}, False), (MISSING, True)])
@@ -141,8 +148,7 @@ def test_a_changed_id_is_found_beside_the_right_one(offset):
 
 def test_writes_behind_a_node_that_was_left_down_are_named():
     """They are neither a problem nor intact."""
-    history = history_of(a=UNREAD)
-    history.data[0].left_down = ("a",)
+    history = history_of(a=UNREAD, left_down=("a",))
     assert TrialFindings(history).data_problems == ()
     assert describe_data(history).startswith("no data was checked: 1 of the acknowledged writes")
     assert check_data(history, zero=0).intact == 0
@@ -151,6 +157,5 @@ def test_writes_behind_a_node_that_was_left_down_are_named():
 @pytest.mark.parametrize("b", [MISSING, UNREAD])
 def test_a_node_that_was_left_down_excuses_no_other(b):
     """A running replica must still show the write."""
-    history = history_of(replicas=("a", "b"), a=UNREAD, b=b)
-    history.data[0].left_down = ("a",)
+    history = history_of(replicas=("a", "b"), a=UNREAD, b=b, left_down=("a",))
     assert TrialFindings(history).data_problems

@@ -62,21 +62,21 @@ CASES = [
         ("NOTICED", "adopted", "b holds price = 5"),
     ),
     (
-        {"operations": driven(WRONG, Answer(request="GET /l"))},
+        {"answers": driven(WRONG, Answer(request="GET /l"))},
         ("SILENT", "adopted", "GET /k was another"),
     ),
-    ({"operations": reread(WRONG)}, ("SILENT", "stored", "GET /k was another")),
+    ({"answers": reread(WRONG)}, ("SILENT", "stored", "GET /k was another")),
     (
-        {"operations": driven(WRONG_BUT_REJECTED)},
+        {"answers": driven(WRONG_BUT_REJECTED)},
         ("DETECTED", "refused", "detected by client:etag, and no wrong value was accepted"),
     ),
-    ({"operations": reread(REJECTED)}, ("NOTICED", "stored", "GET /k is rejected by client:etag")),
+    ({"answers": reread(REJECTED)}, ("NOTICED", "stored", "GET /k is rejected by client:etag")),
     (
-        {"operations": driven(Answer(request="GET /k", hung=True, at=13.0))},
+        {"answers": driven(Answer(request="GET /k", hung=True, at=13.0))},
         ("HANG", "ignored", "GET /k waited for an answer until it was killed"),
     ),
-    ({"operations": driven(LOST)}, ("DEGRADED", "ignored", "GET /k got no answer")),
-    ({"operations": driven(LOST), "notices": [NOTICED]}, ("DETECTED", "refused", REFUSAL)),
+    ({"answers": driven(LOST)}, ("DEGRADED", "ignored", "GET /k got no answer")),
+    ({"answers": driven(LOST), "notices": [NOTICED]}, ("DETECTED", "refused", REFUSAL)),
     ({"exits": (Exit(13.0, "b", 1), Exit(13.0, "c", 1))}, ("CRASH", "crashed", "b, c exited")),
     ({"exits": (Exit(13.0, "c", 1),)}, ("CRASH", "ignored", "c exited")),
     ({"states": [reading(silent=("b", "c"))]}, ("HANG", "hung", "b, c stopped responding")),
@@ -127,7 +127,7 @@ def test_whatever_a_system_reports_can_be_stored(cluster, tmp_path):
 
 @pytest.mark.parametrize(
     ("line", "error"),
-    [('{"schema": 2}', "format 2; upgrade"), ('{"schema": 1, "bud', "line 1 of .* not a history")],
+    [('{"schema": 3}', "format 3; upgrade"), ('{"schema": 1, "bud', "line 1 of .* not a history")],
 )
 def test_another_file_is_not_judged(tmp_path, line, error):
     """A newer format and a torn line each have their own message."""
@@ -143,7 +143,7 @@ def test_times_count_from_the_run_and_phases_from_the_flip():
         faults=[flip_period(receipt_of(), receipt_of(1))],
         reads={0: 12.5, 1: 12.6},
         notices=[NOTICED, Notice(by="value-bounds", service="b", at=12.7)],
-        operations=driven(REJECTED),
+        answers=driven(REJECTED),
     )
     assert found.at_s == 2.0
     assert found.phases == TrialPhases(felt_s=0.6, detected_s=0.2, reverted_s=2.0, recovered_s=0.5)
@@ -178,11 +178,11 @@ def test_whom_the_damage_reached():
     found = record(
         faults=[flip_period(receipt_of(identity="GET /flipped"))],
         states=[reading(wrong="c")],
-        operations=driven(flipped) + reread(WRONG),
+        answers=driven(flipped) + reread(WRONG),
     )
     assert (found.reached, found.blast_radius) == (("c", "client:a"), 2)
     assert (found.depth, record().depth) == (1, 0)
-    lost = record(operations=reread(LOST, Answer(request="GET /l")))
+    lost = record(answers=reread(LOST, Answer(request="GET /l")))
     assert (lost.requests, lost.requests_lost) == (2, 1)
 
 

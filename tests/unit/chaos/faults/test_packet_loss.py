@@ -9,14 +9,14 @@ import pytest
 from straybit import PacketLoss
 from straybit.chaos.errors import UnsupportedError
 from straybit.chaos.network import ProxyPerLink
-from straybit.chaos.site import FaultSite
+from straybit.chaos.site import Site
 from straybit_faults.flip import FlipIdError
 
 LINKS = ["a:b", "b:a", "a:c", "c:a"]
 
 
 def site_with(network):
-    return FaultSite(Mock(names=lambda: ["a", "b", "c"]), network, {"peers": ["a", "b"]})
+    return Site(Mock(), network, {"peers": ["a", "b"]}, nodes=lambda: ["a", "b", "c"])
 
 
 @pytest.mark.parametrize("rate", [0, 1, 30, -0.1, math.nan, True, "0.3", None])

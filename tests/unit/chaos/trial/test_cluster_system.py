@@ -5,10 +5,14 @@ from types import SimpleNamespace
 
 import pytest
 
-from straybit import BitFlip, BitRot, Kill
-from straybit.chaos.faults.host_faults import HostReceipt
+from straybit import BitFlip
+from straybit.chaos.checkers.objects import all_answers
+from straybit.chaos.history.operations import Origin, TrialStage, digest_of
+from straybit.chaos.history.records import TrialHistory
+from straybit.chaos.workload.recorder import OperationLog, Recorder
 from straybit.chaos.workload.s3_clients import Reply
 from straybit.target import Notice
+from straybit.targets.reference.object_rot import RottenCopy
 from straybit.targets.reference.system import ClusterSystem
 from straybit_nodes.topology import Topology
 
@@ -218,28 +222,34 @@ def objects(cluster):
 
 
 def prepared(cluster, **options):
-    """Return the system of a trial on a link between storage nodes,
-    and the answers to its first requests.
-    """
+    """Return the system of a trial on a link between storage nodes, after its first requests."""
     system = ClusterSystem(cluster, **options)
     system.prepare([BitFlip("storage-1:storage-2", message="request", field="body", bit=0)])
-    return system, [*system.drive("storage-1:storage-2")]
+    list(system.drive("storage-1:storage-2"))
+    return system
+
+
+def answers_in(log, **facts):
+    history = TrialHistory(budgets={}, log=log.operations(), **facts)
+    return [judged.answer for judged in all_answers(history)]
 
 
 def test_each_trial_writes_keys_of_its_own(cluster, objects):
     """Keys have a new prefix in each trial, unless the caller names one."""
-    answers = [answer for keys in ("", "", "mine") for answer in prepared(cluster, keys=keys)[1]]
-    assert [(answer.wrong, answer.noticed_by, answer.lost) for answer in answers] == [
-        ("", "", False)
-    ] * 6
+    for keys in ("", "", "mine"):
+        answers = answers_in(prepared(cluster, keys=keys).uploads.log)
+        results = [(answer.wrong, answer.noticed_by, answer.lost) for answer in answers]
+        assert results == [("", "", False)] * 2
     assert [*objects["straybit-trial"]] == ["t00000/0", "t00001/0", "mine/0"]
 
 
 def test_what_a_trial_wrote_is_read_again_through_every_balancer(cluster, objects):
     """An object that changed after its first read is found."""
-    system, _ = prepared(cluster, keys="mine")
+    uploads = prepared(cluster, keys="mine").uploads
     objects["straybit-trial"]["mine/0"] = b"other"
-    assert [(answer.link, answer.request, answer.wrong) for answer in system.reread()] == [
+    uploads.read_back(TrialStage.RECOVERY)
+    _put, _get, *reads = answers_in(uploads.log)
+    assert [(answer.link, answer.request, answer.wrong) for answer in reads] == [
         (
             f"client:{balancer}",
             "GET /straybit-trial/mine/0",
@@ -247,11 +257,6 @@ def test_what_a_trial_wrote_is_read_again_through_every_balancer(cluster, object
         )
         for balancer in ("lb-1", "lb-2")
     ]
-
-
-ROT = HostReceipt(
-    BitRot("storage-1", "box", "price", offset=1, bit=1), at=0.0, before=ord("9"), after=ord(";")
-)
 
 
 @pytest.mark.parametrize(
@@ -266,18 +271,17 @@ ROT = HostReceipt(
 def test_an_object_is_rotten_only_if_a_client_accepts_the_rotten_byte(
     cluster, reply, wrong, noticed_by
 ):
-    """Each balancer is asked for the object;
-    rot from before the trial and other faults are ignored.
-    """
+    """Each balancer is asked for the object. Rot from before the trial is ignored."""
     cluster.harness_client = lambda _: SimpleNamespace(
         get=lambda bucket, key: {("box", "price"): reply}[bucket, key]
     )
     system = ClusterSystem(cluster)
-    cluster.struck.append(ROT)
+    cluster.disks.rotten_copies.append(RottenCopy("box", "older", ""))
     system.prepare([FLIP])
-    cluster.struck += [HostReceipt(Kill("storage-2"), at=0.0, before=None, after=None), ROT]
-    assert [
-        (answer.link, answer.request, answer.wrong, answer.noticed_by) for answer in system.reread()
-    ] == [
+    cluster.disks.rotten_copies.append(RottenCopy("box", "price", digest_of(b"1;.99")))
+    recorder = Recorder(OperationLog(), cluster.clock.now, Origin.TRAFFIC)
+    digests = tuple(system.read_rotten_objects(recorder))
+    answers = answers_in(recorder.log, rotten_digests=digests)
+    assert [(one.link, one.request, one.wrong, one.noticed_by) for one in answers] == [
         (f"client:{balancer}", "GET /box/price", wrong, noticed_by) for balancer in ("lb-1", "lb-2")
     ]

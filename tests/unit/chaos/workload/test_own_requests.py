@@ -1,11 +1,18 @@
 """The judgement of a test's own S3 requests."""
 
+import itertools
 from unittest.mock import Mock
 
 import pytest
 
+from straybit.chaos.checkers.objects import all_answers
+from straybit.chaos.history.operations import Status, TrialStage
+from straybit.chaos.history.records import TrialHistory
 from straybit.chaos.workload.s3_clients import Reply, S3Request, S3Route
-from straybit.chaos.workload.tap import MAX_UNANSWERED, not_the_tests_own
+from straybit.chaos.workload.tap import MAX_UNANSWERED, ClientTap, not_the_tests_own
+
+from ..conftest import receipt_of
+from ..histories import flip_period
 
 PUT = S3Request("PUT", "box", "key", b"19.99")
 GET = S3Request("GET", "box", "key")
@@ -16,9 +23,22 @@ MISSING = Reply(False, 404, "NoSuchKey")
 REJECTED = Reply(False, 400, "BadDigest")
 
 
-def send(requests, request, reply, link="test:a", **options):
-    requests.send(request, lambda: reply, link=link, now=lambda: 0.0, **options)
-    return requests.answers[-1]
+def new_tap(**routes):
+    tap = ClientTap(lambda: 0.0)
+    tap.routes = routes or {name: S3Route(f"test:{name}", Mock) for name in "ab"}
+    return tap
+
+
+def answers(tap, **facts):
+    """Judge the requests so far, as if a fault had changed some message."""
+    log = tap.log.operations()
+    history = TrialHistory(budgets={}, log=log, faults=[flip_period(receipt_of())], **facts)
+    return [judged.answer for judged in all_answers(history)]
+
+
+def send(tap, request, reply, service="a", **facts):
+    tap.send(service, request, lambda: reply)
+    return answers(tap, **facts)[-1]
 
 
 @pytest.mark.parametrize(
@@ -37,16 +57,16 @@ def send(requests, request, reply, link="test:a", **options):
 )
 def test_a_read_is_judged_only_if_the_content_is_known(earlier, read, is_wrong):
     """An object may be older than the test, come from a file, or be gone with its bucket."""
-    requests = OwnRequests()
+    requests = new_tap()
     for request, reply in earlier:
         send(requests, request, reply)
     assert bool(send(requests, GET, read).wrong) == is_wrong
 
 
-@pytest.mark.parametrize("options", [{"link": "test:b"}, {"may_lag": True}])
+@pytest.mark.parametrize("options", [{"service": "b"}, {"disrupted_at": 0.0}])
 def test_a_read_that_may_lag_must_still_have_the_right_bytes(options):
     """Another endpoint may be another store, and a node that was cut off may be behind."""
-    requests = OwnRequests()
+    requests = new_tap()
     send(requests, PUT, OK)
     assert not send(requests, GET, MISSING, **options).wrong
     assert send(requests, GET, CHANGED, **options).wrong
@@ -54,46 +74,67 @@ def test_a_read_that_may_lag_must_still_have_the_right_bytes(options):
 
 def test_a_write_during_a_read_does_not_make_it_wrong():
     """A read is judged as of its beginning."""
-    requests = OwnRequests()
+    requests = new_tap()
     send(requests, PUT, OK)
 
     def read_slowly():
         send(requests, S3Request("PUT", "box", "key", b"20.00"), OK)
         return RIGHT
 
-    requests.send(GET, read_slowly, link="test:a", now=lambda: 0.0)
-    assert not requests.answers[-1].wrong
+    requests.send("a", GET, read_slowly)
+    assert [answer.wrong for answer in answers(requests)] == [""] * 3
 
 
 def test_a_server_error_is_no_detection():
     """It counts like a request without an answer."""
-    answer = send(OwnRequests(), PUT, Reply(False, 500, "InternalError"))
+    answer = send(new_tap(), PUT, Reply(False, 500, "InternalError"))
     assert (answer.lost, answer.noticed_by) == (True, "")
 
 
 def test_a_probe_may_replace_an_object():
-    """Its request is not kept, and the test's older value is no longer expected."""
-    requests = OwnRequests()
+    """Its request is not judged, and the test's older value is no longer expected."""
+    requests = new_tap()
     send(requests, PUT, OK)
     with not_the_tests_own():
         send(requests, S3Request("PUT", "box", "key", b"99.99"), OK)
-    assert len(requests.answers) == 1
+    assert len(answers(requests)) == 1
     assert not send(requests, GET, CHANGED).wrong
 
 
 def test_reading_back_meets_every_replica():
     """Only the last of three has the wrong bytes."""
-    requests = OwnRequests()
-    s3 = Mock(get=Mock(side_effect=[RIGHT, RIGHT, CHANGED]))
+    requests = new_tap()
+    s3 = Mock(get=Mock(side_effect=itertools.cycle([RIGHT, RIGHT, CHANGED])))
     requests.routes = {"a": S3Route("test:a", lambda: s3, read_count=3)}
     send(requests, PUT, OK)
-    (answer,) = requests.reread([PUT.path])
+    requests.read_back(TrialStage.RECOVERY)
+    _, answer = answers(requests)
     assert answer.wrong
 
 
 def test_reading_back_gives_up_on_a_silent_endpoint():
     """Each further read would wait for its timeout."""
-    requests = OwnRequests()
+    requests = new_tap()
     requests.routes = {"a": S3Route("test:a", lambda: Mock(get=lambda *_: Reply(False, 0)))}
-    paths = [send(requests, S3Request("PUT", "box", key, b""), OK).about for key in "abcdef"]
-    assert len(list(requests.reread(paths))) == MAX_UNANSWERED
+    for key in "abcdef":
+        send(requests, S3Request("PUT", "box", key, b""), OK)
+    requests.read_back(TrialStage.RECOVERY)
+    assert sum(answer.lost for answer in answers(requests)) == MAX_UNANSWERED
+
+
+@pytest.mark.parametrize(
+    ("reply", "status"),
+    [
+        (OK, Status.OK),
+        (REJECTED, Status.REFUSED),
+        (Reply(False, 500, "InternalError"), Status.UNKNOWN),
+        (Reply(False, 0, "ConnectionClosedError"), Status.UNKNOWN),
+    ],
+)
+def test_a_write_is_refused_only_if_it_had_no_effect(reply, status):
+    """After a reset or an error of the server, its value may be read."""
+    requests = new_tap()
+    send(requests, GET, MISSING)
+    send(requests, PUT, reply)
+    assert requests.log.operations()[-1].status is status
+    assert bool(send(requests, GET, RIGHT).wrong) == (status is Status.REFUSED)

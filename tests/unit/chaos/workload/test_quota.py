@@ -30,7 +30,7 @@ class SmallBucket:
 
 
 def overfill(change):
-    """Fill a bucket, change it, write twice more, and return the history."""
+    """Fill a bucket, change it, write twice more, and return the log."""
     s3 = SmallBucket()
     session = StoreSession(object_store("a", lambda *_: s3, bucket="b", quota=Quota("b")), LIVE)
     for number in range(12):
@@ -39,25 +39,25 @@ def overfill(change):
         session.write("a")
     session.check_limits(100)
     session.audit()
-    return session.history
+    return session.so_far()
 
 
 def test_a_full_bucket_is_thinned_out():
     """Deleted objects count neither as lost nor as intact."""
-    history = overfill(lambda _: None)
-    ledger = check_ledger(history)
-    assert (ledger.acknowledged, ledger.lost, len(history.deleted)) == (7, (), 5)
-    assert history.why_stopped == "the workload stopped at the store's quota"
+    store = overfill(lambda _: None)
+    ledger = check_ledger(store)
+    assert (ledger.acknowledged, ledger.lost, len(store.layout.deleted)) == (7, (), 5)
+    assert store.layout.why_stopped == "the workload stopped at the store's quota"
 
 
 @pytest.mark.parametrize("index", [0, 1])
 def test_making_room_hides_no_loss(index):
     """That also holds for an object that was due to be deleted."""
-    history = overfill(lambda s3: s3.objects.pop(list(s3.objects)[index]))
-    assert len(check_ledger(history).lost) == 1
+    store = overfill(lambda s3: s3.objects.pop(list(s3.objects)[index]))
+    assert len(check_ledger(store).lost) == 1
 
 
 def test_a_store_that_denies_everything_has_no_quota():
     """Its failures stand, and objects are deleted only once."""
-    history = overfill(lambda s3: vars(s3).update(room=0))
-    assert (history.why_stopped, len(history.acknowledged), len(history.deleted)) == ("", 10, 5)
+    store = overfill(lambda s3: vars(s3).update(room=0))
+    assert (store.layout.why_stopped, len(store.promised), len(store.layout.deleted)) == ("", 5, 5)

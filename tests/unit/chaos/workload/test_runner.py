@@ -27,7 +27,7 @@ def audit(on_read, *, server_count):
     workload = Workload(stores, LIVE)
     workload.write_everywhere()
     workload.audit(skip=())
-    return [read for history in workload.histories for read in history.audit.values()]
+    return [read for session in workload.sessions for read in session.so_far().audit.values()]
 
 
 def test_all_endpoints_are_read_at_once():
@@ -49,11 +49,14 @@ def test_a_failed_write_may_be_missing_but_not_changed(is_stored):
     replies = [Reply(False, 404)] * 20
     if is_stored:
         replies[9] = Reply(True, body=b"other")
-    s3 = Mock(put=lambda *_: Reply(False, 500), get=Mock(side_effect=replies))
+    s3 = Mock(put=Mock(side_effect=[Reply(True), Reply(False, 500)]))
     workload = Workload([object_store("a", lambda *_: s3, bucket="eu")], LIVE)
+    workload.write_everywhere()
+    (key,) = workload.sessions[0].acknowledged
+    s3.get.side_effect = [Reply(True, body=body_of(key)), *replies]
     workload.write_for_flip()
     workload.audit(skip=())
     workload.confirm()
-    problems = describe_problems(check_ledger(workload.histories[0]), fault_at=0)
+    problems = describe_problems(check_ledger(workload.sessions[0].so_far()), fault_at=0)
     expected = ["a failed write is stored with another value on a"] if is_stored else []
     assert [line.partition(":")[0] for line in problems] == expected

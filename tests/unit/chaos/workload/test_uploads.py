@@ -4,8 +4,12 @@ from unittest.mock import Mock
 
 import pytest
 
-from straybit.chaos.workload.generators import UploadKind
+from straybit.chaos.checkers.objects import all_answers
+from straybit.chaos.history.operations import TrialStage
+from straybit.chaos.history.records import TrialHistory
+from straybit.chaos.workload.generators import KeySpace, Transfer, UploadKind
 from straybit.chaos.workload.s3_clients import Reply
+from straybit.chaos.workload.traffic import GeneratedTraffic
 
 
 def answering(reply):
@@ -27,8 +31,10 @@ def answering(reply):
 )
 def test_a_refused_kind_is_left_out_or_a_failure(status, code, is_left_out):
     """A checksum error about an unchanged upload is never excused."""
-    uploads = Uploads({"test:a": answering(Reply(False, status, code))}, "box", prefix="t", seed=0)
-    failure = uploads.rehearse("key", UploadKind.LARGE)
+    uploads = GeneratedTraffic(lambda: 0.0)
+    clients = {"test:a": answering(Reply(False, status, code))}
+    space = uploads.add(KeySpace(clients, "box", prefix="t"))
+    failure = uploads.rehearse([Transfer(space, "key", UploadKind.LARGE)])
     if is_left_out:
         assert not failure
         assert uploads.describe_left_out() == [f"no large upload was tested: test:a answers {code}"]
@@ -43,6 +49,10 @@ def test_only_changed_bytes_count_at_another_endpoint():
         "test:c": answering(Reply(False, 403, "AccessDenied")),
         "test:d": answering(Reply(True, body=b"changed")),
     }
-    uploads = Uploads({"test:a": answering(Reply(True))}, "box", prefix="t", seed=0, others=others)
-    uploads.write("key")
-    assert [answer.link for answer in uploads.reread()] == ["test:a", "test:d"]
+    uploads = GeneratedTraffic(lambda: 0.0)
+    clients = {"test:a": answering(Reply(True))}
+    space = uploads.add(KeySpace(clients, "box", prefix="t", others=others))
+    uploads.send(Transfer(space, "key", UploadKind.SMALL))
+    uploads.read_back(TrialStage.RECOVERY)
+    _, *reads = all_answers(TrialHistory(budgets={}, log=uploads.log.operations()))
+    assert [read.answer.link for read in reads] == ["test:a", "test:d"]

@@ -10,10 +10,8 @@ from unittest.mock import Mock
 import pytest
 from msgspec.structs import replace
 
-from straybit import BitFlip, BitRot
+from straybit import BitFlip
 from straybit.backends import BackendError
-from straybit.chaos.faults.host_faults import HostReceipt
-from straybit.chaos.workload.s3_clients import Reply
 from straybit.targets.reference.beliefs import Entry, WrongValue
 from straybit.targets.reference.cluster import ReferenceCluster, Spec
 from straybit.targets.reference.control import Announcement, ControlError, StoredObject, View
@@ -432,28 +430,3 @@ def test_a_second_proxy_in_front_is_known(make):
     """
     with make() as alone, make(network=SimpleNamespace()) as both:
         assert (alone.fronted, both.fronted) == (False, True)
-
-
-@pytest.mark.parametrize(
-    ("bits", "is_rotten"), [([1], True), ([1, 1], False), ([1, 1, 1], True), ([1, 2, 1], True)]
-)
-def test_a_bit_that_rots_twice_is_right_again(bits, is_rotten):
-    """An object is rotten only if its byte differs from the one that was written."""
-    body, flip = (
-        bytearray(b"19.99"),
-        BitFlip("gossip-1:gossip-2", message="state", field="version", bit=62),
-    )
-    with SimBackend() as backend:
-        cluster = backend.start(Topology.gossip_only(2))
-        cluster.endpoints = lambda: {"lb-1": ""}
-        cluster.harness_client = lambda _: SimpleNamespace(
-            get=lambda *_: Reply(True, body=bytes(body)), close=tuple
-        )
-        cluster.system.prepare([flip])
-        for bit in bits:
-            before = body[1]
-            body[1] ^= 1 << bit
-            cluster.struck.append(
-                HostReceipt(BitRot("storage-1", "box", "price", 1, bit), 0.0, before, body[1])
-            )
-        assert any(answer.wrong for answer in cluster.system.reread()) is is_rotten

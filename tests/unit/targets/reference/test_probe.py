@@ -4,11 +4,13 @@ A bad probe restarts the series.
 """
 
 import itertools
+import threading
 from types import SimpleNamespace
 
 import pytest
 
 from straybit.chaos.steady import NotSteadyError
+from straybit.chaos.workload.recorder import OperationLog
 from straybit.chaos.workload.s3_clients import Reply
 from straybit.targets.reference import probe as steady
 from straybit.targets.reference.probe import wait_steady
@@ -114,6 +116,9 @@ def behind(balancer):
         disagreements=lambda names, **how: asked.append((names, how)) or (),
         keep=lambda name, make: kept.setdefault(name, kept.get(name) or make()),
         harness_client=lambda _: balancer,
+        clock=SimClock(),
+        probe_log=OperationLog(),
+        probe_locks={"lb-1": threading.Lock()},
         kept=kept,
         asked=asked,
     )
