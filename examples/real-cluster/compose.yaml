@@ -15,7 +15,9 @@ services:
   storage:
     image: chrislusf/seaweedfs:4.18
     entrypoint: weed # the image's own script would reserve 1 GB for each volume
+    # With -vmodule, it logs a wrong CRC on its disk.
     command: >-
+      -vmodule=volume_server_handlers_read=3
       server -dir=/data -ip=127.0.0.1 -master.peers=none -master.telemetry=false
       -master.volumeSizeLimitMB=64 -volume.max=100
       -s3 -s3.ip.bind=0.0.0.0 -s3.port.iceberg=0

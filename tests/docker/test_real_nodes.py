@@ -88,11 +88,10 @@ def test_init_writes_a_suite_that_passes(folder, straybit, tmp_path):
     tutorial = TUTORIAL.read_text()
     asked = HINTS.search(done.stdout)[0]
     hints = HINTS.search(tutorial.partition("## 3.")[2])[0]
-    assert set(HINT_KEY.findall(asked)) - {"may_restore"} <= set(HINT_KEY.findall(hints))
+    assert set(HINT_KEY.findall(asked)) <= set(HINT_KEY.findall(hints))
     file.write_text(services + hints)
     tests = tmp_path / "chaos-tests" / "test_chaos.py"
-    kept, _, _ = tests.read_text().partition("def test_bit_rot_is_detected")  # as step 3 says
-    tests.write_text(kept.replace("peers", "gossip"))
+    tests.write_text(tests.read_text().replace("peers", "gossip"))
 
     job = re.search(r"- run: (timeout .* pytest .*)", tutorial)[1]
     assert job in (EXAMPLE.parent / "github-own-nodes.yml").read_text()
@@ -105,7 +104,7 @@ def test_init_writes_a_suite_that_passes(folder, straybit, tmp_path):
         words, cwd=tmp_path, env=environment, capture_output=True, text=True, check=False
     )
     assert done.returncode == 0, done.stdout
-    assert " 4 passed" in done.stdout, done.stdout
+    assert " 5 passed" in done.stdout, done.stdout
 
     url = f"http://{compose(folder, 'port', 'lb', '80').strip()}"
     session = boto3.Session("chaos", "chaos-secret", region_name="us-east-1")

@@ -13,7 +13,6 @@ from straybit.chaos.faults.fault import Fault, FaultLog
 from straybit.chaos.faults.host_faults import (
     HostReceipt,
     Kill,
-    Outage,
     Pause,
     Restart,
     UnappliedFaultError,
@@ -121,7 +120,7 @@ class ManualFaults:
 
     def _outages_of(self, node: str) -> list[Fault]:
         active = tuple(self._log.active)
-        return [fault for fault in active if isinstance(fault, Outage) and node in fault.services]
+        return [fault for fault in active if fault.halts and node in fault.services]
 
     def _end_outages(self, node: str) -> None:
         for fault in self._outages_of(node):

@@ -40,6 +40,9 @@ class TrialFailed(_TrialError, AssertionError):
 class LateHarmError(TrialFailed):
     """The system had recovered from its last fault, and is broken again."""
 
+    is_late_harm = True
+    """For the plugin, which looks at every failed test without importing this module."""
+
 
 class CommandError(TrialFailed):
     """A command of `cluster.exec` has failed or timed out. The message quotes its output."""

@@ -126,7 +126,10 @@ def pytest_runtest_makereport(
         report.sections.append(
             ("straybit: last flipped bits", "\n".join(flipped[-MAX_SHOWN_FLIPS:]))
         )
-    if report.failed and _uses_cluster(item):
+    # At the end of the run, late harm is found in the teardown of whichever test came last.
+    if report.failed and call.excinfo and getattr(call.excinfo.value, "is_late_harm", False):
+        vars(report)[LATE_HARM] = True
+    if report.failed and (_uses_cluster(item) or hasattr(report, LATE_HARM)):
         _explain_failure(item, call, report, item.stash.get(CLUSTER_TEST, ClusterTest({})))
     if is_reported(item):
         _attach_evidence(item, call, report)
@@ -147,17 +150,15 @@ def _explain_failure(
     item: pytest.Item, call: pytest.CallInfo[None], report: pytest.TestReport, test: ClusterTest
 ) -> None:
     """Show the failure of a trial in a few lines, say how to repeat it, and keep the logs."""
-    from straybit.chaos.errors import InvalidTrial, LateHarmError, TrialFailed, UnknownCheckError  # noqa: PLC0415 - as above
+    from straybit.chaos.errors import InvalidTrial, TrialFailed, UnknownCheckError  # noqa: PLC0415 - as above
     from straybit.report.pytest_run import keep_logs, shorten_failure  # noqa: PLC0415 - only for tests with a cluster
     from straybit_faults.flip import FlipIdError  # noqa: PLC0415 - as above
 
     error = None if call.excinfo is None else call.excinfo.value
-    if isinstance(error, LateHarmError):
-        vars(report)[LATE_HARM] = True
     is_wrong_usage = isinstance(error, FlipIdError | UnknownCheckError)
     is_failed_expectation = isinstance(error, TrialFailed | InvalidTrial)
     whole_test = _pytest_command(item)
-    if is_wrong_usage:
+    if is_wrong_usage or hasattr(report, LATE_HARM):  # that may come from an earlier test
         replay = ""
     elif test.needs_pytest or (is_failed_expectation and test.needs_whole_test):
         replay = whole_test
@@ -179,7 +180,7 @@ def _explain_failure(
         report.sections.append(("straybit: repeat it", commands))
 
     test.has_failed = True
-    if replay and test.folder is not None:
+    if not is_wrong_usage and test.folder is not None:
         with suppress(OSError):  # if the folder cannot be written, the end of the run says so
             keep_logs(
                 test.folder / "logs", report_folder(config), config.stash[RUN_ID], item.nodeid

@@ -8,18 +8,19 @@ A read that fails shows nothing either way. A changed value is wrong whenever it
 
 from __future__ import annotations
 
-import math
 from collections import Counter
 from collections.abc import Collection, Iterable, Sequence
-from operator import attrgetter
 
 import msgspec
 
-from straybit.chaos.checkers.readings import USUAL_LAG_S, Reading, StoreLog, count_copies, find_owed
+from straybit.chaos.checkers.readings import Reading, StoreLog, count_copies, find_owed
 from straybit.chaos.durations import format_duration
 from straybit.chaos.history.operations import Operation, StoreLayout, TrialStage
 from straybit.chaos.history.records import TrialHistory
 from straybit.chaos.workload.values import value_of
+
+MIN_EXPIRY_STEPS = 3
+"""How many reads of one node must each lack further writes before that looks like expiry."""
 
 
 class LedgerFindings(msgspec.Struct, frozen=True, kw_only=True):
@@ -107,18 +108,16 @@ def check_ledger(store: StoreLog) -> LedgerFindings:
 
 
 def _has_lost_oldest(store: StoreLog, gone: Collection[str]) -> bool:
-    """A crash also loses everything up to some moment, but all at once, and up to the fault."""
+    """A crash may also lose the oldest writes, but all at once, and all up to the fault."""
     if not gone or store.layout.keeps_data_s is not None:
         return False
-    newest_gone = max((store.puts[key] for key in gone), key=attrgetter("began"))
+    newest_began = max(store.puts[key].began for key in gone)
     kept = [write for key, write in store.promised.items() if key not in gone]
-    if any(write.ended < newest_gone.began - USUAL_LAG_S for write in kept):
+    if any(write.ended < newest_began for write in kept):
         return False
     if any(write.stage is TrialStage.BASELINE for write in kept):
         return True
-    first_misses = {read.node: read for read in reversed(store.reads) if read.missing}
-    last_miss = max((read.ended for read in first_misses.values()), default=math.inf)
-    return last_miss < newest_gone.began
+    return store.count_vanishings(gone) >= MIN_EXPIRY_STEPS
 
 
 def stale_reads(store: StoreLog) -> list[Reading]:

@@ -74,6 +74,22 @@ class StoreLog:
         keeps_s = self.layout.keeps_data_s
         return keeps_s is not None and at >= self.puts[key].began + keeps_s
 
+    def count_vanishings(self, keys: Collection[str]) -> int:
+        """Return the most readings of one node that lacked some of these keys for the first time.
+
+        Only keys count that the node had shown before.
+        """
+        counts: Counter[str] = Counter()
+        for node, by_number in self._reads.items():
+            shown: set[str] = set()
+            for reads in by_number.values():
+                results = [pair for read in reads for pair in _results_of(read) if pair[0] in keys]
+                vanished = shown.intersection(key for key, value in results if value is None)
+                counts[node] += bool(vanished)
+                shown -= vanished
+                shown.update(key for key, value in results if value is not None)
+        return max(counts.values(), default=0)
+
     @cached_property
     def reads(self) -> list[Reading]:
         """The readings since the fault began. Their lists of keys are only examples."""

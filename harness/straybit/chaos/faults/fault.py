@@ -34,6 +34,8 @@ class Fault(ABC):
     """Whether nodes may rightly see each other differently because of it."""
     is_outage = False
     """Whether it takes `services` away. A recovery is only timed if a probe has noticed that."""
+    halts = False
+    """Whether `services` do not run, so that a restart ends it."""
     only_delays = False
     """Whether the messages in its receipts are unchanged, so that nobody needs to read them."""
     is_control = False

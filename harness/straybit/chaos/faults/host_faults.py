@@ -151,10 +151,11 @@ class _Setting(_OnHost):
         self._undo()
 
 
-class Outage(_OnHost):
+class _Outage(_OnHost):
     """A service that does not run."""
 
     is_outage = True
+    halts = True
     _noun = "outage"
 
     def __init__(self, value: HostFault, site: Site) -> None:
@@ -163,7 +164,7 @@ class Outage(_OnHost):
         self._machines = site.machines
 
     def apply(self) -> None:
-        """See Fault. A failed attempt may leave a pending signal, or some paused replicas."""
+        """A failed attempt may leave a pending signal, or some paused replicas."""
         try:
             self._interrupt()
         except StillRunningError as error:
@@ -173,11 +174,9 @@ class Outage(_OnHost):
             raise UnappliedFaultError(message, retry=Retry.AGAIN) from error
 
     def revert(self) -> None:
-        """See Fault."""
         self._resume(wait=False)
 
     def revert_and_wait(self) -> None:
-        """See Fault."""
         self._resume(wait=True)
 
     @abstractmethod
@@ -188,13 +187,13 @@ class Outage(_OnHost):
         self._machines.start(self._node, wait=wait)
 
 
-class _Killed(Outage):
+class _Killed(_Outage):
     def _interrupt(self) -> None:
         self._machines.kill(self._node)
         self._keep_receipt("running", "killed")
 
 
-class _Paused(Outage):
+class _Paused(_Outage):
     _noun = "pause"
 
     def _interrupt(self) -> None:
@@ -205,7 +204,7 @@ class _Paused(Outage):
         self._machines.unpause(self._node)
 
 
-class _Stopped(Outage):
+class _Stopped(_Outage):
     comes_last = True
 
     def _interrupt(self) -> None:

@@ -2,17 +2,21 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Sequence
 from functools import partial
 from operator import attrgetter
 
 from straybit.backends import BackendError
+from straybit.chaos.checkers.availability import required_writers
 from straybit.chaos.checkers.findings import TrialFindings
-from straybit.chaos.checkers.ledger import check_ledger
+from straybit.chaos.checkers.ledger import check_ledger, fault_began_at
+from straybit.chaos.checkers.load import MAX_SLOWDOWN
 from straybit.chaos.errors import LateHarmError, TargetError
 from straybit.chaos.history.operations import TrialStage
 from straybit.chaos.history.records import TrialHistory
+from straybit.chaos.instruments import InstrumentedSystem
 from straybit.chaos.steady import await_no_problems
+from straybit.chaos.trial.budgets import wait_for
 from straybit.chaos.trial.observer import Observer
 from straybit.chaos.trial.prober import OVERRUN_FACTOR
 from straybit.chaos.workload.session import StoreSession
@@ -76,45 +80,73 @@ class LateHarmWatch:
 
         if subject.system.is_tampered_with():
             return None
-        problems = () if new_exits() else _probe(observer)
-        if problems:
-            budget_s = OVERRUN_FACTOR * observer.history.budgets["recovered"]
-            with subject.backend.watch_host() as host:
-                problems = await_no_problems(
-                    partial(_probe, observer), subject.clock, budget_s, give_up=new_exits
-                )
-            if host.excuse and subject.traits.collapses_under_load:
+        timeout_s = OVERRUN_FACTOR * wait_for(
+            observer.history.budgets, "recovered", subject.traits.slow_motion
+        )
+        with subject.backend.watch_host() as host:
+            problems = _await_working(observer, timeout_s, give_up=new_exits)
+        if problems and host.excuse:
+            if subject.traits.collapses_under_load:
                 return None
+            problems = _await_working(observer, MAX_SLOWDOWN * timeout_s, give_up=new_exits)
+
         if any(exit.host for exit in new_exits()):
             return None
         return [f"{exit.service} has exited" for exit in new_exits()] or problems
 
 
-def _probe(observer: Observer) -> Sequence[str]:
-    """A test's own probe and clients may be gone by now, and the test may have changed the data."""
-    system = observer.subject.system
-    if system.has_tests_own_probe:
+def _await_working(
+    observer: Observer, timeout_s: float, *, give_up: Callable[[], object]
+) -> Sequence[str]:
+    """Return what stays wrong. A test's own probe and clients may be gone by now."""
+    subject = observer.subject
+    if subject.system.has_tests_own_probe or give_up():
         return ()
+    probe = partial(_check_health, subject.system)
+    if problems := await_no_problems(probe, subject.clock, timeout_s, give_up=give_up):
+        return problems
+
+    fault_at = fault_began_at(observer.history)
+    for session in observer.workload.sessions if observer.workload else ():
+        store = session.store
+        if store.outlives_test and not (store.has_own_probe or session.layout.why_stopped):
+            problems += _try_store(session, fault_at, timeout_s)
+    return problems
+
+
+def _check_health(system: InstrumentedSystem) -> Sequence[str]:
     try:
         for probe in system.health_probes(is_disrupted=False):
             if not probe.overwrites and (problems := tuple(probe.run())):
                 return problems
     except TargetError as error:
         return [str(error)]
-    sessions = observer.workload.sessions if observer.workload else ()
-    own = [
-        session
-        for session in sessions
-        if session.store.outlives_test and not session.store.has_own_probe
-    ]
-    return [line for session in own for line in _find_unreadable(session)]
+    return ()
 
 
-def _find_unreadable(session: StoreSession) -> Iterator[str]:
-    readable = check_ledger(session.so_far()).read_through
-    for node, reading in session.read_everywhere(TrialStage.INTERLUDE).items():
-        if reading.error and node in readable:
-            yield f"{node} cannot be read: {reading.error}"
+def _try_store(earlier: StoreSession, fault_at: float, timeout_s: float) -> tuple[str, ...]:
+    """Write and read as the last trial could. Only new ids count, since a test may erase data."""
+    writers = required_writers(earlier.so_far(), fault_at)
+    readers = check_ledger(earlier.so_far()).read_through
+    session = StoreSession(earlier.store, earlier.clock)
+
+    def write() -> list[str]:
+        session.write_everywhere()
+        writes = session.so_far().writes
+        if not session.acknowledged:
+            return [f"no write is acknowledged: {writes[-1].error}"]
+        errors = {write.node: write.error for write in writes}
+        refusing = set(writers) - {write.node for write in writes if write.is_ok}
+        return [f"{node} no longer takes writes: {errors[node]}" for node in sorted(refusing)]
+
+    def read() -> list[str]:
+        holdings = session.read_everywhere(TrialStage.BASELINE)
+        failed = [one for one in holdings.values() if one.error and one.node in readers]
+        lines = [f"{one.node} cannot be read: {one.error}" for one in failed]
+        return [*lines, *filter(None, [session.why_unseen(holdings)])]
+
+    problems = await_no_problems(write, session.clock, timeout_s)
+    return problems or await_no_problems(read, session.clock, timeout_s)
 
 
 def _describe(history: TrialHistory, problems: Sequence[str]) -> str:

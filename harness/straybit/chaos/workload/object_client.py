@@ -114,7 +114,7 @@ def _padding(key: str) -> bytes:
 
 def require_success(reply: Reply) -> None:
     """Raise TimeoutError if there was no reply, and OSError if it was an error."""
-    if reply.is_lost:
+    if reply.is_lost and not reply.is_cut_short:
         raise TimeoutError(reply.error)
     if not reply.ok:
         raise OSError(reply.error)

@@ -175,6 +175,8 @@ class Reply(msgspec.Struct, frozen=True):
     @property
     def error(self) -> str:
         """What went wrong, such as `503 SlowDown`."""
+        if self.is_cut_short:
+            return "the reply was cut short"
         if self.is_lost:
             return f"no reply ({self.code})"
         return f"{self.status} {self.code or self.noticed_by}"
@@ -195,6 +197,11 @@ class Reply(msgspec.Struct, frozen=True):
         if self.is_bad_checksum or self.status in (404, 408, 429):  # missing, slow or too frequent
             return False
         return 400 <= self.status < 500 or self.status == 507
+
+    @property
+    def is_cut_short(self) -> bool:
+        """Whether the server closed the connection after the headers of its reply."""
+        return self.code in ("ResponseStreamingError", "IncompleteReadError")
 
     @property
     def is_lost(self) -> bool:

@@ -57,7 +57,7 @@ class StoreSession:
         self.acknowledged: list[str] = []
         """The keys that this session has stored."""
 
-        self._clock = clock
+        self.clock = clock
         self._recorder = Recorder(self.log, clock.now, Origin.WORKLOAD, store=store.name)
         self._older_keys: list[str] = []
         self._confirming_reads = CONFIRMING_READS
@@ -97,7 +97,7 @@ class StoreSession:
         is_full = self.store.quota.times_full > self._times_full
         if not layout.why_stopped and (is_full or self._attempts >= max_writes):
             limit = "the store's quota" if is_full else f"its limit of {max_writes:,} writes"
-            layout.stopped_at = self._clock.now()
+            layout.stopped_at = self.clock.now()
             layout.why_stopped = f"the workload stopped at {limit}"
 
     def write_everywhere(self, stage: TrialStage = TrialStage.FAULT) -> list[str]:
@@ -182,7 +182,7 @@ class StoreSession:
         return False
 
     def _on_each(self, work: Callable[[str], T], nodes: Sequence[str]) -> list[T]:
-        with closing(self._clock.workers(len(nodes) or 1, "straybit-workload")) as workers:
+        with closing(self.clock.workers(len(nodes) or 1, "straybit-workload")) as workers:
             return workers.each(work, nodes)
 
     # -- before any fault --------------------------------------------------------------------------
@@ -243,14 +243,14 @@ class StoreSession:
         """Write through all nodes, and return what is wrong if none acknowledges anything."""
         if not self.layout.writers:
             return "all nodes are down"
-        deadline = self._clock.now() + timeout_s
+        deadline = self.clock.now() + timeout_s
         while not is_enough():
             before = len(self.acknowledged)
             self.write_everywhere(TrialStage.BASELINE)
-            if self._clock.now() >= deadline:
+            if self.clock.now() >= deadline:
                 break
             if len(self.acknowledged) == before:
-                self._clock.pause(RETRY_INTERVAL_S)
+                self.clock.pause(RETRY_INTERVAL_S)
         if self.acknowledged:
             return ""
         return f"no write is acknowledged: {self.so_far().writes[-1].error}"
@@ -265,7 +265,7 @@ class StoreSession:
             holdings.update(self.read_everywhere(TrialStage.BASELINE))
             return is_done(holdings)
 
-        self._clock.wait_until(read_and_check, timeout_s, every_s=RETRY_INTERVAL_S)
+        self.clock.wait_until(read_and_check, timeout_s, every_s=RETRY_INTERVAL_S)
         return holdings
 
     def why_unseen(self, holdings: Mapping[str, Reading]) -> str:

@@ -1,0 +1,121 @@
+"""Each step of a plan needs its own symptom, and has its own recovery."""
+
+import pytest
+
+from straybit import BitFlip, InvalidTrial, Isolate, Kill, Pause, Step, Toxic, TrialFailed
+from straybit.chaos.checkers.recovery import check_recoveries
+from straybit.targets.reference.system import ClusterSystem
+from straybit_faults.flip import FlipIdError
+
+from .memory import NODES, as_workload, replicas
+
+THREE_KILLS = [Step(Kill(node), at_s=6 * turn, for_s=1) for turn, node in enumerate(NODES)]
+
+
+def see_only(cluster, node):
+    """Replace the probes by one that misses the absence of all other nodes."""
+
+    def probe(_):
+        return [] if cluster.in_service(node) else ["the first node is down"]
+
+    cluster.use_system(ClusterSystem(cluster, steady=probe))
+
+
+@pytest.mark.parametrize(
+    "plan",
+    [
+        [Kill("gossip-2")],
+        [Kill("gossip-1"), Kill("gossip-2")],
+        [Step(Kill("gossip-1"), for_s=1), Step(Kill("gossip-2"), at_s=1, for_s=1)],
+    ],
+    ids=["alone", "beside", "after"],
+)
+def test_evidence_about_one_node_says_nothing_about_another(simulated, plan):
+    """A probe that did not miss a node cannot see it return."""
+    see_only(simulated, "gossip-1")
+    trial = simulated.trial(*plan)
+    trial.play()
+    with pytest.raises(InvalidTrial, match=r"nothing went wrong without .*gossip-2"):
+        trial.expect_recovered()
+
+
+def test_a_probe_that_names_each_node_times_both(simulated):
+    """The correct twin."""
+    trial = simulated.trial(Kill("gossip-1"), Kill("gossip-2"))
+    trial.play()
+    trial.expect_recovered()
+
+
+def test_three_kills_in_a_row_are_each_timed(simulated):
+    """None of the times includes the later kills."""
+    trial = simulated.trial(*THREE_KILLS)
+    trial.play()
+    trial.expect_recovered(within_s=3)
+    began = [period.began - trial.started_at for period in trial.history.faults]
+    assert began == pytest.approx([0, 6, 12], abs=1.5)
+    timed = {bounds.fault for bounds in check_recoveries(trial.history)}
+    assert timed >= {f"the outage of {node}" for node in NODES}
+
+
+def test_a_slow_recovery_in_the_middle_fails_and_is_named(simulated):
+    """The later recoveries are quick."""
+    nodes = replicas(simulated.clock)
+    with as_workload(simulated, nodes), simulated.trial() as trial:
+        for name, node in zip(NODES, nodes, strict=True):
+            with simulated.fault(Kill(name)):
+                trial.watch(1)
+            node.is_read_only = name == "gossip-2"
+            trial.watch(4)
+            node.is_read_only = False
+            trial.watch(2)
+    trial.expect_recovered(within_s=6)
+    with pytest.raises(TrialFailed, match="That was after the outage of gossip-2"):
+        trial.expect_recovered(within_s=3)
+
+
+@pytest.mark.parametrize(
+    "fault",
+    [Isolate("gossip-2"), Pause("gossip-2"), Toxic("latency", "gossip-1:gossip-2", latency=1)],
+    ids=str,
+)
+@pytest.mark.parametrize("in_trial", [True, False])
+def test_any_fault_can_last_for_a_block(simulated, fault, in_trial):
+    """It has a receipt, and nothing of it is left."""
+    if in_trial:
+        with simulated.trial() as trial, simulated.fault(fault):
+            trial.watch(1)
+        trial.expect_recovered()
+    else:
+        with simulated.fault(fault):
+            simulated.clock.pause(1)
+    (period,) = simulated._fault_log.periods
+    assert period.receipts
+    assert not simulated.proxy.doubts()
+    assert not simulated.away()
+
+
+def test_a_flip_in_a_later_step_is_judged(simulated):
+    """These nodes have no CRC."""
+    flip = BitFlip("gossip-1:gossip-2", message="state", field="version", bit=62)
+    with pytest.raises(TrialFailed, match="SPREAD"):
+        simulated.trial(Step(flip, at_s=2)).play()
+
+
+def test_a_trial_without_a_fault_judges_the_data(simulated):
+    """The record names the checker that decided."""
+    nodes = replicas(simulated.clock)
+    with as_workload(simulated, nodes):
+        passed = simulated.trial().play(watch_s=1)
+        with simulated.trial() as trial:
+            nodes[2].data.popitem()
+            trial.expect_outcome("SILENT")
+    assert (passed.outcome, passed.decided_by) == ("MASKED", "no-harm")
+    assert "acknowledged writes are intact" in passed.why
+    assert trial.record.decided_by == "ledger"
+
+
+@pytest.mark.parametrize("times", [{"at_s": -1}, {"for_s": float("nan")}, {"at_s": "5s"}])
+def test_the_times_of_a_step_are_seconds(times):
+    """The error comes where the step is written."""
+    with pytest.raises(FlipIdError, match="must be seconds"):
+        Step(Kill("gossip-1"), **times)
