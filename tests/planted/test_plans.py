@@ -4,8 +4,11 @@ import pytest
 
 from straybit import BitFlip, InvalidTrial, Isolate, Kill, Pause, Step, Toxic, TrialFailed
 from straybit.chaos.checkers.recovery import check_recoveries
+from straybit.chaos.cluster import with_workload
 from straybit.targets.reference.system import ClusterSystem
+from straybit.targets.reference.virtual.backend import SimBackend
 from straybit_faults.flip import FlipIdError
+from straybit_nodes.topology import Topology
 
 from .memory import NODES, as_workload, replicas
 
@@ -119,3 +122,15 @@ def test_the_times_of_a_step_are_seconds(times):
     """The error comes where the step is written."""
     with pytest.raises(FlipIdError, match="must be seconds"):
         Step(Kill("gossip-1"), **times)
+
+
+@pytest.mark.slow
+def test_reading_many_objects_back_is_no_part_of_a_recovery():
+    """The model's workload needs a request for each of them."""
+    kills = [Step(Kill(f"storage-{number}"), at_s=5 * number, for_s=1) for number in (1, 2, 3)]
+    with SimBackend() as backend:
+        cluster = backend.start(Topology.sized(eu=(3, 1)))
+        with with_workload(cluster):
+            trial = cluster.trial(Toxic("latency", "storage-1:storage-2", latency=1), *kills)
+            trial.play(watch_s=20)
+        trial.expect_recovered(within_s=2)

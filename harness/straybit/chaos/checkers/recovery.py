@@ -20,7 +20,6 @@ from straybit.chaos.checkers.symptoms import has_only_workload_noticed
 from straybit.chaos.durations import format_duration
 from straybit.chaos.history.operations import TrialStage
 from straybit.chaos.history.records import (
-    AUDIT_PROBE,
     FaultPeriod,
     ProbeResult,
     ProbeRound,
@@ -111,10 +110,9 @@ def _bounds_from(
         problems = rounds[-1].problems
         return RecoveryBounds(at_least_s=at_least_s, since=start.began, problems=problems)
 
-    is_last = first_success.stage is TrialStage.RECOVERY
-    if is_last and has_only_workload_noticed(history):  # then only a read shows a node's return
+    if has_only_workload_noticed(history):  # then only a read shows a node's return
         later = rounds[rounds.index(first_success) :]
-        audits = (probes for probes in later if probes.results[0].name == AUDIT_PROBE)
+        audits = (probes for probes in later if probes.is_audit)
         first_success = next(audits, first_success)
     return RecoveryBounds(
         at_least_s=at_least_s,

@@ -90,6 +90,11 @@ class ProbeRound(msgspec.Struct, frozen=True):
         return self.results[0].began
 
     @property
+    def is_audit(self) -> bool:
+        """Whether it read the workload's data back."""
+        return self.results[0].name == AUDIT_PROBE
+
+    @property
     def problems(self) -> tuple[str, ...]:
         """The problems that any of its probes found."""
         return tuple(problem for result in self.results for problem in result.problems)

@@ -11,7 +11,7 @@ from straybit.chaos.checkers.availability import find_symptoms, required_writers
 from straybit.chaos.checkers.ledger import LedgerFindings, check_ledger, fault_began_at, store_logs
 from straybit.chaos.checkers.load import patience_s
 from straybit.chaos.checkers.objects import ObjectFindings
-from straybit.chaos.checkers.readings import StoreLog, find_owed
+from straybit.chaos.checkers.readings import USUAL_LAG_S, StoreLog, find_owed
 from straybit.chaos.history.operations import Operation, StoreLayout, TrialStage
 from straybit.chaos.history.records import AUDIT_PROBE, WORKLOAD_PROBE, ProbeResult, ProbeRound
 from straybit.chaos.instruments import HealthProbe
@@ -93,10 +93,18 @@ def _await_writes(observer: Observer, session: StoreSession) -> list[str]:
 
 
 def find_lag(observer: Observer, since: float) -> list[str]:
-    """Read all writes while the workload runs. Return a line for each node that lacks old ones."""
+    """Read while the workload runs. Describe each node that lacks a write from before `since`.
+
+    If each key takes a request, only those around the last fault are read.
+    The others are left to the last audit, or a trial would slow down with each fault.
+    """
+    began = max(period.began for period in observer.history.periods) - USUAL_LAG_S
     lines = []
     for session in observer.workload.sessions if observer.workload else ():
-        holdings = session.read_everywhere(TrialStage.INTERLUDE)
+        writes = session.so_far().promised.values()
+        around = [write.key for write in writes if began <= write.ended < since]
+        only = around if session.store.reads_singly else None
+        holdings = session.read_everywhere(TrialStage.INTERLUDE, only)
         store = session.so_far()
         for node, keys in find_owed(store, holdings).items():
             if any(store.puts[key].ended < since for key in keys):

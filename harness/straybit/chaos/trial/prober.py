@@ -95,10 +95,15 @@ class Prober:
         good = list(itertools.takewhile(lambda one: not one.problems, reversed(rounds)))
         if len(good) >= self._subject.steady_rounds:
             return
-        probes = self._with_state(self._health_probes())
-        if not good:
-            probes.append(HealthProbe(AUDIT_PROBE, partial(find_lag, self._observer, since)))
-        self._run_round(probes, stage=TrialStage.INTERLUDE)
+        # As at the end of a trial, the data is read once the probes pass, until it is complete.
+        is_catching_up = not good and bool(rounds) and rounds[-1].is_audit
+        if not is_catching_up:
+            probes = self._with_state(self._health_probes())
+            if self._run_round(probes, stage=TrialStage.INTERLUDE) or good:
+                return
+        if self._observer.workload is not None:
+            audit = HealthProbe(AUDIT_PROBE, partial(find_lag, self._observer, since))
+            self._run_round([audit], stage=TrialStage.INTERLUDE)
 
     # -- after it ----------------------------------------------------------------------------------
 

@@ -109,10 +109,12 @@ class StoreSession:
         only = self.acknowledged[-RECENT_KEYS:] if self.store.reads_singly else None
         self._read(node, TrialStage.FAULT, only)
 
-    def read_everywhere(self, stage: TrialStage) -> dict[str, Reading]:
-        """Read all acknowledged writes through every node, and return what each has."""
+    def read_everywhere(
+        self, stage: TrialStage, only: Sequence[str] | None = None
+    ) -> dict[str, Reading]:
+        """Read all acknowledged writes, or `only` some, and return what each node has."""
         since = next_event()
-        self._read_all(self._readers, stage)
+        self._read_all(self._readers, stage, only)
         return self.so_far().holdings(since, stage)
 
     def audit(self, *, skip: Collection[str] = ()) -> None:
@@ -165,12 +167,15 @@ class StoreSession:
             raise failure
         return reading, listed
 
-    def _read_all(self, nodes: Sequence[str], stage: TrialStage) -> None:
+    def _read_all(
+        self, nodes: Sequence[str], stage: TrialStage, only: Sequence[str] | None = None
+    ) -> None:
+        read = partial(self._read, stage=stage, only=only)
         if self.store.has_rotation:
             for node in nodes:
-                self._read(node, stage)
+                read(node)
         else:
-            self._on_each(partial(self._read, stage=stage), nodes)
+            self._on_each(read, nodes)
 
     def _read(self, node: str, stage: TrialStage, only: Sequence[str] | None = None) -> bool:
         """Return whether all reads were answered."""
