@@ -9,9 +9,17 @@ from pathlib import Path
 
 from straybit.chaos.checkers.availability import time_to_available
 from straybit.chaos.checkers.record import judge_history
+from straybit.chaos.history.operations import (
+    List,
+    Operation,
+    Put,
+    Status,
+    StoreLayout,
+    TrialStage,
+    digest_of,
+)
 from straybit.chaos.history.records import FaultPeriod, TrialHistory
-from straybit.chaos.workload.values import make_key
-from straybit.compat.store_records import DataRead, DataWrite, StoreHistory, WriteResult
+from straybit.chaos.workload.values import make_key, value_of
 from straybit.journal.head import describe_run
 from straybit.journal.records import PytestResult, SpanKind, TimelineSpan
 from straybit.report.suite.lanes import check_data
@@ -24,17 +32,45 @@ INTERVAL_S = 0.04
 
 def make_history(count: int) -> TrialHistory:
     """Return a trial in which every seventh write fails, and those through one node are lost."""
-    writes = []
+    log = []
     for number in range(count):
-        result = WriteResult.ACKNOWLEDGED if number % 7 else WriteResult.FAILED
+        key = make_key(0, number)
         at = number * INTERVAL_S
-        writes.append(DataWrite(make_key(0, number), NODES[number % 5], at, at + 0.01, result))
+        write = Operation(
+            node=NODES[number % 5],
+            request=Put(key, digest_of(value_of(key))),
+            began=at,
+            ended=at + 0.01,
+            status=Status.OK if number % 7 else Status.UNKNOWN,
+            invoked=number + 1,
+            completed=number + 1,
+        )
+        log.append(write)
+
     end = count * INTERVAL_S
-    lost = tuple(write.key for write in writes if write.node == "n1" and write.is_acknowledged)
-    audit = {node: DataRead(node, end, end, missing=lost) for node in NODES}
-    store = StoreHistory(writers=NODES, readers=NODES, replicas=NODES, writes=writes, audit=audit)
+    listed = {
+        write.key: None if write.node == "n1" else digest_of(value_of(write.key))
+        for write in log
+        if write.is_ok
+    }
+    for event, node in enumerate(NODES, count + 1):
+        read = Operation(
+            node=node,
+            request=List(),
+            began=end,
+            ended=end,
+            listed=listed,
+            invoked=event,
+            completed=event,
+            reading=event,
+            stage=TrialStage.RECOVERY,
+        )
+        log.append(read)
+    store = StoreLayout(writers=NODES, readers=NODES, replicas=NODES, last_audit=count + 1)
     fault = FaultPeriod(name="Isolate('n1')", began=0, ended=end, receipts=("dropped",))
-    return TrialHistory(budgets={"recovered": 5}, faults=[fault], data=[store], ended=end)
+    return TrialHistory(
+        budgets={"recovered": 5}, faults=[fault], log=log, stores=[store], ended=end
+    )
 
 
 def measure(count: int, folder: Path) -> None:

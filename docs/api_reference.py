@@ -7,7 +7,7 @@ from textwrap import dedent
 
 SECTIONS = {
     "The fixture `cluster`": "Cluster Partition",
-    "Trials": "Trial TrialFailed InvalidTrial",
+    "Trials": "Trial Step TrialFailed CommandError InvalidTrial",
     "Faults on links": "BitFlip FaultyBalancer Isolate PacketLoss Toxic Flip",
     "Faults of hosts": "Kill Pause Restart BitRot FullDisk SlowDisk WrongClock",
     "Targets": "Compose target.Target target.Host target.System target.Answer",
