@@ -194,10 +194,10 @@ class TrialFindings:
     def recovery(self) -> RecoveryBounds:
         """How long the system took to work again, with all its services and the right data."""
         bounds = with_restarts(check_recovery(self.history), self.rots, self.history)
-        unread = (*self.data_problems, *unseen_returns(self.history))
+        unread = (*self.data_problems, *unseen_returns(self.history, self.stores))
         problems = (*self.lasting_problems, *bounds.problems, *unread)
         if unread:
-            bounds = without_data(bounds, self.history)
+            bounds = without_data(bounds, self.history, self.stores)
         if problems:
             return msgspec.structs.replace(
                 bounds, at_most_s=None, problems=problems, last_problem=""

@@ -69,6 +69,12 @@ class StoreLog:
         deleted = set(self.layout.deleted)
         return {key: put for key, put in self.puts.items() if put.is_ok and key not in deleted}
 
+    @cached_property
+    def values(self) -> dict[str, str | None]:
+        """The digest that was sent for each key, even if that write failed."""
+        requests = (put.request for put in self.puts.values())
+        return {request.key: request.value for request in requests if isinstance(request, Put)}
+
     def may_have_expired(self, key: str, at: float) -> bool:
         """Return whether the store need not have a key at that time."""
         keeps_s = self.layout.keeps_data_s
@@ -137,14 +143,16 @@ class _NodeView:
     def update(self, reads: Sequence[Operation]) -> None:
         """Take one reading. If its reads meet several servers, the worst answer counts."""
         results = [pair for read in reads for pair in _results_of(read)]
-        for key, _ in results:
-            self._lacking.pop(key, None)
-            self._wrong.pop(key, None)
+        if self._lacking or self._wrong:
+            for key, _ in results:
+                self._lacking.pop(key, None)
+                self._wrong.pop(key, None)
+
+        written = self._store.values
         for key, value in results:
-            put = self._store.puts.get(key)
             if value is None and key in self._store.promised:
                 self._lacking[key] = None
-            elif value is not None and put is not None and put.request != Put(key, value):
+            elif value is not None and written.get(key, value) != value:
                 self._wrong[key] = None
 
     def summarize(self, reads: Sequence[Operation]) -> Reading:

@@ -15,7 +15,7 @@ from operator import attrgetter
 
 import msgspec
 
-from straybit.chaos.checkers.ledger import store_logs
+from straybit.chaos.checkers.readings import StoreLog
 from straybit.chaos.checkers.symptoms import has_only_workload_noticed
 from straybit.chaos.durations import format_duration
 from straybit.chaos.history.operations import TrialStage
@@ -177,21 +177,23 @@ def _seconds(history: TrialHistory, since: float, until: float) -> float:
     return round(max(0.0, until - since) * history.traits.time_scale, 6)
 
 
-def without_data(bounds: RecoveryBounds, history: TrialHistory) -> RecoveryBounds:
+def without_data(
+    bounds: RecoveryBounds, history: TrialHistory, stores: Sequence[StoreLog]
+) -> RecoveryBounds:
     """Raise the lower bound to the last reading of the workload's data, which was incomplete."""
-    times = [read.began for store in store_logs(history) for read in store.audit.values()]
+    times = [read.began for store in stores for read in store.audit.values()]
     if history.recovery is None or not times:
         return bounds
     waited_s = max(times) - history.recovery.began
     return msgspec.structs.replace(bounds, at_least_s=max(bounds.at_least_s, waited_s))
 
 
-def unseen_returns(history: TrialHistory) -> list[str]:
+def unseen_returns(history: TrialHistory, stores: Sequence[StoreLog]) -> list[str]:
     """Describe the nodes that still cannot be read, if no other probe would notice that."""
     if history.away or not has_only_workload_noticed(history):
         return []
     lines = []
-    for store in store_logs(history):
+    for store in stores:
         for node, read in store.audit.items():
             if read.unread and node in store.layout.readers:
                 lines.append(f"{node} cannot be read: {read.error}")
