@@ -107,8 +107,8 @@ def test_an_undefended_cluster_fails_with_one_replay_line(run, pytester):
     result.assert_outcomes(failed=1)
     line = f"{REPLAY} --backend sim --seed 7 --gossip-only 3"
     said = [
+        "gossip-1 holds gossip-1.version = *",
         "gossip-crc did not notice within 2 s; no other check did",
-        "The fault also did harm: gossip-1 holds gossip-1.version = *",
         "The defence gossip-crc is off.",
         "",
         "*.py:*: trial.expect_detected(*",

@@ -7,6 +7,7 @@ from dataclasses import KW_ONLY, dataclass
 from typing import Protocol
 
 from straybit.chaos.history.records import SentOn
+from straybit.chaos.history.rot import RotReceipt
 from straybit.chaos.workload.recorder import OperationLog, Recorder
 from straybit.chaos.workload.s3_clients import DEFAULT_CHECKSUM
 from straybit.chaos.workload.traffic import GeneratedTraffic
@@ -103,6 +104,10 @@ class InstrumentedSystem(System):
 
     def describe_reaction(self, check: str, receipt: Receipt) -> str:
         """Return what the receiver did about a message that `check` has not noticed."""
+        return ""
+
+    def describe_reaction_to_rot(self, check: str | None, receipt: RotReceipt) -> str:
+        """Return what a node did about a damaged file that `check`, or any, has not noticed."""
         return ""
 
     def remember_damage(self) -> None:

@@ -36,11 +36,17 @@ class WriteLane(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class DataCheck(msgspec.Struct, frozen=True, kw_only=True):
-    """`summary` says what was checked. `intact` writes were read back after the recovery."""
+    """`summary` says what was checked. `intact` writes were read back after the recovery.
+
+    `repeated` is the number of those that an earlier check of the run has counted, too.
+    `was_outage` means that every write during the faults has failed.
+    """
 
     summary: str
     intact: int = 0
     lanes: tuple[WriteLane, ...] = ()
+    repeated: int = 0
+    was_outage: bool = False
 
     @property
     def was_read(self) -> bool:

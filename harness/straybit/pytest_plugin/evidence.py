@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from contextlib import contextmanager
+from weakref import WeakKeyDictionary
 
 from straybit.chaos.cluster import Cluster, faults_of
 from straybit.journal.records import ServiceLine
@@ -14,10 +15,14 @@ from straybit.pytest_plugin.reports import ClusterTest
 from straybit.report.suite.lanes import check_data
 from straybit.report.suite.logs import LogFiles, choose_lines
 from straybit.report.suite.story import list_spans, services_in, shift_to_zero
+from straybit.target import Backend
 from straybit.targets.compose.host import ComposeHost
 
 MAX_LINES_IF_FAILED = 30
 MAX_LINES_IF_PASSED = 10
+
+_COUNTED: WeakKeyDictionary[Backend, set[int]] = WeakKeyDictionary()
+"""The writes to each running system that a test has counted as intact."""
 
 
 @contextmanager
@@ -44,7 +49,8 @@ def watch_test(test: ClusterTest, cluster: Cluster) -> Iterator[None]:
     test.spans, test.log = shift_to_zero(spans, lines, default=began)
     zero = min((span.at_s for span in spans), default=began)
     histories = [history for history in test.trials.histories if history.ended or history.stores]
-    test.data = tuple(check_data(history, zero=zero) for history in histories)
+    counted = _COUNTED.setdefault(backend, set())
+    test.data = tuple(check_data(history, zero=zero, counted=counted) for history in histories)
 
 
 def _container_lines(host: ComposeHost, since: float) -> Iterator[ServiceLine]:

@@ -110,7 +110,8 @@ class SuiteRecorder:
 
         self._has_failure |= has_failed
         self._commands += [getattr(report, REPEAT, "") for report in reports if report.failed]
-        self._measurements += describe_test(test, verbose=self._config.getoption("verbose", 0) > 0)
+        verbose = self._config.getoption("verbose", 0) > 0
+        self._measurements += describe_test(test, verbose=verbose, problem=_first_problem(results))
         self._unread += sum(name == UNREAD for name, _ in getattr(last, "user_properties", ()))
 
     def _result_of(self, report: _Report) -> PytestResult:
@@ -188,6 +189,15 @@ class SuiteRecorder:
         """Stop handling SIGTERM. If that signal has arrived, it ends the process now."""
         if self._termination is not None:
             self._termination.close()
+
+
+def _first_problem(results: Sequence[PytestResult]) -> str:
+    """Return the first line of a test's failure or error, or an empty string."""
+    for result in results:
+        if result.status in (FAILED, ERROR):
+            first_line = result.message.partition("\n")[0]
+            return f"{result.status}: {first_line}"
+    return ""
 
 
 def _duration_of(report: _Report) -> float:

@@ -273,11 +273,13 @@ def _why_unproven(item: pytest.Item, call: pytest.CallInfo[None]) -> str:
     test = item.stash.get(CLUSTER_TEST, None)
     if call.when != "call" or test is None or test.trials is None:
         return ""
-    from straybit.chaos.errors import InvalidTrial, TrialFailed  # noqa: PLC0415 - only for tests with a cluster
+    from straybit.chaos.errors import InvalidTrial, TrialFailed, UnknownCheckError  # noqa: PLC0415 - only for tests with a cluster
+    from straybit_faults.flip import FlipIdError  # noqa: PLC0415 - as above
 
     if call.excinfo is not None:
         first_line = str(call.excinfo.value).partition("\n")[0]
-        return first_line if call.excinfo.errisinstance(InvalidTrial) else ""
+        proves_nothing = call.excinfo.errisinstance((InvalidTrial, FlipIdError, UnknownCheckError))
+        return first_line if proves_nothing else ""
     for trial in test.trials.made:
         if trial.record is None and not trial.ended_by:
             return (

@@ -12,6 +12,7 @@ from collections.abc import Iterator, Mapping
 from contextlib import ExitStack, contextmanager
 from importlib.machinery import PathFinder
 from pathlib import Path
+from weakref import WeakKeyDictionary
 
 import pytest
 
@@ -33,6 +34,8 @@ from straybit.targets.reference.control import NodeSilentError
 from straybit.targets.start import start_reusable
 
 _ANNOUNCED: pytest.StashKey[set[str]] = pytest.StashKey()
+_MISTAKES: WeakKeyDictionary[Clusters, dict[str, str]] = WeakKeyDictionary()
+"""Why a named target could not be used in a run."""
 
 
 def advise_pytest_options(request: pytest.FixtureRequest) -> None:
@@ -88,16 +91,22 @@ def get_system(
     """Return the running system of a target.
 
     If it cannot start, fail the test with a one-line message.
+    If its description is to blame, later tests fail in the same way without another attempt.
     """
     resolved = Compose(target) if isinstance(target, str | Path) else target
     # A target exists for as long as its system runs, so its id cannot be reused in the meantime.
     key = resolved if isinstance(resolved, Compose) else id(resolved)
+    mistakes = _MISTAKES.setdefault(systems, {})
+    if name in mistakes:
+        pytest.fail(mistakes[name], pytrace=False)
     try:
         return systems.get(
             (key, seed), lambda: start_reusable(resolved, name=name, seed=seed)
         ).system
     except (BackendError, TargetError) as error:
         reason = f"straybit_target: {error}"
+        if name and isinstance(error, TargetError):  # a fixture's target may differ in each test
+            mistakes[name] = reason
     pytest.fail(reason, pytrace=False)
 
 

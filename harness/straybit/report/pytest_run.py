@@ -31,15 +31,17 @@ MAX_FRAMES = 4
 _RUN_ID = re.compile("[0-9a-f]{16}")
 
 
-def describe_test(test: ReportedTest, *, verbose: bool) -> Iterator[str]:
+def describe_test(test: ReportedTest, *, verbose: bool, problem: str = "") -> Iterator[str]:
     """Yield the name of a test with its recovery times and the data that it checked.
 
     If `verbose` is true, also describe all trials and alarms.
+    `problem` says why the test has failed or has no verdict, and comes first.
     """
     lines: list[str] = []
     if verbose:
+        is_harmless = not problem and not any(check.was_outage for check in test.data)
         for trial in test.trials:
-            lines.append(_describe_trial(trial))
+            lines.append(_describe_trial(trial, is_harmless=is_harmless))
             if test.about.get("defended") == facts.OWN_DEFENCES:
                 lines += _quote_detection(trial)
         lines += map(_describe_alarm, test.alarms)
@@ -48,6 +50,8 @@ def describe_test(test: ReportedTest, *, verbose: bool) -> Iterator[str]:
     for check in test.data:
         if not any(f" {line}".endswith(f" {check.summary}") for line in lines):
             lines.append(check.summary)
+    if problem and lines:
+        lines.insert(0, problem)
     if lines:
         yield gate.quote(test.test)
         yield from (f"  {gate.quote(line)}" for line in lines)
@@ -72,11 +76,13 @@ def _expected_recoveries(test: ReportedTest) -> Iterator[records.Recovery]:
             )
 
 
-def _describe_trial(trial: records.Trial) -> str:
+def _describe_trial(trial: records.Trial, *, is_harmless: bool) -> str:
     """Return a trial's outcome, the checks that detected the fault, and the time they took."""
     if trial.outcome is Outcome.INVALID:
         reason, _, _advice = trial.why.partition("\n")
         return f"{trial.outcome.label}: {reason}"
+    if trial.outcome is Outcome.MASKED and not is_harmless:
+        return f"{trial.outcome}: {trial.why}"
     if trial.outcome is not Outcome.DETECTED or trial.phases.detected_s is None:
         return f"{trial.outcome.label}: {trial.why}"
     checks = ", ".join(sorted({detection.name for detection in trial.detections}))

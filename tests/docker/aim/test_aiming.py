@@ -120,7 +120,7 @@ def test_an_unknown_rejection_is_shown_with_its_pattern(cluster):
 
 def test_a_missing_rejection_also_names_the_harm(cluster):
     """The trial runs to its end, and counts no write as lost that was still on its way."""
-    message = "The fault also did harm: 1 of .* changed .* the first is sbdata"
+    message = "^1 of .* changed .* the first is sbdata.*\ncrc did not notice"
     with switched_on(cluster, "careless"), pytest.raises(TrialFailed, match=message):
         with cluster.trial(BitFlip("peers:peers", write=True)) as trial:
             trial.expect_detected(by="crc", within_s=0.5)

@@ -15,6 +15,7 @@ from straybit.chaos.cluster import with_workload
 from straybit.chaos.errors import TargetError, UnsupportedError
 from straybit.chaos.history.file import append_histories, read_histories
 from straybit.chaos.history.records import MachineLoad
+from straybit.report.suite.lanes import WriteCounts, check_data
 from straybit_nodes.defences import parse_defences
 from straybit_nodes.topology import Topology
 
@@ -353,3 +354,23 @@ def test_the_workload_can_be_turned_off(cluster):
         trial = during(running, lambda: None)
     assert node.data == {}
     assert describe_data(trial.history).startswith("no data was checked: --straybit-max-writes=0")
+
+
+def test_the_headline_counts_each_write_once(start):
+    """Each trial reads the first writes of the run again."""
+    running, nodes = start()
+    counted = set()
+    histories = [during(running, lambda: None).history for _ in range(3)]
+    checks = [check_data(history, zero=0, counted=counted) for history in histories]
+    assert WriteCounts.of(checks, each_once=True).intact == len(nodes[0].data)
+    assert WriteCounts.of(checks).intact > len(nodes[0].data)
+
+
+@pytest.mark.parametrize("refusing", [2, 3])
+def test_a_fault_is_an_outage_if_every_write_fails(start, refusing):
+    """One node that takes them is enough."""
+    running, nodes = start()
+    with running.trial(Isolate("gossip-1")) as trial:
+        refuse(running, nodes[:refusing], 3)
+        trial.watch(2)
+    assert check_data(trial.history, zero=0).was_outage == (refusing == 3)

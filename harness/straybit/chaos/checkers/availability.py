@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from collections import defaultdict
 from collections.abc import Collection, Iterator, Sequence
 
@@ -59,6 +60,17 @@ def time_to_available(history: TrialHistory, *, until: float) -> float | None:
     stores = [store for store in store_logs(history) if spared_nodes(history, store)]
     times = [check_availability(history, store, until=until).after_s for store in stores]
     return None if None in times else max(filter(None, times), default=None)
+
+
+def has_every_write_failed(history: TrialHistory, store: StoreLog) -> bool:
+    """Return whether writes failed during some fault, and none was acknowledged while it lasted."""
+    for period in history.periods:
+        ended = math.inf if period.ended is None else period.ended
+        during = [write for write in store.writes if period.applied <= write.began < ended]
+        has_failed = any(not write.is_ok for write in during)
+        if has_failed and not any(write.is_ok and write.ended <= ended for write in during):
+            return True
+    return False
 
 
 def _writes_by_node(

@@ -27,6 +27,7 @@ class LedgerFindings(msgspec.Struct, frozen=True, kw_only=True):
     """What became of the acknowledged writes to one store."""
 
     acknowledged: int
+    intact: tuple[Operation, ...] = ()
     lost: tuple[Operation, ...] = ()
     changed: tuple[Operation, ...] = ()
     """This includes failed writes, which may be missing, but must not have another value."""
@@ -91,8 +92,10 @@ def check_ledger(store: StoreLog) -> LedgerFindings:
 
     expired = {key for read in audit for key in read.expired} - lost - changed
     writes = [write for key, write in store.promised.items() if key not in expired]
+    doubtful = lost | changed | shown_nowhere
     return LedgerFindings(
         acknowledged=len(writes),
+        intact=tuple(write for write in writes if audit and write.key not in doubtful),
         lost=tuple(write for write in writes if write.key in lost),
         changed=tuple(write for write in store.puts.values() if write.key in changed),
         lost_on=tuple(sorted(owed)),

@@ -12,6 +12,7 @@ from typing import TypeVar
 from weakref import WeakSet
 
 from straybit.chaos.errors import TargetError, UnsupportedError
+from straybit.chaos.history.rot import RotReceipt
 from straybit.chaos.instruments import HealthCheck, HealthProbe, InstrumentedSystem
 from straybit.target import Answer, Notice, State, Step, System
 from straybit_faults.flip import Flip
@@ -132,6 +133,10 @@ class Guard(InstrumentedSystem):
     def describe_reaction(self, check: str, receipt: Receipt) -> str:
         """See InstrumentedSystem."""
         return self._instruments.describe_reaction(check, receipt)
+
+    def describe_reaction_to_rot(self, check: str | None, receipt: RotReceipt) -> str:
+        """See InstrumentedSystem."""
+        return self._instruments.describe_reaction_to_rot(check, receipt)
 
     def note_disturbance(self) -> None:
         """See InstrumentedSystem."""

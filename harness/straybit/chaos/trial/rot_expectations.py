@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
 from typing import NoReturn
 
 from straybit.chaos.checkers.findings import TrialFindings
@@ -12,12 +11,13 @@ from straybit.chaos.checkers.table import describe_harm
 from straybit.chaos.checkers.validity import doubt_about_rot
 from straybit.chaos.durations import format_duration
 from straybit.chaos.errors import InvalidTrial, Retry, TrialFailed
+from straybit.chaos.instruments import InstrumentedSystem
 
 
 def check_rot_detected(
-    findings: TrialFindings, by: str | None, within_s: float, *, advice: Mapping[str, str]
+    findings: TrialFindings, by: str | None, within_s: float, *, system: InstrumentedSystem
 ) -> None:
-    """Check that `by` (default: any check) noticed each damaged file. `advice` is by check."""
+    """Check that `by` (default: any check) noticed each damaged file."""
     for rot in findings.rots:
         took_s = rot.detected_after_s(by)
         damage = f"the damage in {rot.rot.receipt}"
@@ -28,8 +28,10 @@ def check_rot_detected(
                 message += f"; {', '.join(others)} did"
             if not rot.rot.checks:
                 message += "\nName the node's log line about damage in `checks` of x-straybit."
-            elif by and by in advice:
-                message += f"\n{advice[by]}"
+            elif by and by in system.check_advice:
+                message += f"\n{system.check_advice[by]}"
+            reaction = system.describe_reaction_to_rot(by, rot.rot.receipt)
+            message = f"{message}\n{reaction}".rstrip()
             _fail_absent(findings, rot, message, limit_s=within_s)
         if took_s > within_s:
             excuse = excuse_delay(findings.history, took_s, limit_s=within_s)
@@ -64,7 +66,7 @@ def _fail_absent(
     findings: TrialFindings, rot: RotFindings, message: str, *, limit_s: float
 ) -> NoReturn:
     if findings.has_wrong_data or findings.crashed:
-        _fail(f"{message}\n{next(describe_harm(findings))}")
+        _fail(f"{next(describe_harm(findings))}\n{message}")
     if not rot.was_met and (doubt := doubt_about_rot(findings)):
         raise InvalidTrial(f"INVALID: {doubt}")
     if rot.latest.is_down:

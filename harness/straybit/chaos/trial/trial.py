@@ -157,11 +157,10 @@ class Trial(Phases):
                 self._add_later_harm(error)
 
     def _add_later_harm(self, error: TrialFailed) -> None:
-        """Put harm that showed after a failed expectation into the second line of its message."""
+        """Begin the message of a failed expectation with any harm that showed later."""
         harm = next(describe_harm(self._findings()), "")
         if harm not in str(error):
-            first_line, *others = str(error).splitlines()
-            error.args = ("\n".join([first_line, f"The fault also did harm: {harm}", *others]),)
+            error.args = (f"{harm}\n{error}",)
 
     def play(self, *, watch_s: float = 0.0) -> records.Trial:
         """Run the whole trial and return its record.
@@ -259,11 +258,13 @@ class Trial(Phases):
         if by is not None and history.receipts:
             reaction = self._system.describe_reaction(by, history.receipts[0])
             message = f"{message}\n{reaction}".rstrip()
+        if findings.has_wrong_data or findings.crashed:
+            message = f"{next(describe_harm(findings))}\n{message}"
         # In both cases, the flip would not have been rejected, however idle the machine was.
         if by is not None and (reason := self._system.why_blind(by)):
             self._fail(f"{message}\n{reason}")
         if findings.has_wrong_data or findings.crashed:
-            self._fail(f"{message}\n{next(describe_harm(findings))}")
+            self._fail(message)
         waited_s = (history.ended or self._clock.now()) - first_sent_at(history)
         self._fail(message, unless=excuse_absence(history, waited_s, limit_s=within_s))
 
@@ -273,7 +274,7 @@ class Trial(Phases):
         delays = [rot.detected_after_s(by) for rot in findings.rots]
         slowest_s = None if None in delays else max(delay or 0.0 for delay in delays)
         self.detection_limits += ((by, AssertedLimit(within_s, slowest_s)),)
-        check_rot_detected(findings, by, within_s, advice=self._system.check_advice)
+        check_rot_detected(findings, by, within_s, system=self._system)
 
     def expect_repaired(self, *, within_s: float | str | None = None) -> None:
         """Check that a node with `BitRot` has the right data on its disk again, and serves it.

@@ -19,6 +19,7 @@ from straybit.chaos.errors import InvalidTrial, TrialFailed
 from straybit.journal.records import PytestResult, SourceExcerpt
 from straybit.quoting import gate
 from straybit.report.suite.logs import remove_colours
+from straybit_faults.flip import FlipIdError
 
 MAX_SOURCE_LINES = 14
 MAX_MESSAGE_LENGTH = 2_000
@@ -48,7 +49,7 @@ def describe_failure(
     excinfo = call.excinfo
     if excinfo is None:
         return PytestResult(status=report.outcome, message=message_of(report))
-    if isinstance(excinfo.value, TrialFailed | InvalidTrial | pytest.fail.Exception):
+    if isinstance(excinfo.value, TrialFailed | InvalidTrial | FlipIdError | pytest.fail.Exception):
         lines = str(excinfo.value).removeprefix("INVALID: ").splitlines()
         own_lines = [line for line in lines if not line.startswith(("flip: ", "replay: "))]
         message = _clean("\n".join(own_lines))[:MAX_MESSAGE_LENGTH]

@@ -6,6 +6,7 @@ from collections import Counter, defaultdict
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 
+from straybit.chaos.checkers.availability import has_every_write_failed
 from straybit.chaos.checkers.ledger import check_ledger, describe_data, store_logs
 from straybit.chaos.history.records import TrialHistory
 from straybit.journal.data_checks import DataCheck, WriteFate, WriteLane, WriteRun
@@ -17,15 +18,18 @@ MIN_SLOT_S = 0.25
 _RANKS = {fate: rank for rank, fate in enumerate(WriteFate)}
 
 
-def check_data(history: TrialHistory, *, zero: float) -> DataCheck:
-    """Return what the workload did, with times that count from `zero`."""
+def check_data(history: TrialHistory, *, zero: float, counted: set[int] | None = None) -> DataCheck:
+    """Return what the workload did, with times that count from `zero`.
+
+    `counted` has the events of the intact writes of earlier checks, and gets those of this one.
+    """
     by_node: dict[str, list[tuple[float, WriteFate]]] = defaultdict(list)
-    intact = 0
-    for store in store_logs(history):
+    intact: set[int] = set()
+    stores = store_logs(history)
+    for store in stores:
         ledger = check_ledger(store)
         lost = {write.key for write in (*ledger.lost, *ledger.changed) if write.is_ok}
-        if store.audit:
-            intact += ledger.acknowledged - len(lost) - len(ledger.unverified) - ledger.out_of_reach
+        intact.update(write.invoked for write in ledger.intact)
         began = min((write.began for write in store.writes), default=history.start)
         for write in store.puts.values():
             fate = WriteFate.ACKNOWLEDGED if write.is_ok else WriteFate.FAILED
@@ -34,7 +38,16 @@ def check_data(history: TrialHistory, *, zero: float) -> DataCheck:
             drawn_at = max(write.began, began)  # an older write may precede the test
             by_node[write.node].append((drawn_at - zero, fate))
     lanes = tuple(_make_lane(node, by_node[node]) for node in sorted(by_node))
-    return DataCheck(summary=describe_data(history), intact=intact, lanes=lanes)
+    repeated = len(intact.intersection(counted or ()))
+    if counted is not None:
+        counted |= intact
+    return DataCheck(
+        summary=describe_data(history),
+        intact=len(intact),
+        lanes=lanes,
+        repeated=repeated,
+        was_outage=any(has_every_write_failed(history, store) for store in stores),
+    )
 
 
 def _make_lane(node: str, writes: Sequence[tuple[float, WriteFate]]) -> WriteLane:
@@ -98,12 +111,13 @@ class WriteCounts:
     unchecked: int
 
     @classmethod
-    def of(cls, checks: Sequence[DataCheck]) -> WriteCounts:
-        """Add up these checks."""
+    def of(cls, checks: Sequence[DataCheck], *, each_once: bool = False) -> WriteCounts:
+        """Add up these checks. `each_once` leaves out writes that several of them have read."""
         lanes = [lane for check in checks for lane in check.lanes]
         checked = [check for check in checks if check.was_read]
+        repeated = sum(check.repeated for check in checks) if each_once else 0
         return cls(
-            intact=sum(check.intact for check in checks),
+            intact=sum(check.intact for check in checks) - repeated,
             lost=sum(lane.lost for lane in lanes),
             failed=sum(lane.failed for lane in lanes),
             unchecked=len(checks) - len(checked),

@@ -104,6 +104,8 @@ class SpanView:
             return seconds(self.span.took_s) if self.span.took_s else "at once"
         if self.span.kind is SpanKind.FAULT:
             return "to the end"
+        if self.span.kind is SpanKind.RECOVERY and any(lane.lost for lane in self.row.lanes):
+            return "lost data"
         return "unfinished" if self.span.kind is SpanKind.REPAIR else "never"
 
     @property
@@ -177,6 +179,8 @@ class TrialView:
     def outcome(self) -> str:
         """Its outcome in words, and whether harm was expected."""
         outcome = self.trial.outcome
+        if outcome is Outcome.MASKED and not self.row.is_harmless:
+            return "no wrong data"
         words = "silent damage" if outcome is Outcome.SILENT else outcome.words
         is_expected_harm = outcome in DANGEROUS and outcome is self.trial.expected
         return f"{words}, as expected" if is_expected_harm else words
@@ -266,6 +270,11 @@ class SuiteRow:
         return self.tone in (Tone.BAD, Tone.DOUBT)
 
     @property
+    def is_harmless(self) -> bool:
+        """Whether it has passed, and some write succeeded during each of its faults."""
+        return not self.needs_attention and not any(check.was_outage for check in self.test.data)
+
+    @property
     def problems(self) -> list[PytestResult]:
         """Its failures and errors."""
         statuses = (suite.FAILED, suite.ERROR)
@@ -350,7 +359,7 @@ class SuiteView:
     def writes(self) -> WriteCounts | None:
         """The writes of all tests, unless none of them says what it has checked."""
         checks = [check for test in self.result.tests for check in test.data]
-        return WriteCounts.of(checks) if checks else None
+        return WriteCounts.of(checks, each_once=True) if checks else None
 
     @property
     def statuses(self) -> Counter[str]:

@@ -13,7 +13,6 @@ from straybit.backends.clock import LIVE
 from straybit.backends.containers.containers import service_of
 from straybit.backends.processes.host import STALL_S
 from straybit.backends.stalls import HostWatch
-from straybit.chaos.checkers.attribution import receiver_of
 from straybit.chaos.workload.endpoints import S3Endpoints
 from straybit.compat.clusters import MachineMethods
 from straybit.engine.capture.messages import CapturedMessage, TrafficReader
@@ -29,7 +28,6 @@ from straybit.targets.compose.node_names import NodeNames, container_of, node_of
 from straybit_faults.client import ProxyServer
 from straybit_faults.flip import FlipIdError
 from straybit_faults.names import suggest_alternatives
-from straybit_faults.receipt import Receipt
 from straybit_faults.traffic import TrafficEvent
 from straybit_faults.wire import Direction
 
@@ -106,20 +104,19 @@ class ComposeHost(MachineMethods):
         """Return the kinds of messages seen on a link, or an empty string."""
         return self.links.survey().describe_messages(link)
 
-    def describe_receivers_log(self, check: str, receipt: Receipt) -> str:
-        """Return what the receiver of a message has logged since; see `describe_new_lines`."""
-        node = without_port(receiver_of(receipt))
-        if receipt.sent is None or container_of(node) not in self.services.names:
+    def describe_log(self, check: str, node: str, *, since: float, event: str) -> str:
+        """Return what a node has logged since an event; see `describe_new_lines`."""
+        if container_of(node) not in self.services.names:
             return ""
         before: list[str] = []
         after: list[str] = []
         # Only the baseline runs are sure to have had no rejection.
         for at, line in self.services.log(container_of(node), after=self._attached_at):
-            if self.services.clock.from_unix(at) >= receipt.sent:
+            if self.services.clock.from_unix(at) >= since:
                 after.append(line)
             elif at <= self._learned_at:
                 before.append(line)
-        return describe_new_lines(check, node, before, after)
+        return describe_new_lines(check, node, before, after, event=event)
 
     def untouched(
         self,

@@ -25,8 +25,10 @@ from dataclasses import dataclass, field
 from straybit.backends import BackendError
 from straybit.backends.clock import LIVE
 from straybit.backends.signals import is_stopping
+from straybit.chaos.checkers.attribution import receiver_of
 from straybit.chaos.errors import TargetError
 from straybit.chaos.faults.flips import toxic_of
+from straybit.chaos.history.rot import RotReceipt
 from straybit.chaos.instruments import HealthProbe, InstrumentedSystem
 from straybit.chaos.steady import await_no_problems
 from straybit.chaos.trial.states import Lacking, compare_states
@@ -37,11 +39,13 @@ from straybit.targets.announce import announce
 from straybit.targets.compose.containers.health import ContainerHealth
 from straybit.targets.compose.disks.cluster_disks import ClusterDisks
 from straybit.targets.compose.errors import FailingTestError
+from straybit.targets.compose.evidence.check_advice import DISK_CHECK
 from straybit.targets.compose.evidence.damage_memory import find_earlier_damage, remember_damage
 from straybit.targets.compose.evidence.data import ComposeData
 from straybit.targets.compose.evidence.log_notices import LogNotices
 from straybit.targets.compose.evidence.state_reader import ExpectedLines, StateReader
 from straybit.targets.compose.host import ComposeHost
+from straybit.targets.compose.network.traffic import without_port
 from straybit_faults.attach.link_set import PORT_SEPARATOR
 from straybit_faults.client import ProxyError
 from straybit_faults.flip import Flip
@@ -175,9 +179,16 @@ class ComposeSystem(InstrumentedSystem):
 
     def describe_reaction(self, check: str, receipt: Receipt) -> str:
         """See InstrumentedSystem."""
-        if check not in self._services.hints.checks:
+        if check not in self._services.hints.checks or receipt.sent is None:
             return ""
-        return self.backend.describe_receivers_log(check, receipt)
+        node = without_port(receiver_of(receipt))
+        return self.backend.describe_log(check, node, since=receipt.sent, event="got the message")
+
+    def describe_reaction_to_rot(self, check: str | None, receipt: RotReceipt) -> str:
+        """See InstrumentedSystem."""
+        return self.backend.describe_log(
+            check or DISK_CHECK, receipt.node, since=receipt.at, event="got the damaged file"
+        )
 
     def remember_damage(self) -> None:
         """See InstrumentedSystem."""

@@ -23,6 +23,7 @@ from straybit.targets.compose.attach.reconnection import RunTest
 from straybit.targets.compose.containers.application import Application
 from straybit.targets.compose.containers.services import ComposeServices
 from straybit.targets.compose.description.hints import Hints
+from straybit.targets.compose.evidence.first_try import try_description
 from straybit.targets.compose.host import ComposeHost
 from straybit.targets.compose.network.s3_endpoints import find_endpoints
 from straybit.targets.compose.nodes import compose_system
@@ -86,6 +87,7 @@ def start_compose(
                 return system
 
             with _own_bucket(host) as removal:
+                try_description(host)
                 system = session.repeat_if_excused(learn)
                 if target.traffic is None:
                     system.found_as = os.path.relpath(file)

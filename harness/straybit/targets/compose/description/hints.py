@@ -99,6 +99,19 @@ class Hints(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
         return None if self.keeps_data_for is None else parse_duration(str(self.keeps_data_for))
 
     @property
+    def commands(self) -> dict[str, Mapping[str, str]]:
+        """The commands that run in containers, by their key."""
+        return {
+            "healthy": self.healthy,
+            "write": self.write,
+            "read": self.read,
+            "leader": self.leader,
+            "state": self.state,
+            "reset": self.reset,
+            "traffic": {} if isinstance(self.traffic, str) else self.traffic,
+        }
+
+    @property
     def describes_cluster(self) -> bool:
         """Whether they are about nodes that talk to each other by themselves."""
         return bool(self.healthy or self.groups or self.checks or isinstance(self.traffic, dict))
@@ -129,7 +142,7 @@ _EXAMPLES = {
 
 def hints_in(model: Model, overrides: Hints) -> Hints:
     """Return the hints in a compose file, combined with `overrides`. Raises TargetError."""
-    in_file = _read_hints(model)
+    in_file = hints_as_written(model)
     _learn_secrets(in_file)
     _learn_secrets(overrides)
     groups = in_file.groups
@@ -165,15 +178,8 @@ def hints_in(model: Model, overrides: Hints) -> Hints:
 
 def _learn_secrets(hints: Hints) -> None:
     """Learn the secrets in all commands, because a client may repeat its arguments in an error."""
-    commands = [hints.traffic] if isinstance(hints.traffic, str) else [*hints.traffic.values()]
-    for by_service in (
-        hints.reset,
-        hints.state,
-        hints.healthy,
-        hints.write,
-        hints.read,
-        hints.leader,
-    ):
+    commands = [hints.traffic] if isinstance(hints.traffic, str) else []
+    for by_service in hints.commands.values():
         commands += by_service.values()
     for command in commands:
         gate.learn_shell_command(command)
@@ -205,7 +211,8 @@ def refuse_hosts(sources: Mapping[str, str]) -> None:
     )
 
 
-def _read_hints(model: Model) -> Hints:
+def hints_as_written(model: Model) -> Hints:
+    """Return the hints in a compose file, still with its groups. Raises TargetError."""
     # Compose escapes each dollar sign as `$$` in its output, so undo that.
     unescaped = json.dumps(model.get(KEY) or {}).replace("$$", "$")
     values = json.loads(unescaped)

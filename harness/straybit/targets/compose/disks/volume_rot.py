@@ -26,6 +26,8 @@ from straybit_faults.flip import FlipIdError
 
 MAX_EXITS = 3
 """A node that has exited this often is down, although its restart policy keeps trying."""
+MAX_TRIED_NEEDLES = 3
+"""How many pieces of data are looked for on other nodes. Each search reads all their files."""
 MIN_TRACED_BYTES = 5
 """Fewer damaged bytes than this could appear on another disk by chance."""
 
@@ -98,7 +100,7 @@ class VolumeRot(FileDamage):
             block_bytes=rot.zero,
         )
         halted = self._stopped() if rot.restart else self._disks.paused([self.node])
-        with DeferredSignals(), self._explaining_refusals(), halted:
+        with DeferredSignals(), self._explaining_refusals(), self._naming_holders(data), halted:
             self._file = self._disks.damage(request)
             self._had_rotten_bytes = set(self.find_copies())
             self.history = self._begin_history(data)
@@ -109,8 +111,28 @@ class VolumeRot(FileDamage):
             if reader.body is None or self._file.needle in reader.body
         ]
 
-    def _is_on_disk(self, data: bytes) -> bool:
-        return bool(self._disks.agent.do(protocol.FindFiles(self._mounts[self.node], data)))
+    @contextmanager
+    def _naming_holders(self, data: StoredData) -> Iterator[None]:
+        """Replace the advice of a refusal if the data is on other nodes, and not on this one."""
+        try:
+            yield
+        except VolumeRefusedError:
+            needles = [needle.data for needle in data.needles[:MAX_TRIED_NEEDLES]]
+            holders = [
+                node
+                for node in self._mounts
+                if any(self._is_on_disk(needle, node) for needle in needles)
+            ]
+            if not holders or self.node in holders:
+                raise
+            raise VolumeRefusedError(
+                f"the data is not in its volumes, but in those of {', '.join(holders)}. "
+                f"Write BitRot({self._host.node_of(holders[0])!r})"
+            ) from None
+
+    def _is_on_disk(self, data: bytes, node: str = "") -> bool:
+        mounts = self._mounts[node or self.node]
+        return bool(self._disks.agent.do(protocol.FindFiles(mounts, data)))
 
     @contextmanager
     def _stopped(self) -> Iterator[None]:

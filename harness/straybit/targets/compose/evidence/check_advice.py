@@ -1,4 +1,4 @@
-"""Advice for a flip whose rejection no pattern of `checks` has matched; pure."""
+"""Advice for a fault whose rejection no pattern of `checks` has matched; pure."""
 
 from __future__ import annotations
 
@@ -9,6 +9,8 @@ from collections.abc import Sequence
 from straybit.quoting import gate
 from straybit.quoting.complaints import SERVICE_LOGS, Complaint, mentions_damage, names_a_check
 
+DISK_CHECK = "disk-checksum"
+"""The name to suggest for the check of a file."""
 MAX_LINES_SHOWN = 8
 MAX_LINE_LENGTH = 300
 MAX_WHOLE_LENGTH = 40
@@ -22,8 +24,15 @@ A colon ends a phrase, because the same error may be reported from several place
 """
 
 
-def describe_new_lines(check: str, node: str, before: Sequence[str], after: Sequence[str]) -> str:
-    """Show what a node has logged after a flip and not `before`, and a pattern for it."""
+def describe_new_lines(
+    check: str,
+    node: str,
+    before: Sequence[str],
+    after: Sequence[str],
+    *,
+    event: str = "got the message",
+) -> str:
+    """Show what a node has logged `after` a fault and not `before`, and a pattern for it."""
     known = set(map(phrases_in, before))
     new_lines = []
     for line in filter(str.strip, after):
@@ -31,18 +40,29 @@ def describe_new_lines(check: str, node: str, before: Sequence[str], after: Sequ
             known.add(phrases)
             new_lines.append(line)
     if not new_lines:
-        return f"{node} got the message, and logged nothing new."
+        return f"{node} {event}, and logged nothing new."
 
     new_lines.sort(key=lambda line: (not names_a_check(line), not SERVICE_LOGS.detect(line)))
     shown = [gate.mask(line) for line in new_lines[:MAX_LINES_SHOWN]]
-    advice = [f"{node} got the message, and then logged:"]
-    advice += [f"  {without_colours(line).strip()[:MAX_LINE_LENGTH]}" for line in shown]
+    advice = [f"{node} {event}, and then logged:"]
+    advice += [f"  {_excerpt(line)}" for line in shown]
     earlier = "\n".join(before)
     if unique := [phrase for phrase in phrases_in(shown[0]) if phrase not in earlier]:
         pattern = max(unique, key=_weight)
         advice.append("If the first line is the rejection, put this under `checks` in x-straybit:")
         advice.append(f"  {check}: {json.dumps(pattern)}")
     return "\n".join(advice)
+
+
+def _excerpt(line: str) -> str:
+    """Shorten a line around its main phrase, which comes late in a log of JSON."""
+    plain = without_colours(line).strip()
+    phrase = max(phrases_in(line), key=_weight, default="")
+    position = plain.find(phrase)
+    if position + len(phrase) <= MAX_LINE_LENGTH:
+        return plain[:MAX_LINE_LENGTH]
+    start = max(0, position - MAX_LINE_LENGTH // 3)
+    return f"...{plain[start : start + MAX_LINE_LENGTH]}"
 
 
 def without_colours(line: str) -> str:

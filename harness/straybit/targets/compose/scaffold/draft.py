@@ -8,6 +8,7 @@ from dataclasses import dataclass
 
 from straybit.engine.capture.messages import CapturedMessage
 from straybit.targets.compose.description.hints import Hints
+from straybit.targets.compose.evidence.check_advice import DISK_CHECK
 from straybit.targets.compose.network.seen_flips import as_source, frequent_flips
 from straybit.targets.compose.network.survey import LinkSurvey
 from straybit.targets.compose.network.traffic import TEST, link_ends, link_name, link_nodes
@@ -17,7 +18,6 @@ from straybit_faults.wire import Direction, FieldClass
 
 CRC_CHECK = "gossip-crc"
 WRITE_CHECK = "checksum"
-DISK_CHECK = "disk-checksum"
 GROUP = "peers"
 ROUTINE_S = 3.0
 """Messages that were sent for a shorter time, such as those of a join, may never come again."""

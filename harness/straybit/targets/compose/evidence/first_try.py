@@ -1,0 +1,69 @@
+"""Try a description once, and name all of its mistakes before the first test."""
+
+from __future__ import annotations
+
+import shlex
+from collections import defaultdict
+from collections.abc import Iterator
+from contextlib import suppress
+from functools import partial
+
+from straybit.backends import BackendError
+from straybit.backends.clock import LIVE
+from straybit.chaos.steady import await_no_problems
+from straybit.targets.compose.containers.services import ComposeServices
+from straybit.targets.compose.description.hints import hints_as_written
+from straybit.targets.compose.description.mistakes import (
+    BLANK_COMMAND,
+    BLANK_KEYS,
+    find_blanks,
+    find_conflicts,
+    first_programs,
+    refuse,
+)
+from straybit.targets.compose.host import ComposeHost
+
+INSTALL_TIMEOUT_S = 5.0
+"""How long a container may take to get a program, which its own command may be installing."""
+
+_PRINT_MISSING = 'for program in {}; do command -v "$program" >/dev/null || echo "$program"; done'
+
+
+def try_description(host: ComposeHost) -> None:
+    """Raise TargetError with every mistake that can be found without waiting for the nodes."""
+    services = host.services
+    as_written = hints_as_written(services.application.model)
+    missing = await_no_problems(
+        partial(_find_missing_programs, services), LIVE, INSTALL_TIMEOUT_S, every_s=1.0
+    )
+    refuse(
+        [*find_blanks(as_written), *_find_blank_keys(host), *find_conflicts(as_written), *missing]
+    )
+
+
+def _find_blank_keys(host: ComposeHost) -> Iterator[str]:
+    """A test server may really have these keys, so they only count if it refuses them."""
+    endpoints = host.s3_endpoints
+    for service, endpoint in endpoints.by_service.items():
+        if endpoint.keys == BLANK_KEYS and endpoints.probe([service]):
+            yield f"`s3` of {service} still has {' and '.join(BLANK_KEYS)}; replace these words"
+
+
+def _find_missing_programs(services: ComposeServices) -> Iterator[str]:
+    keys_by_program: dict[str, dict[str, list[str]]] = defaultdict(lambda: defaultdict(list))
+    for key, commands in services.hints.commands.items():
+        for container, command in services.by_container(commands).items():
+            for program in set(first_programs(command)) - {BLANK_COMMAND}:
+                keys_by_program[container][program].append(key)
+
+    containers_by_use = defaultdict(list)
+    for container, keys in keys_by_program.items():
+        script = _PRINT_MISSING.format(shlex.join(sorted(keys)))
+        with suppress(BackendError):  # it does not run yet, or has no shell
+            printed = services.shell(container, script).split()
+            for program in filter(keys.__contains__, printed):
+                containers_by_use[program, *keys[program]].append(container)
+
+    for (program, *keys_of_program), containers in containers_by_use.items():
+        users = " and ".join(f"`{key}`" for key in keys_of_program)
+        yield f"there is no program {program} in {', '.join(containers)}, for {users}"
