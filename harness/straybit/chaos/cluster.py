@@ -64,6 +64,7 @@ class Cluster:
         self._fault_log = FaultLog(site.clock, self._before_change)
         self._by_hand = ManualFaults(site, self._fault_log)
         self._workloads = Workloads(site.clock, self._fault_log, self.slow_motion)
+        self._workloads.check_last = site.check_replacements
         self._unjudged = UnjudgedFaults(self._fault_log, self._workloads)
 
     @property
@@ -145,6 +146,7 @@ class Cluster:
         system.note_disturbance()  # the test may break and repair the system by its own means
         with repair, self._by_hand.timed():
             yield
+            self._fault_log.end_superseded()
             system.note_disturbance()
 
     # -- faults of the network ---------------------------------------------------------------------
@@ -364,6 +366,8 @@ def with_workload(
     workloads.stores = lambda: [*cluster._site.stores(), *own_stores]
     try:
         yield
+        cluster._fault_log.end_superseded()
+        workloads.check_and_end()
     finally:
         workloads.stores = tuple
         workloads.end()

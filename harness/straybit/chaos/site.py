@@ -14,6 +14,7 @@ from straybit.chaos.faults.fault import Fault
 from straybit.chaos.instruments import InstrumentedSystem, Tracer
 from straybit.chaos.network import ClusterNetwork
 from straybit.chaos.workload.endpoints import S3Endpoints
+from straybit.chaos.workload.runner import Workload
 from straybit.chaos.workload.s3_clients import Mode, S3Route
 from straybit.chaos.workload.session import WorkloadClock
 from straybit.chaos.workload.stores import DataStore
@@ -70,6 +71,13 @@ class Site:
     """Returns the stores for the next workload."""
     admit: Callable[[DataStore], None] = lambda _: None
     """Raises TargetError if the workload cannot use a store of the user's."""
+
+    instance_of: Callable[[str], str] = lambda _: ""
+    """Returns a text that changes when the test replaces a service, as for an upgrade."""
+    probe_node: Callable[[str], str] = lambda _: ""
+    """Returns at once how the health probe of a service that is down fails; "" if it has none."""
+    check_replacements: Callable[[Workload | None], None] = lambda _: None
+    """Raises TrialFailed if a replacement outside all trials has harmed the last workload."""
 
     receipts: list[Any] = field(default_factory=list)
     """The `HostReceipt` of each fault of a host so far."""

@@ -8,7 +8,7 @@ from collections.abc import Callable, Iterator, Sequence
 from contextlib import AbstractContextManager, contextmanager, nullcontext
 
 from straybit.chaos.disks import FileDamage
-from straybit.chaos.history.records import FaultPeriod
+from straybit.chaos.history.records import FaultPeriod, ProbeResult
 from straybit.chaos.instruments import InstrumentedSystem
 from straybit.chaos.workload.runner import Workload
 from straybit.target import Time
@@ -51,6 +51,8 @@ class Fault(ABC):
     """What the proxy does for it, if it has an id that `straybit replay` accepts."""
     damage: FileDamage | None = None
     """The file that it damages. A trial leads the node to that damage."""
+    first_symptom: ProbeResult | None = None
+    """How the health probe of its service failed when it began."""
 
     def join(self, system: InstrumentedSystem, label: str) -> None:  # noqa: B027 - optional
         """Become part of a trial on `system`. `label` is unique in the life of that system."""
@@ -79,6 +81,10 @@ class Fault(ABC):
     def revert_and_wait(self) -> None:
         """End the fault, and wait until any service that this starts is ready."""
         self.revert()
+
+    def is_superseded(self) -> bool:
+        """Return whether the test has replaced its service, which leaves nothing to revert."""
+        return False
 
     def provoke(self, workload: Workload | None) -> bool:
         """Send the traffic that the fault waits for. Return False to leave that to the trial."""
@@ -129,10 +135,16 @@ class FaultLog:
             try:
                 self.end(fault)
             finally:
-                if wait:
-                    fault.revert_and_wait()
-                else:
-                    fault.revert()
+                undo = fault.revert_and_wait if wait else fault.revert
+                if not fault.is_superseded():
+                    undo()
+
+    def end_superseded(self) -> list[Fault]:
+        """End the faults whose services the test has replaced, and return them."""
+        superseded = [fault for fault in tuple(self.active) if fault.is_superseded()]
+        for fault in superseded:
+            self.end(fault)
+        return superseded
 
     def end(self, fault: Fault) -> None:
         """Record the end of an active fault that the caller is about to remove."""

@@ -19,6 +19,7 @@ from straybit.backends import BackendError, StillRunningError
 from straybit.chaos.errors import InvalidTrial, Retry
 from straybit.chaos.faults.bit_rot import BitRot as BitRot  # noqa: PLC0414 - released in this module
 from straybit.chaos.faults.fault import Fault
+from straybit.chaos.history.records import ProbeResult
 from straybit.chaos.site import Site
 
 
@@ -162,9 +163,11 @@ class _Outage(_OnHost):
         super().__init__(value, site)
         self.description = f"the {self._noun} of {value.host}"
         self._machines = site.machines
+        self._instance = ""
 
     def apply(self) -> None:
         """A failed attempt may leave a pending signal, or some paused replicas."""
+        self._instance = self._site.instance_of(self._node)
         try:
             self._interrupt()
         except StillRunningError as error:
@@ -172,6 +175,12 @@ class _Outage(_OnHost):
                 self.revert()
             message = f"INVALID: {self.name} could not be applied: {error}"
             raise UnappliedFaultError(message, retry=Retry.AGAIN) from error
+        now = self._site.clock.now()
+        if problem := self._site.probe_node(self._node):
+            self.first_symptom = ProbeResult("healthy", now, now, (problem,))
+
+    def is_superseded(self) -> bool:
+        return self._site.instance_of(self._node) != self._instance
 
     def revert(self) -> None:
         self._resume(wait=False)

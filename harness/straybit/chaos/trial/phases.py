@@ -20,6 +20,7 @@ from straybit.chaos.history.records import (
     Doubt,
     FaultPeriod,
     PlannedStep,
+    ProbeRound,
     RecoveryStart,
     TrialHistory,
 )
@@ -219,6 +220,7 @@ class Phases:
         self._move(TrialEvent.BEGIN)
         try:
             self._reserve()
+            self._log.end_superseded()
             self._late_harm.check(unless_recent=True)
             if self._tracer is not None:
                 self._tracer.start()
@@ -327,10 +329,17 @@ class Phases:
 
     def _look_for_symptoms(self, faults: Iterable[Fault]) -> None:
         """Probe once if one of these is an outage that has not shown, unless that takes a flip."""
+        self._end_superseded()
         self._observer.fetch_side_faults()
         periods = filter(None, map(self._log.active.get, faults))
         if active_unnoticed(self.history, periods) and not self._log.selects_messages():
             Prober(self._observer).look_for_symptom()
+
+    def _end_superseded(self) -> None:
+        """End the outages of replaced services. It is too late to look for their symptoms."""
+        for fault in self._log.end_superseded():
+            if fault.first_symptom and not self._system.has_tests_own_probe:
+                self.history.probes.append(ProbeRound(TrialStage.FAULT, (fault.first_symptom,)))
 
     def settle(self) -> None:
         """Wait until every flip was delivered and read, then give the damage time to spread."""
@@ -500,6 +509,7 @@ class Phases:
                 stack.callback(self._log.revert, fault)
 
     def _await_effect(self) -> None:
+        self._end_superseded()
         self._apply([fault for fault in self._untimed if fault.comes_last])
         self._observer.fetch_side_faults()
         if active_unnoticed(self.history, self.history.faults):

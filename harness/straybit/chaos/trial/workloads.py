@@ -42,6 +42,8 @@ class Workloads:
         """The limit for each trial and store. With 0, there is no workload."""
         self.is_replayable = False
         """Whether `straybit replay` runs the same workload."""
+        self.check_last: Callable[[Workload | None], None] = lambda _: None
+        """Gets the last workload before its writes are forgotten, unless a fault is active."""
         self._reservation = threading.Lock()
         log.without_workload = self._paused
 
@@ -52,14 +54,14 @@ class Workloads:
             yield lambda: WorkloadStart(why_none="that is left to the surrounding trial")
             return
         try:
-            self.end()
+            self.check_and_end()
             yield self.begin
         finally:
             self._reservation.release()
 
     def begin(self) -> WorkloadStart:
         """Replace the current workload by one that has stored some data."""
-        self.end()
+        self.check_and_end()
         if not self.max_writes:
             return _TURNED_OFF
         if not (stores := self.stores()):
@@ -93,6 +95,13 @@ class Workloads:
             damaged = {write.key for write in (*ledger.lost, *ledger.changed)}
             session.take_over(store, without=damaged)
         return self._start(workload)
+
+    def check_and_end(self) -> None:
+        """Like `end`, but raise TrialFailed for harm that no trial has judged."""
+        workload = self.current
+        self.end()
+        if not self._log.active:
+            self.check_last(workload)
 
     def end(self) -> None:
         """Stop the current workload, and forget its writes."""
