@@ -63,6 +63,7 @@ class ExitTracker:
         self._changed = threading.Condition(self._mutex)
         self._states: dict[str, _ServiceState] = {}
         self._exits: list[Exit] = []
+        self._reported = 0  # how many of them `exits` has returned
         self._closing = False
         self.lost = False
         """Whether the engine is gone. If so, the state of every service is unknown."""
@@ -90,6 +91,7 @@ class ExitTracker:
     def exits(self) -> tuple[Exit, ...]:
         """See Services.exits."""
         with self._mutex:
+            self._reported = len(self._exits)
             return tuple(self._exits)
 
     def starts(self, name: str) -> int:
@@ -163,6 +165,20 @@ class ExitTracker:
         """Empty the list of unexpected exits."""
         with self._mutex:
             self._exits.clear()
+            self._reported = 0
+
+    def excuse_stop(self, name: str) -> None:
+        """Record that another program has stopped a service for a good reason.
+
+        An exit that `exits` has returned stays in the list, because callers count its entries.
+        """
+        with self._mutex:
+            state = self._states[name]
+            if state.exit is not None and not state.exit.was_signalled:
+                return
+            state.exit_expected = True
+            if state.exit in self._exits[self._reported :]:
+                self._exits.remove(state.exit)
 
     def closing(self) -> None:
         """Record that everything is about to be stopped."""

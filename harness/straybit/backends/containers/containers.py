@@ -59,6 +59,8 @@ class Containers(ExitTracker):
     If the engine dies, every service counts as having exited, and the host is blamed.
     """
 
+    event_kinds: Sequence[str] = ("die", "oom", "start", "kill")
+
     def __init__(self, engine: Engine, label: str, *, harness: Sequence[str] = ()) -> None:
         super().__init__(harness)
         self._engine = engine
@@ -132,8 +134,7 @@ class Containers(ExitTracker):
 
     def watch(self) -> None:
         """Follow the engine's events until `close`, and record exits that already happened."""
-        names = {id: name for name, id in self._containers.items()}
-        filters = {"type": "container", "event": ["die", "oom", "start", "kill"]}
+        filters = {"type": "container", "event": list(self.event_kinds)}
         if self._label:
             filters["label"] = self._label
         # The engine replies just before the subscription takes effect.
@@ -145,14 +146,15 @@ class Containers(ExitTracker):
         )
         self._reader = threading.Thread(
             target=self._read_events,
-            args=(self._events, names),
+            args=(self._events,),
             name="straybit-engine-events",
             daemon=True,
         )
         self._reader.start()
         for summary in self._engine.containers(self._label):
-            if summary["State"] in {"created", "exited", "dead"} and summary["Id"] in names:
-                self._check_exit(names[summary["Id"]])
+            name = self._name_of(summary["Id"])
+            if name and summary["State"] in {"created", "exited", "dead"}:
+                self._check_exit(name)
 
     def close(self) -> None:
         """Stop following the engine's events, and close the route."""
@@ -172,18 +174,25 @@ class Containers(ExitTracker):
 
     # -- what the engine reports -------------------------------------------------------------------
 
-    def _read_events(self, events: Iterable[Mapping[str, Any]], names: Mapping[str, str]) -> None:
-        """Handle events until their stream ends. `names` maps container ids to names."""
+    def _read_events(self, events: Iterable[Mapping[str, Any]]) -> None:
+        """Handle events until their stream ends."""
         reason = "it closed the connection"
         try:
             for event in events:
                 actor = event["Actor"]
-                name = names.get(actor["ID"], "")
                 t = self.clock.from_unix(event["timeNano"] / 1e9)
-                self._handle_event(event["Action"], name, actor["Attributes"], t)
+                self._dispatch(event["Action"], actor["ID"], actor["Attributes"], t)
         except Exception as error:
             reason = str(error)
         self.lose_engine(reason)
+
+    def _name_of(self, id: str) -> str:
+        """Return the name of a container, or an empty string if it is not one of these."""
+        return next((name for name, known in self._containers.items() if known == id), "")
+
+    def _dispatch(self, kind: str, id: str, attributes: Mapping[str, str], t: float) -> None:
+        if name := self._name_of(id):
+            self._handle_event(kind, name, attributes, t)
 
     def _handle_event(self, kind: str, name: str, attributes: Mapping[str, str], t: float) -> None:
         if kind == "oom":

@@ -5,6 +5,7 @@ A port that the engine chose (`-P`, `127.0.0.1::80`, Testcontainers) is released
 exits, and the next start gets another one. Clients still have the first address.
 So this process reserves that address while the container is down,
 and forwards it to the current port while the container runs.
+A fixed port only moves if the container is replaced, and is then forwarded in the same way.
 """
 
 from __future__ import annotations
@@ -45,7 +46,7 @@ class _FirstPort:
         if self.forwarder is not None and self.forwarder.target == current:
             return
         self.release()
-        if current is None and CAN_RESERVE:
+        if current is None and CAN_RESERVE and not self.binding.is_fixed:
             with suppress(OSError):  # the engine may not have released it yet
                 self.forwarder = PortForwarder(self.binding.host, self.number)
         elif current is not None and current != self.number:
@@ -122,8 +123,7 @@ class PortKeeper:
                     is_local = binding in here and _is_taken(binding.host, number)
                     self._first[binding] = _FirstPort(binding, number, is_local)
             for binding, port in self._first.items():
-                if not binding.is_fixed:
-                    self._follow(port, current.get(binding), details["Name"].lstrip("/"))
+                self._follow(port, _current_port(binding, current), details["Name"].lstrip("/"))
 
     def close(self) -> None:
         """Stop forwarding."""
@@ -151,10 +151,21 @@ class PortKeeper:
         if current not in (None, port.number) and str(port.binding) not in self._announced:
             self._announced.add(str(port.binding))
             fate = "works on loopback until straybit ends" if port.can_be_kept else "is gone"
+            cause = "Its container is new" if port.binding.is_fixed else "Every start moves it"
             self._say(
                 f"{move}. The old port {fate}. "
-                f"Every start moves it; `docker port {container}` shows the current one."
+                f"{cause}; `docker port {container}` shows the current one."
             )
+
+
+def _current_port(binding: PortBinding, current: Mapping[PortBinding, int]) -> int | None:
+    """Return the outer port of a binding. A new container may publish it in another way."""
+    if binding in current:
+        return current[binding]
+    for other, number in current.items():
+        if str(other) == str(binding) and other.host == binding.host:
+            return number
+    return None
 
 
 def _is_taken(host: str, port: int) -> bool:

@@ -23,8 +23,10 @@ from straybit.targets.compose.containers.shells import UserCommand
 from straybit.targets.compose.disks.volume_rot import VolumeRot
 from straybit.targets.compose.errors import LeakyCutError
 from straybit.targets.compose.evidence.data_commands import find_leader
+from straybit.targets.compose.evidence.replacements import ReplacementCheck
 from straybit.targets.compose.host import ComposeHost
 from straybit.targets.compose.network.traffic import TEST, link_name, link_nodes
+from straybit.targets.compose.node_names import container_of
 from straybit.targets.compose.system import ComposeSystem
 from straybit_faults.client import Stream
 from straybit_faults.flip import FlipIdError
@@ -46,6 +48,9 @@ def compose_site(system: ComposeSystem) -> Site:
         balancer_links=lambda: by_forwarder(host.upload_links, host.names()),
         stores=lambda: system.data.stores,
         admit=system.data.admit,
+        check_replacements=ReplacementCheck(system),
+        instance_of=host.instance_of,
+        probe_node=lambda node: system.health.failure_of(container_of(node)),
     )
 
 
@@ -101,7 +106,7 @@ class _ContainerNetwork:
             self.host.proxy.cut(link)
 
     def _has_own_network(self, name: str) -> bool:
-        mode = self.host.services.inspect(name)["HostConfig"]["NetworkMode"]
+        mode = self.host.services.details[name]["HostConfig"]["NetworkMode"]
         return bool(mode != "none" and not mode.startswith("container:"))
 
     @contextmanager

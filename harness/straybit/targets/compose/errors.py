@@ -18,5 +18,9 @@ class FailingTestError(TargetError):
         self.failure = failure
 
 
+class LostContainerError(EngineError):
+    """Raised when a container was removed, and straybit cannot go on with a new one."""
+
+
 class LeakyCutError(EngineError):
     """Raised after a partition that may have let packets through, and so proves nothing."""

@@ -3,16 +3,18 @@
 from __future__ import annotations
 
 import itertools
-from collections.abc import Callable, Collection, Mapping
-from contextlib import AbstractContextManager
+from collections.abc import Callable, Collection, Iterator, Mapping
+from contextlib import AbstractContextManager, contextmanager, suppress
 from typing import Any
 
 import msgspec
 
 from straybit.backends.clock import LIVE
 from straybit.backends.containers.containers import service_of
+from straybit.backends.containers.engine import EngineError
 from straybit.backends.processes.host import STALL_S
 from straybit.backends.stalls import HostWatch
+from straybit.chaos.errors import InvalidTrial
 from straybit.chaos.workload.endpoints import S3Endpoints
 from straybit.compat.clusters import MachineMethods
 from straybit.engine.capture.messages import CapturedMessage, TrafficReader
@@ -20,6 +22,7 @@ from straybit.target import Exit
 from straybit.targets.compose.attach.attachment import Attachment
 from straybit.targets.compose.attach.cuts import cut_packets
 from straybit.targets.compose.containers.services import ComposeServices
+from straybit.targets.compose.errors import LostContainerError
 from straybit.targets.compose.evidence.check_advice import describe_new_lines
 from straybit.targets.compose.network.tracing import LinkTracer
 from straybit.targets.compose.network.traffic import TEST, link_ends, link_name, without_port
@@ -145,6 +148,9 @@ class ComposeHost(MachineMethods):
 
     def away(self) -> tuple[str, ...]:
         """See Backend."""
+        if any(map(self.services.ended, self.services.names)):
+            with suppress(EngineError):  # `exits` reports an engine that is gone
+                self.services.catch_up()
         return tuple(
             f"{name} is not in service"
             for name in self.services.names
@@ -173,7 +179,8 @@ class ComposeHost(MachineMethods):
         """See Machines."""
         if wait:
             self.restart(name)
-        else:
+            return
+        with _without_verdict_if_lost():
             self.services.start_together(self.containers_of(name))
 
     def kill(self, name: str) -> None:
@@ -195,7 +202,12 @@ class ComposeHost(MachineMethods):
 
     def restart(self, name: str) -> None:
         """See Host."""
-        self.services.restart(self.containers_of(name))
+        with _without_verdict_if_lost():
+            self.services.restart(self.containers_of(name))
+
+    def instance_of(self, name: str) -> str:
+        """Return a text that changes when a new container of a service or a node has started."""
+        return " ".join(map(self.services.started_id, self.containers_of(name)))
 
     def cut(
         self, pairs: Collection[tuple[str, str]], *, rate: float = 1.0
@@ -211,12 +223,21 @@ class ComposeHost(MachineMethods):
 
     def containers_of(self, service: str) -> list[str]:
         """Return the containers of a service or a node. Raises FlipIdError if there are none."""
+        self.services.catch_up()
         names = self.services.names
         containers = [name for name in names if service in (self.node_of(name), service_of(name))]
         if not containers:
             suggestion = suggest_alternatives(service, names, "there are")
             raise FlipIdError(f"no service {service!r} is running; {suggestion}")
         return containers
+
+
+@contextmanager
+def _without_verdict_if_lost() -> Iterator[None]:
+    try:
+        yield
+    except LostContainerError as error:
+        raise InvalidTrial(f"INVALID: {error}") from None
 
 
 def _is_upload(message: CapturedMessage) -> bool:

@@ -272,7 +272,9 @@ class _Setup:
             was_running=self.was_running,
         )
         with closing(
-            ComposeServices(application, self.hints, proxies, self.say, self.route)
+            ComposeServices(
+                application, self.hints, proxies, self.say, self.route, is_attached=False
+            )
         ) as services:
             yield ProxiedApplication(services, proxies, self._disks_of(services))
 

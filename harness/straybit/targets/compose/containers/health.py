@@ -25,42 +25,43 @@ class ContainerHealth:
 
     def __init__(self, services: ComposeServices) -> None:
         self._services = services
-        self._commands: dict[str, UserCommand] = {}
         # A node that is meant to be healthy counts even if it has exited before the first test.
-        for name in dict.fromkeys([*services.names, *services.hints.healthy]):
-            if command := self._find_command(name):
-                self._commands[name] = command
+        self._names = list(dict.fromkeys([*services.names, *services.hints.healthy]))
 
     def absent(self) -> list[str]:
         """Return a line for each container that is not running. Raises BackendError."""
         lines = []
         for name in self._services.names:
-            status = self._services.inspect(name)["State"]["Status"]
+            status = self._services.status(name)
             if status != "running":
                 lines.append(f"{name} is {status}")
         return lines
 
     def failures(self) -> list[str]:
         """Return a line for each command that fails or times out."""
-        calls = [partial(self._run, name) for name in self._commands]
+        calls = [partial(self.failure_of, name) for name in self._names if self._command_of(name)]
         results = LIVE.together(calls, at_once=MAX_COMMANDS_AT_ONCE)
         return [failure for failure in results if failure]
 
-    def _run(self, name: str) -> str:
+    def failure_of(self, name: str) -> str:
+        """Return how the command of one container fails; "" if it passes, or if there is none."""
         services = self._services
+        command = self._command_of(name)
+        if command is None:
+            return ""
         if name not in services.names and service_of(name) not in services.hints.healthy:
             return ""  # a job that has finished
         try:
-            services.shells.run(name, self._commands[name])
+            services.shells.run(name, command)
         except BackendError as error:
             if not services.running(name):
                 return f"{name} is not running"
             return f"{name} is unhealthy: {error}"
         return ""
 
-    def _find_command(self, name: str) -> UserCommand | None:
+    def _command_of(self, name: str) -> UserCommand | None:
         services = self._services
-        config = services.inspect(name)["Config"] if name in services.names else {}
+        config = services.details[name]["Config"] if name in services.names else {}
         healthcheck = config.get("Healthcheck") or {}
         timeout_ns = healthcheck.get("Timeout") or 0
         timeout_s = timeout_ns / 1e9 or HEALTH_TIMEOUT_S

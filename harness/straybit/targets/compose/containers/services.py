@@ -1,11 +1,20 @@
-"""The running services of a compose application: their health, logged errors and data."""
+"""The running services of a compose application: their health, logged errors and data.
+
+A name such as `web` outlasts its container. If a test replaces that, as for an upgrade, the thread
+that reads the engine's events moves the name to the new one. Only that thread does so, because it
+has seen all that happened to the old container by then. Other threads wait for it in `catch_up`.
+"""
 
 from __future__ import annotations
 
+import threading
+import time
 from collections import Counter
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from contextlib import suppress
+from dataclasses import replace
 from functools import partial
+from typing import Literal
 
 from straybit.backends.clock import LIVE
 from straybit.backends.containers.command_run import COMMAND_TIMEOUT_S
@@ -21,12 +30,15 @@ from straybit.target import Exit
 from straybit.targets.compose.containers.group import (
     READY_S,
     ContainerGroup,
+    Details,
     Summary,
     container_name,
 )
 from straybit.targets.compose.containers.shells import ContainerShells, UserCommand
 from straybit.targets.compose.containers.stopping import StopRefusal, StopRules, find_stop_effects
+from straybit.targets.compose.containers.succession import Succession, is_stop_signal
 from straybit.targets.compose.description.hints import Hints
+from straybit.targets.compose.errors import LostContainerError
 from straybit.targets.compose.network.proxies import ApplicationProxies
 from straybit_faults.flip import FlipIdError
 from straybit_faults.names import suggest_alternatives
@@ -35,6 +47,9 @@ MAX_LINES_AFTER_EXIT = 200
 """How many lines to read from the end of a log to find the last line before an exit."""
 RESET_TIMEOUT_S = 300.0
 """The time limit of `reset`, which may build a whole database."""
+EVENT_TIMEOUT_S = 10.0
+"""How long to wait for the events of a container that the engine already lists."""
+EVENT_POLL_S = 0.01
 
 
 class ComposeServices(Containers):
@@ -42,7 +57,10 @@ class ComposeServices(Containers):
 
     `names` lists the containers under test. It excludes finished jobs.
     `say` announces restarts that the user has not asked for.
+    Without `is_attached`, a container that replaces another bypasses the proxies.
     """
+
+    event_kinds = (*Containers.event_kinds, "create", "destroy")
 
     covers_replicas = False
     """Whether `state` and `reset` run in every container of a service, or only in its first."""
@@ -54,6 +72,8 @@ class ComposeServices(Containers):
         proxies: ApplicationProxies,
         say: Callable[[str], None],
         route: PortRoute,
+        *,
+        is_attached: bool = True,
     ) -> None:
         super().__init__(application.engine, application.label)
         self.application = application
@@ -64,33 +84,49 @@ class ComposeServices(Containers):
         """The output of each container's `state` command after a baseline run."""
         self.shells = ContainerShells(application.engine, self)
         self._say = say
+        self._is_attached = is_attached
         self._signalled: set[str] = set()
+        self._told_to_stop: set[str] = set()
+        self._replaced_at: dict[str, float] = {}
+        self._extra_ids: dict[str, str] = {}
+        self._paused_ids: dict[str, str] = {}
+        self._log_lock = threading.RLock()
+        self._read_until: dict[str, float] = {}
+        self._unread: dict[str, list[tuple[float, str]]] = {}
         self.use_route(route)
         self.find()
+        self._found_at = time.monotonic()
+        self._started_ids = dict(self._containers)
+        self.details: dict[str, Details] = {}
+        """Each name's current container as it was first seen. Only its settings stay true."""
+        for name in self:
+            self._read_details(name)
         self._keepers = {
             name: PortKeeper(name, partial(self.inspect, name), say, route) for name in self
         }
         self._stop_rules = self._find_stop_rules()
-        self.watch()
         self.names = list(self._containers)
-        for name in self.names:
-            self._learn_secrets(name)
+        self.watch()
         self.forget_finished()
         self.forget_past()
 
     def _list(self) -> Mapping[str, Summary]:
         summaries = self.application.by_name()
         self._engine_names = {name: container_name(summary) for name, summary in summaries.items()}
+        self._succession = Succession({name: summaries[name]["Labels"] for name in summaries})
         return summaries
 
     def forget_past(self) -> None:
         """Ignore all exits and log lines so far."""
         self.forget_exits()
-        self._read_until = {name: self._time_of_last_line(name) for name in self.names}
+        with self._log_lock:
+            self._read_until = {name: self._time_of_last_line(name) for name in self.names}
+            self._unread.clear()
 
-    def _learn_secrets(self, name: str) -> None:
-        """Register the secrets in a container's environment, including those set by its image."""
-        for assignment in self.inspect(name)["Config"]["Env"] or ():
+    def _read_details(self, name: str) -> None:
+        """Keep a container's settings, and register the secrets in its environment."""
+        self.details[name] = self.inspect(name)
+        for assignment in self.details[name]["Config"]["Env"] or ():
             variable, _, value = assignment.partition("=")
             gate.learn(variable, value)
 
@@ -99,11 +135,21 @@ class ComposeServices(Containers):
     def _handle_event(self, kind: str, name: str, attributes: Mapping[str, str], t: float) -> None:
         if kind == "kill":
             self._signalled.add(name)
+            stop_signal = self.details[name]["Config"].get("StopSignal") or ""
+            if is_stop_signal(attributes.get("signal", "KILL"), stop_signal):
+                self._told_to_stop.add(name)
         elif kind == "start":
             self._signalled.discard(name)
+            self._told_to_stop.discard(name)
+        elif kind == "die" and name in self._told_to_stop and name in self._succession.waiting:
+            self.excuse_stop(name)
         super()._handle_event(kind, name, attributes, t)
-        if kind in ("start", "die") and name in self._keepers:
+        if kind in ("start", "die"):
             self._follow_ports(name)
+        if kind == "start" and self._started_ids[name] != self.id_of(name):
+            self._finish_replacement(name)
+        if kind in ("kill", "die"):
+            self._save_log(name)
 
     def cause(self, name: str, status: int) -> str:
         """See ExitTracker.
@@ -138,6 +184,93 @@ class ComposeServices(Containers):
             ]
             return gate.mask(cause_of_exit(before_restart))[:MAX_BRIEF_LENGTH]
         return ""
+
+    # -- replaced containers -----------------------------------------------------------------------
+
+    def started_id(self, name: str) -> str:
+        """Return the id of the last container that has run under a name."""
+        return self._started_ids[name]
+
+    def replaced_since(self, moment: float) -> list[str]:
+        """Return the names whose current container first started after a monotonic time."""
+        with suppress(EngineError):  # `exits` reports an engine that is gone
+            self.catch_up()
+        return [name for name in self.names if self._replaced_at.get(name, moment) > moment]
+
+    def catch_up(self) -> None:
+        """Wait until the containers that have replaced others by now are known."""
+        for summary in self.application.members():
+            name = self._succession.name_for(summary["Labels"])
+            is_new = name in self.names and summary["Id"] != self._started_ids[name]
+            has_started = summary["State"] not in ("created", "removing", "dead")
+            if is_new and has_started:
+                self._await_replacement(name, summary["Id"])
+
+    def _await_replacement(self, name: str, id: str) -> None:
+        def is_done() -> bool:
+            return self.lost or self._started_ids[name] == id or self._extra_ids.get(name) == id
+
+        LIVE.wait_until(is_done, EVENT_TIMEOUT_S, every_s=EVENT_POLL_S)
+
+    def status(self, name: str) -> str:
+        """Return the engine's word for the state of a container, such as `running`, or `gone`."""
+        try:
+            return str(self.inspect(name)["State"]["Status"])
+        except EngineError as error:
+            if error.reason == "not found":
+                return "gone"
+            raise
+
+    def _dispatch(self, kind: str, id: str, attributes: Mapping[str, str], t: float) -> None:
+        succession = self._succession
+        if name := self._name_of(id):
+            self._handle_event(kind, name, attributes, t)
+            if kind == "destroy":
+                succession.removed.add(name)
+        elif (name := succession.name_for(attributes)) in self.names:  # not a finished job
+            if kind == "create":
+                succession.waiting[name] = id
+                self._save_log(name)
+            elif kind == "destroy" and succession.waiting.get(name) == id:
+                del succession.waiting[name]
+            elif kind == "start":
+                self._refuse_rival(name, id, t)
+        if successor := succession.take_successor(name):
+            self._replace(name, successor)
+
+    def _refuse_rival(self, name: str, id: str, t: float) -> None:
+        """Handle a container that has started in the place of one that still exists."""
+        self._succession.waiting.pop(name, None)
+        self._extra_ids[name] = id
+        if t > self._found_at:  # the engine also sends the events of the second before
+            self.lose(name, "it has two containers; remove the old one before the new one starts")
+
+    def _replace(self, name: str, id: str) -> None:
+        """Move a name to a container that has not started yet."""
+        if name in self._told_to_stop:
+            self.excuse_stop(name)
+        self._containers[name] = id
+        with suppress(EngineError):  # it may be gone already
+            self._read_details(name)
+        if not self._is_attached:
+            self.lose(name, "its new container bypasses the proxies; see `straybit doctor`")
+
+    def _finish_replacement(self, name: str) -> None:
+        """Learn what only a container that has started can tell."""
+        with suppress(EngineError):  # it may be gone already
+            self._engine_names[name] = self.inspect(name)["Name"].lstrip("/")
+            self._update_stop_rules()
+        self._replaced_at[name] = time.monotonic()
+        self._started_ids[name] = self.id_of(name)
+
+    def _update_stop_rules(self) -> None:
+        details = {name: self.application.inspect({"Id": self.id_of(name)}) for name in self}
+        members = {name: member for name, member in details.items() if member is not None}
+        effects = dict(self._stop_rules.effects)
+        for name, new in find_stop_effects(self.application, members, self._keepers).items():
+            guests = dict.fromkeys([*effects[name].guests, *new.guests])  # some may be down now
+            effects[name] = replace(new, guests=list(guests))
+        self._stop_rules = StopRules(effects, self.hints.may_restart)
 
     # -- published ports ---------------------------------------------------------------------------
 
@@ -218,8 +351,31 @@ class ComposeServices(Containers):
             raise EngineError(
                 f"{name} has exited, and the engine has deleted it. Start it again without --rm."
             )
-        super().start(name)
+        try:
+            super().start(name)
+        except EngineError as error:
+            if self.status(name) == "gone":
+                raise LostContainerError(
+                    f"the container of {name} was removed, and no new one has taken its place. "
+                    f"Create it with `docker compose up -d {service_of(name)}`."
+                ) from None
+            if self._started_ids[name] != self.id_of(name):
+                raise LostContainerError(
+                    f"the new container of {name} does not start: {error.reason}"
+                ) from None
+            raise
         self._keepers[name].update()
+
+    def pause(self, name: str) -> None:
+        """See Services.pause."""
+        super().pause(name)
+        self._paused_ids[name] = self.id_of(name)
+
+    def unpause(self, name: str) -> None:
+        """Resume a container, unless the paused one has been replaced."""
+        if self._paused_ids.get(name) in (None, self.id_of(name)):
+            super().unpause(name)
+        self._paused_ids.pop(name, None)
 
     def revive(self, restart: Collection[str] = ()) -> None:
         """Resume or start the containers that do not run, and restart the services in `restart`."""
@@ -335,9 +491,33 @@ class ComposeServices(Containers):
     def new_lines(self) -> Iterator[tuple[str, float, str]]:
         """Yield the service, the Unix time and the text of each line since the last call."""
         for name in self.names:
-            for at, line in self.whole_log(name, after=self._read_until[name]):
-                self._read_until[name] = max(at, self._read_until[name])
+            with self._log_lock:
+                self._read_new_lines(name)
+                lines = self._unread.pop(name)
+            for at, line in lines:
                 yield service_of(name), at, line
+
+    def _read_new_lines(self, name: str) -> None:
+        lines = self.whole_log(name, after=self._read_until[name])
+        self._read_until[name] = max([self._read_until[name], *(at for at, _ in lines)])
+        self._unread.setdefault(name, []).extend(lines)
+
+    def _save_log(self, name: str) -> None:
+        """Read the log of a container that may be about to be removed."""
+        with self._log_lock, suppress(EngineError):
+            if name in self._read_until:
+                self._read_new_lines(name)
+
+    def _read_log(
+        self, name: str, after: float, tail: int | Literal["all"]
+    ) -> list[tuple[float, str]]:
+        id = self.id_of(name)
+        try:
+            return super()._read_log(name, after, tail)
+        except EngineError:
+            if self.status(name) in ("gone", "removing", "dead") or self.id_of(name) != id:
+                return []
+            raise
 
     def _time_of_last_line(self, name: str) -> float:
         return max((at for at, _ in self.log(name, tail=1)), default=0.0)

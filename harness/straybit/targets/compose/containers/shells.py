@@ -89,7 +89,7 @@ class ContainerShells:
     def __init__(self, engine: Engine, containers: Containers) -> None:
         self._engine = engine
         self._containers = containers
-        self._has_shell: dict[str, bool] = {}
+        self._has_shell: dict[str, bool] = {}  # by the container's id
         self._pools: dict[tuple[str, str], _Pool] = defaultdict(_Pool)
         self._reaper = CommandReaper(lambda: proxy_image(engine, LOG.info))
         self._lock = threading.Lock()
@@ -151,18 +151,19 @@ class ContainerShells:
         while shell := self._take_free_shell(name, command):
             with suppress(NoShellError):  # the container has restarted
                 return self._run_in(shell, name, command, run)
-        if self._has_shell.get(name, True):
+        container_id = self._containers.id_of(name)
+        if self._has_shell.get(container_id, True):
             self._await_closing_shells(self._pools[name, command.key], run)
-            shell = ContainerShell(self._engine, self._containers.id_of(name))
+            shell = ContainerShell(self._engine, container_id)
             try:
                 return self._run_in(shell, name, command, run)
             except NoShellError:
                 self._require_running(name)
-                if self._has_shell.get(name):
+                if self._has_shell.get(container_id):
                     raise
         exit_code = self._run_without_shell(name, command, run)
         if exit_code == 0:  # so the container can start programs, just not `sh`
-            self._has_shell.setdefault(name, False)
+            self._has_shell.setdefault(container_id, False)
         return exit_code
 
     def _await_closing_shells(self, pool: _Pool, run: CommandRun) -> None:
@@ -182,6 +183,7 @@ class ContainerShells:
         self, shell: ContainerShell, name: str, command: UserCommand, run: CommandRun
     ) -> int:
         pool = self._pools[name, command.key]
+        container_id = self._containers.id_of(name)
 
         def give_up() -> None:
             shell.close()
@@ -189,7 +191,7 @@ class ContainerShells:
 
         with clean_up_on_error(give_up):
             exit_code = shell.run(command.words, run)
-        self._has_shell[name] = True
+        self._has_shell[container_id] = True
         with self._lock:
             if self._is_closed:
                 shell.close()

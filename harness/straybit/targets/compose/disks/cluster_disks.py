@@ -127,6 +127,7 @@ class ClusterDisks:
     def save(self) -> None:
         """Take a snapshot of all volumes at one moment, unless there is one."""
         if self._snapshot is not None:
+            self._require_saved(self._snapshot)
             return
         self.require_restorable()
         nodes = self.nodes()
@@ -143,6 +144,14 @@ class ClusterDisks:
                 self.agent.do(protocol.CopyVolumes())
             self.agent.do(protocol.CommitSnapshot())
             on_error.pop_all()
+
+    def _require_saved(self, snapshot: VolumeSnapshot) -> None:
+        for name, mounts in self.nodes().items():
+            if not volumes.volumes_in(mounts).issubset(snapshot.contents):
+                raise VolumeRefusedError(
+                    f"the new container of {name} has a volume that is not in the snapshot. "
+                    "Replace it before the test's first bit rot, or let it keep its volumes"
+                )
 
     def damage(self, request: protocol.DamageFile) -> protocol.DamagedFile:
         """Damage a file. Call `save` first, and stop or pause the file's node."""

@@ -246,8 +246,8 @@ class VolumeRot(FileDamage):
         count = sum(exit.t >= self.history.receipt.at for exit in exits)
         if not count or services.is_down_on_purpose(self.node):
             return False
-        status = services.inspect(self.node)["State"]["Status"]
-        return bool(status == "exited" or (status == "restarting" and count >= MAX_EXITS))
+        status = services.status(self.node)
+        return status == "exited" or (status == "restarting" and count >= MAX_EXITS)
 
     def read_without_node(self) -> list[RotRead]:
         """See FileDamage. A gateway has no data of its own that it could lack."""
