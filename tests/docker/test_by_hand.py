@@ -138,8 +138,8 @@ def test_every_container_is_bound_and_fenced(by_hand, engine):
     Nothing is published beyond loopback.
     """
     for summary in engine.containers(f"straybit.run={PROJECT}"):
-        container = engine.api.inspect_container(summary["Id"])
-        host, name = container["HostConfig"], summary["Labels"]["com.docker.compose.service"]
+        container = engine.api.inspect_container(summary.id)
+        host, name = container["HostConfig"], summary.labels["com.docker.compose.service"]
         assert host["Memory"] > 0, name
         assert host["PidsLimit"] > 0, name
         assert host["CapDrop"] == ["ALL"], name
@@ -181,9 +181,9 @@ def test_the_image_is_small_and_holds_no_compiler(by_hand, engine):
     ran = by_hand("exec", "-T", "gossip-1", "sh", "-c", script)
     assert ran.stdout.split() == ["10001"], ran.stdout + ran.stderr
     (ours,) = {
-        c["ImageID"]
+        engine.inspect(c.id, c.name).image
         for c in engine.containers(f"straybit.run={PROJECT}")
-        if "toxiproxy" not in c["Names"][0]
+        if "toxiproxy" not in c.name
     }
     layers = engine.api.history(ours)
     added = sum(layer["Size"] for layer in layers if "straybit" in layer["CreatedBy"])

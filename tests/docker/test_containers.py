@@ -50,9 +50,9 @@ def victim(gossip, engine, until):
 def container(engine, cluster, name):
     """The id of a service's container; the run is known by its folder's compose project."""
     found = [
-        c["Id"]
+        c.id
         for c in engine.containers(f"com.docker.compose.service={name}")
-        if c["Labels"].get(RUN) == cluster.run
+        if c.labels.get(RUN) == cluster.run
     ]
     assert len(found) == 1
     return found[0]

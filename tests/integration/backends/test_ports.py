@@ -9,6 +9,7 @@ import pytest
 
 from straybit.backends.containers import forwarder
 from straybit.backends.containers.bindings import outer_ports
+from straybit.backends.containers.details import parse_details
 from straybit.backends.containers.engine import EngineError
 from straybit.backends.containers.ports import PortKeeper
 from straybit.backends.containers.route import PortRoute
@@ -18,12 +19,13 @@ HOST = "127.0.0.1"
 
 def details_with(port, *, name="80/tcp", host=HOST, requested=""):
     """A container that publishes one port, or has exited if `port` is None."""
-    return {
+    reply = {
         "Name": "/shop-web-1",
         "State": {"Running": port is not None},
         "HostConfig": {"PortBindings": {name: [{"HostIp": host, "HostPort": requested}]}},
         "NetworkSettings": {"Ports": {name: [{"HostIp": host, "HostPort": str(port)}]}},
     }
+    return parse_details(reply)
 
 
 class Web:

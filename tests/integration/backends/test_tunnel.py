@@ -14,6 +14,7 @@ from straybit.backends.clock import LIVE
 from straybit.backends.containers import reach
 from straybit.backends.containers import tunnel as tunnel_module
 from straybit.backends.containers.containers import Containers
+from straybit.backends.containers.details import parse_details
 from straybit.backends.containers.engine import EngineError
 from straybit.backends.containers.multiplexer import reset
 from straybit.backends.containers.ports import PortKeeper
@@ -179,28 +180,30 @@ def test_a_far_end_that_cannot_start_is_quoted():
         PortTunnel(["sh", "-c", "echo forbidden >&2"])
 
 
-def details_with(port, *, host=HOST, requested=""):
-    return {
+def details_with(port, *, host=HOST, requested="", is_running=True):
+    reply = {
         "Name": "/web",
-        "State": {"Running": True},
+        "State": {"Running": is_running},
         "HostConfig": {"PortBindings": {"80/tcp": [{"HostPort": str(requested)}]}},
         "NetworkSettings": {"Ports": {"80/tcp": [{"HostIp": host, "HostPort": str(port)}]}},
     }
+    return parse_details(reply)
 
 
 @pytest.mark.parametrize("is_fixed", [True, False])
 def test_an_address_outlasts_a_restart(tunnel, listener, port, is_fixed):
     """It refuses connections meanwhile, and the user learns that the number was taken here."""
-    details = details_with(port, requested=port if is_fixed else "")
+    requested = port if is_fixed else ""
+    details = details_with(port, requested=requested)
     said = []
     with closing(PortKeeper("web", lambda: details, said.append, tunnel)) as keeper:
         address = keeper.address(80)
         assert f"localhost:{port} may reach another program" in said[0]
-        details["State"]["Running"] = False
+        details = details_with(port, requested=requested, is_running=False)
         keeper.update()
         with pytest.raises(ConnectionRefusedError):
             socket.create_connection(address)
-        details["State"]["Running"] = True
+        details = details_with(port, requested=requested)
         keeper.update()
         with socket.create_connection(address), listener.accept()[0]:
             assert not keeper.lost_by_restart()

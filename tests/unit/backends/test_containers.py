@@ -12,7 +12,8 @@ import pytest
 from straybit.backends import BackendError, StillRunningError, clean_up_on_error
 from straybit.backends.containers import leftovers, subnets
 from straybit.backends.containers.containers import KILL_TIMEOUT_S, ONE_OFF, SERVICE, Containers
-from straybit.backends.containers.engine import EngineError
+from straybit.backends.containers.details import ContainerSummary
+from straybit.backends.containers.engine import Engine, EngineError
 from straybit.backends.containers.followers import LogFollower
 from straybit.backends.containers.leftovers import IN_USE
 from straybit.backends.containers.owner import RUN
@@ -105,14 +106,10 @@ class FakeEngine:
         return call(self.api)
 
     def containers(self, label):
-        return [
-            {
-                "Id": "1",
-                "State": "running",
-                "Ports": [],
-                "Labels": {RUN: "a-run", SERVICE: NAME, ONE_OFF: "False"},
-            }
-        ]
+        labels = {RUN: "a-run", SERVICE: NAME, ONE_OFF: "False"}
+        return [ContainerSummary(id="1", state="running", labels=labels)]
+
+    inspect = Engine.inspect
 
 
 @pytest.fixture

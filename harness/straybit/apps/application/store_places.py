@@ -122,9 +122,9 @@ class ContainerPlaces:
                 "Print its data with --state SERVICE=COMMAND."
             )
         details = self._services.inspect(name)
-        hosts = {name, details["Name"].lstrip("/"), details["Config"]["Hostname"]}
-        for network in (details["NetworkSettings"]["Networks"] or {}).values():
-            hosts.update(filter(None, [network["IPAddress"], *(network.get("Aliases") or ())]))
+        hosts = {name, details.name, details.config.hostname}
+        for network in details.network_settings.networks.values():
+            hosts.update(filter(None, [network.ipv4_address, *network.aliases]))
         clients = [self._settings(other) for other in self._services.names if other != name]
         logins = [login for client in clients for login in logins_for(hosts, client)]
         if keys := self._services.hints.s3.get(name):
@@ -136,7 +136,7 @@ class ContainerPlaces:
             logins=logins,
             clients=clients,
             is_shared=False,
-            exec_words=("docker", "exec", "--interactive", details["Id"]),
+            exec_words=("docker", "exec", "--interactive", details.id),
         )
 
     def run(self, name: str, command: str) -> str:
@@ -162,21 +162,16 @@ class ContainerPlaces:
             self._tunnels.popitem()[1].close()
 
     def _settings(self, name: str) -> ServiceSettings:
-        config = self._services.inspect(name)["Config"]
-        assignments = (text.partition("=") for text in config["Env"] or ())
-        return ServiceSettings(
-            {variable: value for variable, _, value in assignments},
-            (*(config.get("Entrypoint") or ()), *(config.get("Cmd") or ())),
-            partial(_read_text, self, name),
-        )
+        config = self._services.inspect(name).config
+        return ServiceSettings(config.environment, config.command, partial(_read_text, self, name))
 
     def _fetch(self, name: str, path: str) -> tuple[str, bytearray]:
         """Return the real path of a file, and its content."""
         try:
             details = self._services.inspect(name)
-            path = str(PurePosixPath(details["Config"]["WorkingDir"] or "/", path))
+            path = str(PurePosixPath(details.config.working_dir or "/", path))
             for _ in range(MAX_LINKS):
-                download = partial(_download, details["Id"], path)
+                download = partial(_download, details.id, path)
                 archive = self._engine.ask(download, "it cannot be copied")
                 if len(archive) > MAX_FILE_BYTES:
                     raise OSError(_TOO_LARGE)
@@ -209,15 +204,15 @@ class ContainerPlaces:
 
     def _tunnel_to(self, name: str) -> PortTunnel:
         details = self._services.inspect(name)
-        started_at = details["State"]["StartedAt"]  # each start has a new network namespace
+        started_at = details.state.started_at  # each start has a new network namespace
         tunnel = self._tunnels.get(name)
         if tunnel is not None and (tunnel.failure or self._started_at[name] != started_at):
             self._tunnels.pop(name).close()
         if name not in self._tunnels:
             image = proxy_image(self._engine, lambda _: None)
-            networks = (details["NetworkSettings"]["Networks"] or {}).values()
-            address = next(filter(None, (network["IPAddress"] for network in networks)), "")
-            self._tunnels[name] = open_tunnel(image, container=details["Id"], far_host=address)
+            networks = details.network_settings.networks.values()
+            address = next(filter(None, (network.ipv4_address for network in networks)), "")
+            self._tunnels[name] = open_tunnel(image, container=details.id, far_host=address)
             self._started_at[name] = started_at
         return self._tunnels[name]
 

@@ -181,9 +181,9 @@ class ApplicationRuns:
         self._has_exits |= bool(exits)
         for exit in exits:
             complaint = services.complaint_for(exit)
-            policy = services.inspect(exit.service)["HostConfig"].get("RestartPolicy") or {}
+            policy = services.inspect(exit.service).host_config.restart_policy
             restarting = {"always", "unless-stopped", *(["on-failure"] if exit.status else [])}
-            yield ServiceCrash(complaint.service, complaint.words, policy.get("Name") in restarting)
+            yield ServiceCrash(complaint.service, complaint.words, policy.name in restarting)
 
 
 def _new_id() -> str:

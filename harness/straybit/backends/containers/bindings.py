@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Mapping
 from dataclasses import dataclass
-from typing import Any
+
+from straybit.backends.containers.details import ContainerDetails
 
 _LOOPBACK_FOR = {"": "127.0.0.1", "0.0.0.0": "127.0.0.1", "::": "::1"}
 
@@ -30,27 +30,27 @@ class PortBinding:
         return f"{self.inner}/{self.protocol}"
 
 
-def outer_ports(details: Mapping[str, Any]) -> dict[PortBinding, int]:
+def outer_ports(details: ContainerDetails) -> dict[PortBinding, int]:
     """Return the outer port of each binding. Loopback stands for "all addresses"."""
-    if not details["State"]["Running"] or details["State"].get("Restarting"):
+    if not details.state.running or details.state.restarting:
         return {}
-    requested = details["HostConfig"].get("PortBindings") or {}
+    requested = details.host_config.port_bindings
     ports = {}
-    for name, entries in (details["NetworkSettings"].get("Ports") or {}).items():
+    for name, entries in details.network_settings.ports.items():
         inner, _, protocol = name.partition("/")
-        fixed = {entry.get("HostPort") for entry in requested.get(name) or ()}
+        fixed = {entry.host_port for entry in requested.get(name, ())}
         seen: Counter[tuple[str, bool]] = Counter()
-        for entry in entries or ():
-            host = _LOOPBACK_FOR.get(entry["HostIp"], entry["HostIp"])
-            is_fixed = entry["HostPort"] in fixed
+        for entry in entries:
+            host = _LOOPBACK_FOR.get(entry.host_ip, entry.host_ip)
+            is_fixed = entry.host_port in fixed
             binding = PortBinding(
                 inner=int(inner),
                 protocol=protocol,
                 host=host,
                 is_fixed=is_fixed,
-                ordinal=seen[entry["HostIp"], is_fixed],
-                is_public=entry["HostIp"] in _LOOPBACK_FOR,
+                ordinal=seen[entry.host_ip, is_fixed],
+                is_public=entry.host_ip in _LOOPBACK_FOR,
             )
-            seen[entry["HostIp"], is_fixed] += 1
-            ports[binding] = int(entry["HostPort"])
+            seen[entry.host_ip, is_fixed] += 1
+            ports[binding] = int(entry.host_port)
     return ports

@@ -16,6 +16,7 @@ from docker.types import CancellableStream
 
 from straybit.backends import BackendError, StillRunningError
 from straybit.backends.containers.command_run import COMMAND_TIMEOUT_S, CommandRun
+from straybit.backends.containers.details import ContainerDetails, ContainerSummary
 from straybit.backends.containers.engine import Engine, EngineError, last_error_line
 from straybit.backends.containers.exec_stream import ExecStream
 from straybit.backends.containers.route import HOST, PortRoute
@@ -84,19 +85,17 @@ class Containers(ExitTracker):
     def find(self) -> None:
         """Find the containers and their published ports. Raises EngineError."""
         for name, summary in self._list().items():
-            self._containers[name] = summary["Id"]
-            published = [port for port in summary["Ports"] if port.get("PublicPort")]
-            self._ports[name] = {
-                int(port["PrivatePort"]): int(port["PublicPort"]) for port in published
-            }
+            self._containers[name] = summary.id
+            published = [port for port in summary.ports if port.public_port]
+            self._ports[name] = {port.private_port: port.public_port for port in published}
         self.add(self._containers)
 
-    def _list(self) -> Mapping[str, Mapping[str, Any]]:
+    def _list(self) -> Mapping[str, ContainerSummary]:
         """Return the summary of each container, by name."""
         named = {}
         summaries = self._engine.containers(self._label)
-        for summary in sorted(summaries, key=lambda summary: summary["Labels"].get(NUMBER, "")):
-            labels = summary["Labels"]
+        for summary in sorted(summaries, key=lambda summary: summary.labels.get(NUMBER, "")):
+            labels = summary.labels
             if labels.get(ONE_OFF) != "False":
                 continue  # started by `docker compose run`, or by `docker run` with the same image
             name = labels[SERVICE]
@@ -152,8 +151,8 @@ class Containers(ExitTracker):
         )
         self._reader.start()
         for summary in self._engine.containers(self._label):
-            name = self._name_of(summary["Id"])
-            if name and summary["State"] in {"created", "exited", "dead"}:
+            name = self._name_of(summary.id)
+            if name and summary.state in {"created", "exited", "dead"}:
                 self._check_exit(name)
 
     def close(self) -> None:
@@ -167,10 +166,10 @@ class Containers(ExitTracker):
 
     def _check_exit(self, name: str) -> None:
         """Check whether one container has exited, in case its event does not arrive."""
-        state = self.inspect(name)["State"]
-        if not state["Running"]:
-            status = _exit_status(state["ExitCode"])
-            self.died(name, status, time.monotonic(), oom=bool(state.get("OOMKilled")))
+        state = self.inspect(name).state
+        if not state.running:
+            status = _exit_status(state.exit_code)
+            self.died(name, status, time.monotonic(), oom=state.oom_killed)
 
     # -- what the engine reports -------------------------------------------------------------------
 
@@ -216,17 +215,17 @@ class Containers(ExitTracker):
         The engine's `oom` event may arrive after the exit, so inspect the container instead.
         """
         try:
-            return bool(self.inspect(name)["State"].get("OOMKilled"))
+            return self.inspect(name).state.oom_killed
         except EngineError:
             return False
 
     def trouble(self, name: str) -> str:
         """Describe a container that is stopped or unhealthy, or return an empty string."""
-        state = self.inspect(name)["State"]
-        if state["Status"] != "running":
-            return f"{name} is {state['Status']}"
-        health = (state.get("Health") or {}).get("Status")
-        if health in (None, "healthy"):
+        state = self.inspect(name).state
+        if state.status != "running":
+            return f"{name} is {state.status}"
+        health = state.health.status
+        if health in ("", "healthy"):
             return ""
         return f"{name} is {health}"
 
@@ -299,10 +298,10 @@ class Containers(ExitTracker):
             )
         except EngineError as error:
             self.set_paused(name, False)
-            state = self.inspect(name)["State"]
-            if state.get("Paused"):
+            state = self.inspect(name).state
+            if state.paused:
                 self.set_paused(name, True)
-            elif state["Running"] and not state.get("Restarting"):
+            elif state.running and not state.restarting:
                 raise _PauseError(str(error), error.reason) from error
             raise
 
@@ -335,16 +334,16 @@ class Containers(ExitTracker):
             with suppress(EngineError):
                 self._check_exit(name)
             raise
-        ports = self.inspect(name)["NetworkSettings"]["Ports"] or {}
+        ports = self.inspect(name).network_settings.ports
         self._ports[name] = {
-            int(inner.partition("/")[0]): int(bindings[0]["HostPort"])
+            int(inner.partition("/")[0]): int(bindings[0].host_port)
             for inner, bindings in ports.items()
             if bindings
         }
 
     def pid(self, name: str) -> int:
         """See Services.pid. This is a process id on the engine's host."""
-        return int(self.inspect(name)["State"]["Pid"])
+        return self.inspect(name).state.pid
 
     def _signal(self, name: str, signal_name: str) -> None:
         """Send a signal that stops a container.
@@ -372,12 +371,9 @@ class Containers(ExitTracker):
         if self.ended(name) is None:
             raise StillRunningError(f"{name} did not exit within {KILL_TIMEOUT_S:g} s")
 
-    def inspect(self, name: str) -> dict[str, Any]:
+    def inspect(self, name: str) -> ContainerDetails:
         """Return a container's details, as `docker inspect` does."""
-        id = self._containers[name]
-        return self._engine.ask(
-            lambda api: api.inspect_container(id), f"{name} cannot be inspected"
-        )
+        return self._engine.inspect(self._containers[name], f"{name} cannot be inspected")
 
 
 def _exit_status(code: str | int) -> int:

@@ -19,6 +19,12 @@ import msgspec
 import requests
 
 from straybit.backends import BackendError
+from straybit.backends.containers.details import (
+    ContainerDetails,
+    ContainerSummary,
+    parse_details,
+    parse_summary,
+)
 from straybit.backends.threads import DeferredSignals
 from straybit.inputs.advice import file_option
 
@@ -132,17 +138,24 @@ class Engine:
         except (docker.errors.DockerException, requests.RequestException, OSError) as error:
             raise EngineError(_format_error(what, _message_of(error)), _message_of(error)) from None
 
-    def containers(self, label: str = "") -> list[dict[str, Any]]:
+    def containers(self, label: str = "") -> list[ContainerSummary]:
         """Return summaries of the containers with this label (`KEY` or `KEY=VALUE`), or of all."""
         filters = {"label": label} if label else {}
-        summaries: list[dict[str, Any]] = self.ask(
+        replies = self.ask(
             lambda api: api.containers(all=True, filters=filters), "containers cannot be listed"
         )
-        # Docker Desktop sends null instead of an empty list.
-        for summary in summaries:
-            for key, empty in (("Ports", list), ("Mounts", list), ("Labels", dict)):
-                summary[key] = summary.get(key) or empty()
-        return summaries
+        try:
+            return [parse_summary(reply) for reply in replies]
+        except msgspec.ValidationError as error:
+            raise EngineError(f"the list of containers cannot be read: {error}") from None
+
+    def inspect(self, container: str, what: str) -> ContainerDetails:
+        """Return the details of the container with this id or name. `what` is as for `ask`."""
+        reply = self.ask(lambda api: api.inspect_container(container), what)
+        try:
+            return parse_details(reply)
+        except msgspec.ValidationError as error:
+            raise EngineError(f"{what}: {error}") from None
 
     def info(self) -> dict[str, Any]:
         """Return the engine's description of itself."""

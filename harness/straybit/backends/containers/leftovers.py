@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from functools import partial
-from typing import Any
+from typing import NamedTuple
 
 import msgspec
 from tenacity import retry, retry_if_result, stop_after_attempt, wait_exponential
@@ -46,17 +46,23 @@ class Leftover(msgspec.Struct, frozen=True):
     volumes: tuple[str, ...] = ()
 
 
+class _Resource(NamedTuple):
+    name: str
+    labels: dict[str, str]
+
+
 def find_leftovers(engine: Engine) -> tuple[Leftover, ...]:
     """Return every run that has resources in the engine, sorted by name. Raises EngineError."""
     filters = {"label": RUN}
-    containers = engine.containers(RUN)
-    networks = engine.ask(lambda api: api.networks(filters=filters), "networks cannot be listed")
+    containers = [_Resource(summary.name, summary.labels) for summary in engine.containers(RUN)]
+    reply = engine.ask(lambda api: api.networks(filters=filters), "networks cannot be listed")
+    networks = [_Resource(network["Name"], network["Labels"]) for network in reply]
     reply = engine.ask(lambda api: api.volumes(filters=filters), "volumes cannot be listed")
-    volumes = reply["Volumes"] or []
+    volumes = [_Resource(volume["Name"], volume["Labels"]) for volume in reply["Volumes"] or ()]
 
     owners: dict[str, str] = {}  # by run
     for resource in (*containers, *networks, *volumes):
-        labels = resource["Labels"]
+        labels = resource.labels
         owners.setdefault(labels[RUN], labels.get(OWNER, ""))
     return tuple(
         Leftover(
@@ -71,14 +77,9 @@ def find_leftovers(engine: Engine) -> tuple[Leftover, ...]:
     )
 
 
-def _names_in_run(resources: list[dict[str, Any]], run: str) -> tuple[str, ...]:
-    names = [_name(resource) for resource in resources if resource["Labels"][RUN] == run]
+def _names_in_run(resources: list[_Resource], run: str) -> tuple[str, ...]:
+    names = [resource.name for resource in resources if resource.labels[RUN] == run]
     return tuple(sorted(names))
-
-
-def _name(resource: dict[str, Any]) -> str:
-    # A container has a list of names, each with a leading slash.
-    return str(resource.get("Name") or resource["Names"][0].lstrip("/"))
 
 
 def remove(engine: Engine, leftover: Leftover) -> tuple[str, ...]:

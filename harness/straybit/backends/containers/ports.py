@@ -16,9 +16,9 @@ from collections.abc import Callable, Mapping
 from contextlib import suppress
 from dataclasses import dataclass
 from ipaddress import ip_address
-from typing import Any
 
 from straybit.backends.containers.bindings import PortBinding, outer_ports
+from straybit.backends.containers.details import ContainerDetails
 from straybit.backends.containers.engine import EngineError
 from straybit.backends.containers.forwarder import CAN_RESERVE, PortForwarder, tcp_socket
 from straybit.backends.containers.mirror import PortMirror
@@ -68,7 +68,7 @@ class PortKeeper:
     def __init__(
         self,
         name: str,
-        inspect: Callable[[], Mapping[str, Any]],
+        inspect: Callable[[], ContainerDetails],
         say: Callable[[str], None],
         route: PortRoute,
     ) -> None:
@@ -123,7 +123,7 @@ class PortKeeper:
                     is_local = binding in here and _is_taken(binding.host, number)
                     self._first[binding] = _FirstPort(binding, number, is_local)
             for binding, port in self._first.items():
-                self._follow(port, _current_port(binding, current), details["Name"].lstrip("/"))
+                self._follow(port, _current_port(binding, current), details.name)
 
     def close(self) -> None:
         """Stop forwarding."""

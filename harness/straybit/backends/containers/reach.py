@@ -144,7 +144,7 @@ def _publish_word(engine: Engine, image: str, word: str) -> Iterator[int]:
         guardian.do(DockerCall(("network", "create", *labels, name)), undo=[Removal(name)])
         guardian.do(DockerCall(run))
         LIVE.wait_until(lambda: bool(output()), START_TIMEOUT_S, every_s=POLL_INTERVAL_S)
-        ports = outer_ports(engine.ask(lambda api: api.inspect_container(name), failure))
+        ports = outer_ports(engine.inspect(name, failure))
         if not ports:
             raise EngineError(f"{failure}: {output()}; check the image {image}")
         yield next(iter(ports.values()))

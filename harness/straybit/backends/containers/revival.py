@@ -5,14 +5,14 @@ from __future__ import annotations
 import os
 import sys
 import time
-from collections.abc import Mapping
-from contextlib import suppress
-from typing import Any
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
 
 import msgspec
 
 from straybit.backends.containers.bindings import outer_ports
 from straybit.backends.containers.containers import GRACE_S
+from straybit.backends.containers.details import ContainerDetails
 from straybit.backends.containers.engine import Engine, EngineError
 from straybit.backends.containers.namespaces import namespace_owners
 
@@ -39,26 +39,32 @@ def revive(engine: Engine, revival: Revival) -> list[str]:
     errors: dict[str, str] = {}
     starts = dict.fromkeys(revival.running, 0)
 
-    def attempt(name: str, method: str, **options: int) -> Any:  # noqa: ANN401 - as the SDK's methods
+    @contextmanager
+    def noting_errors(name: str) -> Iterator[str]:
         try:
-            return engine.ask(
-                lambda api: getattr(api, method)(name, **options), f"{name} cannot be restored"
-            )
+            yield f"{name} cannot be restored"
         except EngineError as error:
             if error.reason != "not found":
                 errors[name] = str(error)
-            return None
+
+    def attempt(name: str, method: str, **options: int) -> None:
+        with noting_errors(name) as failure:
+            engine.ask(lambda api: getattr(api, method)(name, **options), failure)
+
+    def inspect(name: str) -> ContainerDetails | None:
+        with noting_errors(name) as failure:
+            return engine.inspect(name, failure)
+        return None
 
     def resume_all() -> None:
-        inspected = {name: attempt(name, "inspect_container") for name in revival.running}
-        existing = [name for name in revival.running if inspected[name] is not None]
+        inspected = {name: details for name in revival.running if (details := inspect(name))}
         # A container can only join the namespaces of one that runs.
-        for name in sorted(existing, key=lambda name: bool(namespace_owners(inspected[name]))):
-            state = inspected[name]["State"]
-            has_finished = revival.jobs_may_finish and state["ExitCode"] == 0
-            if state.get("Paused"):
+        for name in sorted(inspected, key=lambda name: bool(namespace_owners(inspected[name]))):
+            state = inspected[name].state
+            has_finished = revival.jobs_may_finish and state.exit_code == 0
+            if state.paused:
                 attempt(name, "unpause")
-            elif not state["Running"] and not has_finished and starts[name] < MAX_STARTS:
+            elif not state.running and not has_finished and starts[name] < MAX_STARTS:
                 starts[name] += 1
                 attempt(name, "start")
 
@@ -72,12 +78,12 @@ def revive(engine: Engine, revival: Revival) -> list[str]:
         resume_all()
     for name in revival.running:
         was_started = starts[name] or name in revival.restart
-        if was_started and (details := attempt(name, "inspect_container")):
+        if was_started and (details := inspect(name)):
             _announce_ports(name, details)
     return list(errors.values())
 
 
-def _announce_ports(name: str, details: Mapping[str, Any]) -> None:
+def _announce_ports(name: str, details: ContainerDetails) -> None:
     """Name the ports that the engine has chosen anew. No process is left to keep the old ones."""
     for binding, port in outer_ports(details).items():
         if not binding.is_fixed:

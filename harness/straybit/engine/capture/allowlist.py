@@ -9,6 +9,8 @@ from datetime import UTC, datetime
 from functools import cache
 from ipaddress import ip_address
 
+from straybit.backends.containers.details import parse_details
+
 
 class HostAllowlist:
     """The hosts on which tests may be repeated with flips.
@@ -63,9 +65,10 @@ def _containers(since: datetime) -> set[str]:
     addresses = set()
     with suppress(DockerException, OSError), closing(docker.from_env(timeout=5)) as client:
         for container in client.containers.list():
-            whole_seconds = container.attrs["State"]["StartedAt"][:19]
+            details = parse_details(container.attrs)
+            whole_seconds = details.state.started_at[:19]
             started = datetime.fromisoformat(whole_seconds).replace(tzinfo=UTC)
             if started >= since.replace(microsecond=0):
-                networks = container.attrs["NetworkSettings"]["Networks"].values()
-                addresses |= {network["IPAddress"] for network in networks}
+                networks = details.network_settings.networks.values()
+                addresses |= {network.ipv4_address for network in networks}
     return addresses

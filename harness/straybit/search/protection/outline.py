@@ -77,7 +77,7 @@ def _is_enclosed(services: ComposeServices, node: str) -> bool:
     engine = services.application.engine
     networks = engine.ask(lambda api: api.networks(), "the networks cannot be listed")
     internal = {network["Name"] for network in networks if network["Internal"]}
-    joined = services.inspect(container_of(node))["NetworkSettings"]["Networks"]
+    joined = services.inspect(container_of(node)).network_settings.networks
     return bool(joined) and internal.issuperset(joined)
 
 

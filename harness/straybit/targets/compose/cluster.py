@@ -106,8 +106,8 @@ class _ContainerNetwork:
             self.host.proxy.cut(link)
 
     def _has_own_network(self, name: str) -> bool:
-        mode = self.host.services.details[name]["HostConfig"]["NetworkMode"]
-        return bool(mode != "none" and not mode.startswith("container:"))
+        mode = self.host.services.details[name].host_config.network_mode
+        return mode != "none" and not mode.startswith("container:")
 
     @contextmanager
     def cut(self, links: Sequence[str]) -> Iterator[DropCounter]:

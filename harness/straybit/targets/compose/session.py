@@ -282,7 +282,7 @@ class _Setup:
 def _refuse_host_network(application: ContainerGroup) -> None:
     """Raise EngineError for a service on the host's network. Its rules would be the machine's."""
     modes = {
-        application.service_in(summary): (summary.get("HostConfig") or {}).get("NetworkMode")
+        application.service_in(summary): summary.host_config.network_mode
         for summary in application.summaries(*STARTED)
     }
     if not modes:
@@ -299,13 +299,13 @@ def _check_namespaces(application: ContainerGroup, say: Say) -> None:
     """Name the services that share a network. Raises EngineError if its owner is missing."""
     summaries = application.summaries(*STARTED)
     for summary in summaries:
-        mode = (summary.get("HostConfig") or {}).get("NetworkMode") or ""
+        mode = summary.host_config.network_mode
         if not mode.startswith("container:"):
             continue
         name = application.service_in(summary)
         owner_id = mode.removeprefix("container:")
-        details = application.inspect({"Id": owner_id}) or {}
-        owners = [other for other in summaries if other["Id"] == details.get("Id")]
+        details = application.inspect(owner_id)
+        owners = [other for other in summaries if details and other.id == details.id]
         if not owners:
             raise EngineError(
                 f"{name} uses the network of a container outside the application. "

@@ -6,6 +6,7 @@ from unittest.mock import Mock
 import pytest
 
 from straybit import BitFlip
+from straybit.backends.containers.details import ContainerDetails
 from straybit.backends.containers.engine import EngineError
 from straybit.chaos.errors import TargetError
 from straybit.chaos.trial.trial import Trial
@@ -36,7 +37,7 @@ class Shop(ComposeServices):
         self.container_id = "1"
 
     def inspect(self, name):
-        return {"Id": self.container_id, "Mounts": []}
+        return ContainerDetails(id=self.container_id)
 
     def shell(self, service, command, key="state"):
         if command == "reset":

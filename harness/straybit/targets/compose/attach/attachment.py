@@ -12,7 +12,7 @@ from straybit.backends.containers.engine import EngineError
 from straybit.engine.capture.proxy_links import OBSERVE
 from straybit.targets.compose.attach.outside import OutsideServers
 from straybit.targets.compose.attach.sidecars import Sidecar, Sidecars
-from straybit.targets.compose.containers.group import ContainerGroup, addresses_of
+from straybit.targets.compose.containers.group import ContainerGroup
 from straybit.targets.compose.description.links import (
     ComposeLink,
     callees_first,
@@ -162,11 +162,12 @@ class Attachment:
         """Return the node that has an address. All other callers count as the test."""
         members = self._application.members()
         for summary in members:
-            if address in addresses_of(summary):
+            if address in summary.addresses:
                 return self.sidecars.node_in(summary) or TEST
         # The engine lists an address only after the start, but `inspect` waits for that.
         for summary in members:
-            if address in addresses_of(self._application.inspect(summary) or {}):
+            details = self._application.inspect(summary.id)
+            if details is not None and address in details.addresses:
                 return self.sidecars.node_in(summary) or TEST
         return TEST
 

@@ -8,7 +8,7 @@ from ipaddress import ip_address, ip_network
 
 from straybit.engine.capture.allowlist import HostAllowlist
 from straybit.targets.compose.attach.sidecars import Sidecar, Sidecars
-from straybit.targets.compose.containers.group import ContainerGroup, addresses_of, container_name
+from straybit.targets.compose.containers.group import ContainerGroup
 from straybit.targets.compose.description.hints import refuse_hosts
 from straybit.targets.compose.description.links import ComposeLink, outside_hosts
 
@@ -46,9 +46,9 @@ class OutsideServers:
             return
         allowed = _resolve(sidecars, self._may_damage, refused)
         containers = {
-            address: container_name(summary)
+            address: summary.name
             for summary in self._application.engine.containers()
-            for address in addresses_of(summary)
+            for address in summary.addresses
         }
         refused = [
             link

@@ -18,17 +18,12 @@ from docker.types import CancellableStream
 
 from straybit.backends import BackendError
 from straybit.backends.clock import LIVE
+from straybit.backends.containers.details import ContainerDetails, ContainerSummary
 from straybit.backends.containers.engine import EngineError
 from straybit.backends.containers.owner import OWNER, RUN, this_owner
 from straybit.targets.compose.attach.addresses import AddressBook
 from straybit.targets.compose.attach.hub import HubConnection, Notice
-from straybit.targets.compose.containers.group import (
-    ContainerGroup,
-    Details,
-    Summary,
-    addresses_of,
-    container_name,
-)
+from straybit.targets.compose.containers.group import ContainerGroup
 from straybit.targets.compose.errors import CannotAttachError
 from straybit.targets.compose.node_names import node_of
 from straybit_faults.attach.frames import Attached, IncomingRoute, Lost
@@ -86,8 +81,7 @@ class Sidecars:
     ) -> None:
         containers = application.by_name() if names_replicas else {}
         self._nodes = {
-            container_name(summary): node_of(name, containers)
-            for name, summary in containers.items()
+            summary.name: node_of(name, containers) for name, summary in containers.items()
         }
         self._application = application
         self._engine = application.engine
@@ -149,9 +143,9 @@ class Sidecars:
         with self.lock:
             return [(sidecar, self.hub.ask(sidecar.name, method, *arguments)) for sidecar in self]
 
-    def node_in(self, summary: Summary) -> str:
+    def node_in(self, summary: ContainerSummary) -> str:
         """Return the node of a container, or an empty string if it belongs to no service."""
-        return self._nodes.get(container_name(summary)) or self._application.service_in(summary)
+        return self._nodes.get(summary.name) or self._application.service_in(summary)
 
     def listening(self, sidecar: Sidecar) -> list[int]:
         """Return the ports on which a service listens; none if it has just exited."""
@@ -189,13 +183,13 @@ class Sidecars:
     def _wanted(self) -> Iterator[Sidecar]:
         """Yield a sidecar for each running service that has a network namespace of its own."""
         for summary in self._application.members():
-            is_over = summary["State"] in ("exited", "dead")
-            details = None if is_over else self._application.inspect(summary)
+            is_over = summary.state in ("exited", "dead")
+            details = None if is_over else self._application.inspect(summary.id)
             if details is None or not _is_running(details):
                 continue
-            self.addresses |= addresses_of(details)
+            self.addresses |= details.addresses
             service = self._application.service_in(summary)
-            mode = details["HostConfig"]["NetworkMode"]
+            mode = details.host_config.network_mode
             if service and mode not in ("host", "none") and not mode.startswith("container:"):
                 yield _describe(service, self.node_in(summary), details)
 
@@ -207,7 +201,7 @@ class Sidecars:
             self._await_greeting(sidecar)
         except EngineError as error:
             del self._sidecars[sidecar.name]
-            details = self._application.inspect({"Id": sidecar.container_id})
+            details = self._application.inspect(sidecar.container_id)
             if details is not None and _is_running(details) and _name_of(details) == sidecar.name:
                 raise CannotAttachError(str(error)) from None
 
@@ -296,25 +290,23 @@ class Sidecars:
         self._threads.append(thread)
 
 
-def _is_running(details: Details) -> bool:
-    state = details["State"]
-    return bool((state["Running"] or state.get("Paused")) and not state.get("Restarting"))
+def _is_running(details: ContainerDetails) -> bool:
+    state = details.state
+    return (state.running or state.paused) and not state.restarting
 
 
-def _name_of(details: Details) -> str:
+def _name_of(details: ContainerDetails) -> str:
     """Return a name for the current start of a container, which has a namespace of its own."""
-    return f"{details['Id'][:12]}@{details['State']['StartedAt']}"
+    return f"{details.id[:12]}@{details.state.started_at}"
 
 
-def _describe(service: str, node: str, details: Details) -> Sidecar:
+def _describe(service: str, node: str, details: ContainerDetails) -> Sidecar:
     return Sidecar(
         name=_name_of(details),
         service=service,
         node=node,
-        container_id=details["Id"],
-        addresses=addresses_of(details),
-        started_at=datetime.fromisoformat(details["State"]["StartedAt"]).timestamp(),
-        declares_ports=any(
-            port.endswith("/tcp") for port in details["Config"].get("ExposedPorts") or ()
-        ),
+        container_id=details.id,
+        addresses=details.addresses,
+        started_at=datetime.fromisoformat(details.state.started_at).timestamp(),
+        declares_ports=any(port.endswith("/tcp") for port in details.config.exposed_ports),
     )

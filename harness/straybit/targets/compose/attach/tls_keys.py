@@ -34,7 +34,7 @@ def read_pem(services: ComposeServices, service: str, hint: TlsHint) -> bytes:
 
 def _read_file(services: ComposeServices, service: str, path: str) -> bytes:
     """Return a file. The engine can copy from an image without programs, but not from a tmpfs."""
-    container = services.inspect(service)["Id"]
+    container = services.inspect(service).id
     with suppress(EngineError):
         return services.application.engine.ask(lambda api: _copy(api, container, path), path)
     with suppress(EngineError):  # its message could quote a part of the key

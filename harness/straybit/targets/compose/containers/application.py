@@ -10,12 +10,13 @@ from contextlib import suppress
 from pathlib import Path
 
 from straybit.backends.containers.containers import ONE_OFF, SERVICE, Containers, service_of
+from straybit.backends.containers.details import ContainerSummary
 from straybit.backends.containers.engine import Engine, EngineError, ask_docker, compose_version
 from straybit.backends.containers.guardian import ComposeCall
 from straybit.backends.containers.owner import RUN
 from straybit.inputs.advice import file_option
 from straybit.quoting import gate
-from straybit.targets.compose.containers.group import STARTED, ContainerGroup, Summary, addresses_of
+from straybit.targets.compose.containers.group import STARTED, ContainerGroup
 from straybit.targets.compose.description.env_files import read_env_file
 from straybit.targets.compose.description.files import default_override, main_file
 from straybit.targets.compose.description.hints import KEY
@@ -57,16 +58,16 @@ class Application(ContainerGroup):
         self.label = f"{PROJECT}={self.project}"
         self.adopt_running_files()
 
-    def members(self) -> list[Summary]:
+    def members(self) -> list[ContainerSummary]:
         """See ContainerGroup."""
         return self.engine.containers(self.label)
 
-    def service_in(self, summary: Summary) -> str:
+    def service_in(self, summary: ContainerSummary) -> str:
         """See ContainerGroup. One-off containers and straybit's own proxies are not services."""
-        labels = summary["Labels"]
+        labels = summary.labels
         if labels.get(ONE_OFF) != "False" or labels.get(RUN) == self.run_label:
             return ""
-        return str(labels[SERVICE])
+        return labels[SERVICE]
 
     def compose(self, *arguments: str, added: str = "") -> ComposeCall:
         """Build a `docker compose` command. `added` is the content of an override file."""
@@ -89,10 +90,10 @@ class Application(ContainerGroup):
         """Return the project that is running from the main file, or an empty string."""
         projects = set()
         for summary in self.engine.containers(CONFIG_FILES):
-            labels = summary["Labels"]
-            is_running = summary["State"] in STARTED and labels.get(ONE_OFF) == "False"
+            labels = summary.labels
+            is_running = summary.state in STARTED and labels.get(ONE_OFF) == "False"
             if is_running and self._main_file in _existing_files(labels[CONFIG_FILES]):
-                projects.add(str(labels[PROJECT]))
+                projects.add(labels[PROJECT])
         if chosen := os.environ.get("COMPOSE_PROJECT_NAME"):
             projects &= {chosen}
         if len(projects) <= 1:
@@ -110,7 +111,7 @@ class Application(ContainerGroup):
         running = self.summaries(*STARTED)
         if not running:
             return
-        all_labels = [summary["Labels"] for summary in running]
+        all_labels = [summary.labels for summary in running]
         labels = max(all_labels, key=lambda labels: labels[CONFIG_FILES].count(","))
         config_files = _existing_files(labels[CONFIG_FILES])
         env_files = _existing_files(labels.get(ENV_FILES, ""))
@@ -177,9 +178,7 @@ class Application(ContainerGroup):
 
         Connections to proxies are ignored. An external callee is identified by its address.
         """
-        owners = {
-            address: summary for summary in self.members() for address in addresses_of(summary)
-        }
+        owners = {address: summary for summary in self.members() for address in summary.addresses}
         services = set(map(self.service_in, self.summaries("running")))
         containers = self.containers()
         counts: Counter[ComposeLink] = Counter()
@@ -191,7 +190,7 @@ class Application(ContainerGroup):
             with suppress(EngineError):  # the container has exited
                 tables = containers.execute(name, ["cat", *map(str, TABLES)], check=False)
             for sock in outgoing(parse_sockets(tables)):
-                labels = owners[sock.peer]["Labels"] if sock.peer in owners else {}
+                labels = owners[sock.peer].labels if sock.peer in owners else {}
                 callee = labels.get(SERVICE, sock.peer)
                 if callee != caller and labels.get(RUN) != self.run_label:
                     counts[ComposeLink(caller, callee, sock.peer_port)] += 1

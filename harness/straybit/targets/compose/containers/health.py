@@ -11,6 +11,7 @@ from functools import partial
 from straybit.backends import BackendError
 from straybit.backends.clock import LIVE
 from straybit.backends.containers.containers import service_of
+from straybit.backends.containers.details import Config
 from straybit.targets.compose.containers.services import ComposeServices
 from straybit.targets.compose.containers.shells import UserCommand
 
@@ -61,17 +62,15 @@ class ContainerHealth:
 
     def _command_of(self, name: str) -> UserCommand | None:
         services = self._services
-        config = services.details[name]["Config"] if name in services.names else {}
-        healthcheck = config.get("Healthcheck") or {}
-        timeout_ns = healthcheck.get("Timeout") or 0
-        timeout_s = timeout_ns / 1e9 or HEALTH_TIMEOUT_S
+        config = services.details[name].config if name in services.names else Config()
+        timeout_s = config.healthcheck.timeout_ns / 1e9 or HEALTH_TIMEOUT_S
         if script := services.hints.healthy.get(service_of(name)):
             # A short `timeout` was chosen for another command, which may do much less.
             return UserCommand("healthy", script, max(timeout_s, HEALTH_TIMEOUT_S))
-        match healthcheck.get("Test"):
+        match config.healthcheck.test:
             case ["CMD", *words]:
                 return UserCommand("healthcheck", words, timeout_s)
             case ["CMD-SHELL", line]:
-                shell = config.get("Shell") or ["/bin/sh", "-c"]
+                shell = config.shell or ("/bin/sh", "-c")
                 return UserCommand("healthcheck", [*shell, line], timeout_s)
         return None

@@ -19,6 +19,7 @@ from typing import Literal
 from straybit.backends.clock import LIVE
 from straybit.backends.containers.command_run import COMMAND_TIMEOUT_S
 from straybit.backends.containers.containers import Containers, service_of
+from straybit.backends.containers.details import ContainerDetails, ContainerSummary
 from straybit.backends.containers.engine import EngineError
 from straybit.backends.containers.ports import PortKeeper
 from straybit.backends.containers.route import PortRoute
@@ -27,13 +28,7 @@ from straybit.engine.state.lines import BaselineLines
 from straybit.quoting import gate
 from straybit.quoting.complaints import MAX_BRIEF_LENGTH, SERVICE_LOGS, Complaint, cause_of_exit
 from straybit.target import Exit
-from straybit.targets.compose.containers.group import (
-    READY_S,
-    ContainerGroup,
-    Details,
-    Summary,
-    container_name,
-)
+from straybit.targets.compose.containers.group import READY_S, ContainerGroup
 from straybit.targets.compose.containers.shells import ContainerShells, UserCommand
 from straybit.targets.compose.containers.stopping import StopRefusal, StopRules, find_stop_effects
 from straybit.targets.compose.containers.succession import Succession, is_stop_signal
@@ -97,7 +92,7 @@ class ComposeServices(Containers):
         self.find()
         self._found_at = time.monotonic()
         self._started_ids = dict(self._containers)
-        self.details: dict[str, Details] = {}
+        self.details: dict[str, ContainerDetails] = {}
         """Each name's current container as it was first seen. Only its settings stay true."""
         for name in self:
             self._read_details(name)
@@ -110,10 +105,10 @@ class ComposeServices(Containers):
         self.forget_finished()
         self.forget_past()
 
-    def _list(self) -> Mapping[str, Summary]:
+    def _list(self) -> Mapping[str, ContainerSummary]:
         summaries = self.application.by_name()
-        self._engine_names = {name: container_name(summary) for name, summary in summaries.items()}
-        self._succession = Succession({name: summaries[name]["Labels"] for name in summaries})
+        self._engine_names = {name: summary.name for name, summary in summaries.items()}
+        self._succession = Succession({name: summaries[name].labels for name in summaries})
         return summaries
 
     def forget_past(self) -> None:
@@ -126,7 +121,7 @@ class ComposeServices(Containers):
     def _read_details(self, name: str) -> None:
         """Keep a container's settings, and register the secrets in its environment."""
         self.details[name] = self.inspect(name)
-        for assignment in self.details[name]["Config"]["Env"] or ():
+        for assignment in self.details[name].config.env:
             variable, _, value = assignment.partition("=")
             gate.learn(variable, value)
 
@@ -135,7 +130,7 @@ class ComposeServices(Containers):
     def _handle_event(self, kind: str, name: str, attributes: Mapping[str, str], t: float) -> None:
         if kind == "kill":
             self._signalled.add(name)
-            stop_signal = self.details[name]["Config"].get("StopSignal") or ""
+            stop_signal = str(self.details[name].config.stop_signal)
             if is_stop_signal(attributes.get("signal", "KILL"), stop_signal):
                 self._told_to_stop.add(name)
         elif kind == "start":
@@ -200,11 +195,11 @@ class ComposeServices(Containers):
     def catch_up(self) -> None:
         """Wait until the containers that have replaced others by now are known."""
         for summary in self.application.members():
-            name = self._succession.name_for(summary["Labels"])
-            is_new = name in self.names and summary["Id"] != self._started_ids[name]
-            has_started = summary["State"] not in ("created", "removing", "dead")
+            name = self._succession.name_for(summary.labels)
+            is_new = name in self.names and summary.id != self._started_ids[name]
+            has_started = summary.state not in ("created", "removing", "dead")
             if is_new and has_started:
-                self._await_replacement(name, summary["Id"])
+                self._await_replacement(name, summary.id)
 
     def _await_replacement(self, name: str, id: str) -> None:
         def is_done() -> bool:
@@ -215,7 +210,7 @@ class ComposeServices(Containers):
     def status(self, name: str) -> str:
         """Return the engine's word for the state of a container, such as `running`, or `gone`."""
         try:
-            return str(self.inspect(name)["State"]["Status"])
+            return self.inspect(name).state.status
         except EngineError as error:
             if error.reason == "not found":
                 return "gone"
@@ -258,13 +253,13 @@ class ComposeServices(Containers):
     def _finish_replacement(self, name: str) -> None:
         """Learn what only a container that has started can tell."""
         with suppress(EngineError):  # it may be gone already
-            self._engine_names[name] = self.inspect(name)["Name"].lstrip("/")
+            self._engine_names[name] = self.inspect(name).name
             self._update_stop_rules()
         self._replaced_at[name] = time.monotonic()
         self._started_ids[name] = self.id_of(name)
 
     def _update_stop_rules(self) -> None:
-        details = {name: self.application.inspect({"Id": self.id_of(name)}) for name in self}
+        details = {name: self.application.inspect(self.id_of(name)) for name in self}
         members = {name: member for name, member in details.items() if member is not None}
         effects = dict(self._stop_rules.effects)
         for name, new in find_stop_effects(self.application, members, self._keepers).items():

@@ -144,7 +144,7 @@ class ContainerShells:
         return check
 
     def _require_running(self, name: str) -> None:
-        if self._containers.inspect(name)["State"]["Status"] != "running":
+        if self._containers.inspect(name).state.status != "running":
             raise EngineError("the container is not running")
 
     def _run(self, name: str, command: UserCommand, run: CommandRun) -> int:

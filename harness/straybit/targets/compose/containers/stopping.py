@@ -7,11 +7,12 @@ from dataclasses import dataclass
 
 from straybit.backends.containers.bindings import PortBinding
 from straybit.backends.containers.containers import service_of
+from straybit.backends.containers.details import ContainerDetails
 from straybit.backends.containers.namespaces import is_guest_of
 from straybit.backends.containers.owner import RUN
 from straybit.backends.containers.ports import PortKeeper
 from straybit.inputs import advice
-from straybit.targets.compose.containers.group import STARTED, ContainerGroup, Details
+from straybit.targets.compose.containers.group import STARTED, ContainerGroup
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -89,15 +90,17 @@ class StopRules:
 
 
 def find_stop_effects(
-    application: ContainerGroup, members: Mapping[str, Details], ports: Mapping[str, PortKeeper]
+    application: ContainerGroup,
+    members: Mapping[str, ContainerDetails],
+    ports: Mapping[str, PortKeeper],
 ) -> dict[str, StopEffects]:
     """Return the effects of stopping each member. Raises EngineError."""
-    others = _other_containers(application, {details["Id"] for details in members.values()})
-    running = {name: details for name, details in members.items() if details["State"]["Running"]}
+    others = _other_containers(application, {details.id for details in members.values()})
+    running = {name: details for name, details in members.items() if details.state.running}
     effects = {}
     for name, details in members.items():
         effects[name] = StopEffects(
-            is_removed=bool(details["HostConfig"].get("AutoRemove")),
+            is_removed=details.host_config.auto_remove,
             empties_tmpfs=application.has_tmpfs(details),
             lost_ports=ports[name].lost_by_restart(),
             guests=_guests_among(running, details),
@@ -106,16 +109,18 @@ def find_stop_effects(
     return effects
 
 
-def _guests_among(containers: Mapping[str, Details], owner: Details) -> list[str]:
+def _guests_among(containers: Mapping[str, ContainerDetails], owner: ContainerDetails) -> list[str]:
     return [name for name, details in containers.items() if is_guest_of(details, owner)]
 
 
-def _other_containers(application: ContainerGroup, ids: Collection[str]) -> dict[str, Details]:
+def _other_containers(
+    application: ContainerGroup, ids: Collection[str]
+) -> dict[str, ContainerDetails]:
     """Return the started containers that have none of these ids, apart from straybit's own."""
     others = {}
     for summary in application.engine.containers():
-        if summary["Id"] in ids or RUN in summary["Labels"] or summary["State"] not in STARTED:
+        if summary.id in ids or RUN in summary.labels or summary.state not in STARTED:
             continue
-        if details := application.inspect(summary):
-            others[details["Name"].lstrip("/")] = details
+        if details := application.inspect(summary.id):
+            others[details.name] = details
     return others

@@ -15,7 +15,6 @@ from straybit.backends.containers.guardian import DockerCall, Guardian, Removal
 from straybit.backends.containers.owner import OWNER, RUN, this_owner
 from straybit.backends.threads import DeferredSignals
 from straybit.targets.announce import announce
-from straybit.targets.compose.containers.group import addresses_of
 from straybit.targets.compose.containers.ownership import CreatedVolumes
 from straybit.targets.compose.containers.services import ComposeServices
 from straybit.targets.compose.disks import volumes
@@ -240,5 +239,5 @@ class ClusterDisks:
         return {RUN: self._application.run_label, OWNER: this_owner()}
 
     def _addresses(self, name: str) -> list[int]:
-        addresses = addresses_of(self._services.inspect(name))
+        addresses = self._services.inspect(name).addresses
         return sorted(int(ip_address(address)) for address in addresses)

@@ -15,7 +15,7 @@ from straybit.backends.containers.engine import Engine, EngineError, ask_docker
 from straybit.backends.containers.owner import OWNER, is_alive, this_owner
 from straybit.backends.containers.revival import Revival, revive
 from straybit.backends.threads import DeferredSignals
-from straybit.targets.compose.containers.group import STARTED, container_name
+from straybit.targets.compose.containers.group import STARTED
 from straybit.targets.compose.disks.agent import AgentContainer, VolumeRefusedError
 from straybit.targets.compose.disks.volumes import (
     keeps_creation_times,
@@ -77,9 +77,9 @@ class VolumeSnapshot:
         """Return the names of the started containers that can write to its volumes."""
         names = []
         for user in users_of(self.engine, self.contents):
-            writable = {mount.get("Name") for mount in user["Mounts"] if mount["RW"]}
-            if user["State"] in STARTED and not writable.isdisjoint(self.contents):
-                names.append(container_name(user))
+            writable = {mount.name for mount in user.mounts if mount.is_writable}
+            if user.state in STARTED and not writable.isdisjoint(self.contents):
+                names.append(user.name)
         return sorted(names)
 
     def restore_with(self, agent: AgentContainer) -> None:

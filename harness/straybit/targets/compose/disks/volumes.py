@@ -8,15 +8,10 @@ from pathlib import PurePosixPath
 from typing import Any
 
 from straybit.backends.containers.containers import ONE_OFF, service_of
+from straybit.backends.containers.details import ContainerDetails, ContainerSummary
 from straybit.backends.containers.engine import Engine
 from straybit.targets.compose.containers.application import PROJECT
-from straybit.targets.compose.containers.group import (
-    STARTED,
-    ContainerGroup,
-    Details,
-    Summary,
-    container_name,
-)
+from straybit.targets.compose.containers.group import STARTED, ContainerGroup
 from straybit.targets.compose.disks.agent import AGENT, VolumeRefusedError
 from straybit_faults.disk.protocol import NodeMounts
 
@@ -40,22 +35,22 @@ def list_volumes(engine: Engine) -> dict[str, dict[str, Any]]:
     return {volume["Name"]: volume for volume in listing["Volumes"] or ()}
 
 
-def users_of(engine: Engine, volumes: Collection[str]) -> list[Summary]:
+def users_of(engine: Engine, volumes: Collection[str]) -> list[ContainerSummary]:
     """Return the containers that mount one of these volumes, apart from the disk agent."""
     users = []
     for summary in engine.containers():
-        is_user = any(mount.get("Name") in volumes for mount in summary["Mounts"])
-        if is_user and AGENT not in summary["Labels"]:
+        is_user = any(mount.name in volumes for mount in summary.mounts)
+        if is_user and AGENT not in summary.labels:
             users.append(summary)
     return users
 
 
-def mounts_of(container: Details) -> NodeMounts:
+def mounts_of(container: ContainerDetails) -> NodeMounts:
     """Return the mount points of a container, each with its volume if it can write to that."""
-    mounts: NodeMounts = dict.fromkeys(container["HostConfig"].get("Tmpfs") or ())
-    for mount in container["Mounts"] or ():
-        is_writable_volume = mount["Type"] == "volume" and mount["RW"]
-        mounts[mount["Destination"].rstrip("/")] = mount["Name"] if is_writable_volume else None
+    mounts: NodeMounts = dict.fromkeys(container.host_config.tmpfs)
+    for mount in container.mounts:
+        is_writable_volume = mount.type == "volume" and mount.is_writable
+        mounts[mount.destination.rstrip("/")] = mount.name if is_writable_volume else None
     return mounts
 
 
@@ -64,31 +59,33 @@ def volumes_in(*nodes: NodeMounts) -> set[str]:
     return {volume for mounts in nodes for volume in mounts.values() if volume}
 
 
-def refuse_foreign_mounts(application: ContainerGroup, containers: Mapping[str, Details]) -> None:
+def refuse_foreign_mounts(
+    application: ContainerGroup, containers: Mapping[str, ContainerDetails]
+) -> None:
     """Refuse if any container can write to a place that a restore would have to leave out."""
     volumes = list_volumes(application.engine)
     for name, container in containers.items():
-        for mount in container["Mounts"] or ():
-            if not mount["RW"] or mount["Type"] == "tmpfs":
+        for mount in container.mounts:
+            if not mount.is_writable or mount.type == "tmpfs":
                 continue
-            if mount["Type"] != "volume":
-                kind = f"a {mount['Type']} mount"
-            elif _has_subpath(container, mount["Name"]):
+            if mount.type != "volume":
+                kind = f"a {mount.type} mount"
+            elif _has_subpath(container, mount.name):
                 kind = "only a part of a volume"
             else:
-                kind = _describe_foreign(volumes[mount["Name"]], application)
+                kind = _describe_foreign(volumes[mount.name], application)
             if kind:
                 raise VolumeRefusedError(
-                    f"{name} can write to {mount['Destination']}, which is {kind}. "
+                    f"{name} can write to {mount.destination}, which is {kind}. "
                     "straybit leaves that alone, and never restores only a part of a cluster. "
                     "Use a plain volume of this project, or mount it with `:ro`"
                 )
 
 
-def _has_subpath(container: Details, volume: str) -> bool:
-    for mount in container["HostConfig"].get("Mounts") or ():
-        subpath = (mount.get("VolumeOptions") or {}).get("Subpath")
-        if subpath and mount.get("Source") == volume and not mount.get("ReadOnly"):
+def _has_subpath(container: ContainerDetails, volume: str) -> bool:
+    for mount in container.host_config.mounts:
+        subpath = mount.volume_options.subpath
+        if subpath and mount.source == volume and not mount.read_only:
             return True
     return False
 
@@ -111,14 +108,14 @@ def _describe_foreign(volume: Mapping[str, Any], application: ContainerGroup) ->
 def refuse_other_users(engine: Engine, project: str, volumes: Collection[str]) -> None:
     """Refuse if a container that is no service of the project uses one of these volumes."""
     for user in users_of(engine, volumes):
-        labels = user["Labels"]
-        mounts = [mount for mount in user["Mounts"] if mount.get("Name") in volumes]
-        is_writing = user["State"] in STARTED and any(mount["RW"] for mount in mounts)
+        labels = user.labels
+        mounts = [mount for mount in user.mounts if mount.name in volumes]
+        is_writing = user.state in STARTED and any(mount.is_writable for mount in mounts)
         # An image that compose has built passes the project's label on to any container.
         is_member = labels.get(PROJECT) == project and ONE_OFF in labels
         if not is_member or (labels[ONE_OFF] != "False" and is_writing):
             raise VolumeRefusedError(
-                f"the volume {mounts[0]['Name']} is also used by {container_name(user)}, "
+                f"the volume {mounts[0].name} is also used by {user.name}, "
                 f"which is no service of {project}. Remove that container first"
             )
 

@@ -77,8 +77,8 @@ def find_earlier_damage(services: ComposeServices) -> str:
 def _path_of(services: ComposeServices, name: str) -> Path:
     """Return the file for a container's data, which lasts as long as its volumes if it has any."""
     container = services.inspect(name)
-    volumes = sorted(mount["Name"] for mount in container["Mounts"] if mount["Type"] == "volume")
-    places = [_identify_volume(services, volume) for volume in volumes] or [container["Id"]]
+    volumes = sorted(container.volumes)
+    places = [_identify_volume(services, volume) for volume in volumes] or [container.id]
     key = _digest("\n".join([name, services.hints.state[service_of(name)], *places]))
     return Path(gettempdir(), f"straybit-{os.getuid()}-damage-{key}.json")
 

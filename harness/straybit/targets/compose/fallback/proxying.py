@@ -18,7 +18,7 @@ from straybit.backends.containers.route import HOST, PortRoute
 from straybit.backends.readiness import await_proxy
 from straybit.engine.capture.allowlist import HostAllowlist
 from straybit.targets.compose.containers.application import Application
-from straybit.targets.compose.containers.group import READY_S, container_name
+from straybit.targets.compose.containers.group import READY_S
 from straybit.targets.compose.containers.ownership import STOP_TIMEOUT
 from straybit.targets.compose.description.hints import Hints
 from straybit.targets.compose.description.links import UNKNOWN_PORT, ComposeLink
@@ -119,7 +119,7 @@ def _insert_proxies(
 ) -> ProxyServers:
     """Stop the services that change, start the proxies, and recreate those services."""
     running = application.summaries("running")
-    services = {container_name(summary): application.service_in(summary) for summary in running}
+    services = {summary.name: application.service_in(summary) for summary in running}
     replicas = Counter(services.values())
     scales = [f"--scale={name}={replicas[name]}" for name in override.changed]
     up = ("up", "--no-deps", "--no-build", *STOP_TIMEOUT, *scales)

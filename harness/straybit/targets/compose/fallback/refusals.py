@@ -43,10 +43,10 @@ def check_recreation(
     hashes = dict(line.split() for line in output.splitlines() if line)
     for summary in application.summaries("running"):
         name = application.service_in(summary)
-        details = application.inspect(summary)
+        details = application.inspect(summary.id)
         if name not in services or details is None:
             continue
-        if hashes.get(name) != summary["Labels"].get(CONFIG_HASH):
+        if hashes.get(name) != summary.labels.get(CONFIG_HASH):
             raise EngineError(
                 f"{name} is running with other settings than the compose file has now. "
                 "Set the variables that it was started with, or run `docker compose up` again."

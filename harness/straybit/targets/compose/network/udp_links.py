@@ -11,7 +11,6 @@ from typing import NamedTuple
 from straybit.backends.containers.containers import service_of
 from straybit.backends.containers.engine import EngineError
 from straybit.targets.compose.containers.application import Application
-from straybit.targets.compose.containers.group import addresses_of
 from straybit_faults.attach.frames import SeenDatagrams
 from straybit_faults.attach.link_set import stable_port
 from straybit_faults.attach.sockets import UDP_TABLES, parse_sockets
@@ -54,7 +53,7 @@ def watch_datagrams(application: Application) -> tuple[set[DatagramLink], set[st
     owners = {
         address: application.service_in(summary)
         for summary in application.summaries("running")
-        for address in addresses_of(summary)
+        for address in summary.addresses
     }
     command = ["cat", *map(str, UDP_TABLES), _TRACKED_FLOWS]
     containers = application.containers()

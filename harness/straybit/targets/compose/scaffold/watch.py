@@ -46,7 +46,7 @@ def watch_application(application: Application, say: Say) -> SeenApplication:
         host.recognise()
         used = host.used_links().items()
         return SeenApplication(
-            images={name: services.inspect(name)["Image"] for name in names},
+            images={name: services.inspect(name).image for name in names},
             links={link: wire for link, wire in used if {TEST, *names}.issuperset(link_ends(link))},
             s3_ports=s3_ports,
             hints=hints,

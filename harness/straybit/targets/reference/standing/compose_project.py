@@ -63,7 +63,7 @@ def attach_project(project: str) -> Iterator[ReferenceCluster]:
         engine = stack.enter_context(closing(_find_engine_of(project)))
         containers = stack.enter_context(closing(ProjectContainers(engine, project)))
         containers.find()
-        containers.use_route(open_route(engine, containers.inspect(BACK)["Image"]))
+        containers.use_route(open_route(engine, containers.inspect(BACK).image))
         proxy = ProxyServer(HOST, containers.port(BACK, API))
         await_proxy(proxy, BACK, containers, budget_s=DockerBackend.start_s)
         proxy.follow_clock()
@@ -86,9 +86,9 @@ def _find_engine_of(project: str) -> Engine:
         on_error.callback(engine.close)
         states = {}
         for container in engine.containers(f"{PROJECT_LABEL}={project}"):
-            labels = container["Labels"]
+            labels = container.labels
             if RUN in labels:
-                states[labels.get(SERVICE)] = container["State"]
+                states[labels.get(SERVICE)] = container.state
         has_proxies = FRONT in states and BACK in states
         any_running = "running" in states.values()
         if not (has_proxies and any_running):
@@ -113,15 +113,14 @@ class ProjectContainers(Containers):
         """Find the containers, and which of them are paused. Raises EngineError."""
         super().find()
         for name in self:
-            self.set_paused(name, self.inspect(name)["State"]["Paused"])
+            self.set_paused(name, self.inspect(name).state.paused)
 
     def environment(self) -> dict[str, str]:
         """Return the variables that describe the cluster.
 
         All nodes have the same values, so they are read from the container of straybit's proxy.
         """
-        pairs = (variable.partition("=") for variable in self.inspect(BACK)["Config"]["Env"])
-        return {name: value for name, _, value in pairs}
+        return self.inspect(BACK).config.environment
 
     def control_address(self, name: str) -> tuple[str, int]:
         """Return the address of a node's control port."""

@@ -9,7 +9,7 @@ from straybit.apps.disrupt.faults import CallFault
 from straybit.apps.disrupt.kills import refused_kills
 from straybit.backends.containers.bindings import PortBinding
 from straybit.backends.containers.containers import Containers
-from straybit.backends.containers.engine import EngineError
+from straybit.backends.containers.engine import Engine, EngineError
 from straybit.backends.containers.revival import Revival, revive
 from straybit.targets.compose.containers.services import ComposeServices
 from straybit.targets.compose.containers.stopping import StopEffects, StopRules
@@ -99,7 +99,7 @@ def test_the_guardian_starts_owners_first_and_names_new_ports(capfd):
         }
 
     api = SimpleNamespace(inspect_container=inspect, start=started.append)
-    engine = SimpleNamespace(ask=lambda call, _: call(api))
+    engine = Engine(api, "")
     assert revive(engine, Revival(running=("app", "vpn"))) == []
     assert started == ["vpn", "app"]
     assert "80/tcp of vpn is now published at port 32770" in capfd.readouterr().err
