@@ -89,6 +89,21 @@ def accepts_cluster(init: F) -> F:
     return create  # type: ignore[return-value]  # it has every argument of `init`
 
 
+def accepts_parts(init: F) -> F:
+    """0.5: `Cluster(machines, network, groups=, clock=)` instead of a `Site`."""
+
+    def create(
+        cluster: Any, machines: Any, network: Any = None, *, groups: Any = None, clock: Any = None
+    ) -> None:
+        site = machines
+        if network is not None:
+            site_type = import_module("straybit.chaos.site").Site
+            site = site_type(machines, network, groups, nodes=machines.names, clock=clock)
+        init(cluster, site)
+
+    return create  # type: ignore[return-value]  # it also takes the one argument of `init`
+
+
 class HistoryAttributes:
     """0.6: `history.data` and `history.operations`, which are now derived from the log."""
 
