@@ -64,7 +64,7 @@ def test_a_reset_neither_erases_nor_hides_writes(start):
     trial.expect_recovered(within_s=30)
 
     cluster.backend.services.shell("node", "touch /tmp/forget")
-    with pytest.raises(TrialFailed, match="missing on every node: written through node#1,"):
+    with pytest.raises(TrialFailed, match="missing on node#1: written through node#1,"):
         cluster.trial(Kill(cluster.leader())).play()
 
 
@@ -73,7 +73,7 @@ def test_a_reset_neither_erases_nor_hides_writes(start):
     ("defect", "message"),
     [
         ("tail -n 3 /tmp/ids | tr s r >>/tmp/ids", "changed on node#1"),
-        ("cat /tmp/ids >/tmp/skipped; : >/tmp/ids", "missing on every node"),
+        ("cat /tmp/ids >/tmp/skipped; : >/tmp/ids", "missing on node#1"),
     ],
 )
 def test_printing_an_id_is_not_enough(start, defect, message):
