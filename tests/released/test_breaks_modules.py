@@ -50,6 +50,7 @@ NAMES = {
     "straybit.standing.card": "NoClusterError read_card write_card",
     "straybit.steady": "NotSteadyError Steady probe_steady wait_steady",
     "straybit.systems.clients": "HOST RespClient",
+    "straybit.targets.reference.traffic": "GossipTraffic S3Traffic traffic_for",
     "straybit.testing": "Clusters Trials",
     "straybit.traffic": "Answer GossipTraffic S3Traffic Traffic traffic_for",
     "straybit.trial": "InvalidTrial Trial TrialFailed",
