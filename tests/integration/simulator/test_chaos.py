@@ -188,8 +188,8 @@ def test_a_failure_says_why_a_check_could_not_notice(cluster, defences, by, reas
     with pytest.raises(TrialFailed, match=f"{by} did not notice") as failure:
         with running.trial(UPLOAD) as trial:
             trial.expect_detected(by=by, within_s=0.1)
-    second_line = str(failure.value).splitlines()[1]
-    assert second_line.startswith(reason or "flip: ")
+    next_line = str(failure.value).partition(f"{by} did not notice")[2].splitlines()[1]
+    assert next_line.startswith(reason or "flip: ")
 
 
 def test_a_balancer_that_was_taken_out_gets_no_more_uploads(cluster):

@@ -116,6 +116,7 @@ def test_the_record_is_whole():
         id="t1",
         outcome=Outcome.DETECTED,
         why="detected by gossip-crc, and no wrong value was accepted",
+        decided_by="detection",
         flips=(flip,),
         at_s=0.004,
         receipts=trial.receipts,
