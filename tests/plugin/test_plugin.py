@@ -248,7 +248,7 @@ def failures(warm_pytest, tmp_path_factory):
 
 def test_a_dangerous_outcome_fails_a_test_that_does_not_expect_it(failures):
     """A dangerous outcome, such as SPREAD, fails a test unless the test expects it."""
-    failures.assert_outcomes(failed=4, passed=1)
+    failures.assert_outcomes(failed=2, errors=2, passed=1)
     failures.stdout.fnmatch_lines(
         [
             "The corrupted message spread wrong values to other servers (SPREAD).",
@@ -267,7 +267,7 @@ def test_a_failure_is_reported_in_a_few_lines(failures):
     assert "pytest_plugin/__init__.py" not in text
     assert "trial.py:" not in text
     told = re.split(r"\n_{5,} ", re.split("=+ straybit =", text)[0])[1:]
-    parts = {part.split()[0]: part.splitlines()[1:] for part in told}
+    parts = {re.search(r"test_\w+", part)[0]: part.splitlines()[1:] for part in told}
     assert max(map(len, parts.values())) <= 15
     assert (
         parts["test_silent"][0]
