@@ -1,6 +1,7 @@
 """A cluster that breaks after its recovery fails the run, which names the last fault."""
 
 import json
+import os
 import shutil
 from pathlib import Path
 
@@ -103,3 +104,35 @@ def test_what_a_test_breaks_on_purpose_is_no_late_harm(pytester):
     """The correct twin."""
     result = run_suite(pytester, f"    cluster.kill('gossip-3'); {LATER}")
     assert result.ret == 0, result.stdout.str()
+
+
+OWN_POOLS = """
+import threading
+from contextlib import closing
+import pytest
+from straybit import Pause
+from straybit.targets.reference.clusters import Clusters
+
+@pytest.fixture
+def straybit_systems():
+    with closing(Clusters()) as systems:
+        yield systems
+    threading.Event().wait(1)
+
+def test_a_pause(cluster):
+    cluster.trial(Pause("replica")).play()
+
+def test_next(cluster): pass
+"""
+
+
+@pytest.mark.docker
+@pytest.mark.long
+def test_a_cluster_that_its_fixture_has_stopped_is_no_late_harm(
+    pytester, docker_engine, monkeypatch
+):
+    """A suite may have a pool for each test or module."""
+    monkeypatch.setenv("COMPOSE_PROJECT_NAME", f"straybit-pools-{os.getpid()}")
+    pytester.makepyfile(OWN_POOLS)
+    target = Path(__file__).with_name("pairs") / "compose.yaml"
+    pytester.runpytest_subprocess(f"--straybit-target={target}").assert_outcomes(passed=2)

@@ -360,14 +360,14 @@ def straybit_state(pytestconfig: pytest.Config) -> Callable[[], Mapping[str, str
 
 
 @pytest.fixture(scope="session")
-def straybit_systems(pytestconfig: pytest.Config) -> Iterator[Clusters]:
+def straybit_systems() -> Iterator[Clusters]:
     """The running system of this session. It is kept while tests ask for the same one."""
     from straybit.pytest_plugin import starting  # noqa: PLC0415 - as above
     from straybit.targets.reference.clusters import Clusters  # noqa: PLC0415 - as above
 
     with closing(Clusters()) as systems:
         yield systems
-        starting.late_harm_of(pytestconfig).check(unless_recent=True)
+        starting.late_harm_of(systems).check(unless_recent=True)
 
 
 @pytest.fixture
@@ -412,7 +412,9 @@ def cluster(
     request.node.stash[CLUSTER_TEST] = test
     tries = attempts.attempts_of(request.node)
     test.earlier_attempts = list(tries.earlier)
-    starting.late_harm_of(request.config).check(unless_recent=True)  # before the system is renewed
+    starting.late_harm_of(straybit_systems).check(
+        unless_recent=True
+    )  # before the system is renewed
 
     running: Cluster
     system: System
@@ -450,13 +452,13 @@ def cluster(
         system = starting.get_system(straybit_systems, straybit_target, name, straybit_seed)
         running = cluster_of(system, Overrides(workload=straybit_workload, steady=straybit_steady))
         if not is_named:
-            starting.forget_faults_with_test(request, straybit_target)
+            starting.forget_faults_with_test(request, straybit_target, straybit_systems)
         has_overrides = straybit_workload is not None or straybit_steady is not None
         test.needs_pytest = has_overrides or starting.needs_pytest_path(request.config, name)
         test.folder = getattr(system.backend, "home", None)
         test.about = {"backend": getattr(system.backend, "name", ""), "defended": OWN_DEFENCES}
 
-    tries.trials = _begin_trials(test, system, request, straybit_budgets)
+    tries.trials = _begin_trials(test, system, request, straybit_budgets, pool=straybit_systems)
     tries.watch = starting.watch_for_starvation(system, running)
     with (
         starting.restoring(running),
@@ -468,7 +470,12 @@ def cluster(
 
 
 def _begin_trials(
-    test: ClusterTest, system: System, request: pytest.FixtureRequest, budgets: dict[str, float]
+    test: ClusterTest,
+    system: System,
+    request: pytest.FixtureRequest,
+    budgets: dict[str, float],
+    *,
+    pool: Clusters,
 ) -> Trials:
     """Give a system the trials of a new test, whose failures wait for `expect_outcome`."""
     from straybit.chaos.trial.trials import Trials  # noqa: PLC0415 - only for tests with a cluster
@@ -477,7 +484,7 @@ def _begin_trials(
     def remember_replay(replay: str) -> None:
         test.replay = replay
 
-    late_harm = late_harm_of(request.config)
+    late_harm = late_harm_of(pool)
     late_harm.forget(unless_on=system.backend)
     trials = Trials(
         system,

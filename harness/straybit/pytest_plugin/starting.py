@@ -131,18 +131,20 @@ def get_cluster(
     pytest.fail(reason, pytrace=False)
 
 
-_LATE_HARM: pytest.StashKey[LateHarmWatch] = pytest.StashKey()
+_LATE_HARM: WeakKeyDictionary[Clusters, LateHarmWatch] = WeakKeyDictionary()
 
 
-def late_harm_of(config: pytest.Config) -> LateHarmWatch:
-    """Return the watch that all tests of a run share."""
-    return config.stash.setdefault(_LATE_HARM, LateHarmWatch())
+def late_harm_of(systems: Clusters) -> LateHarmWatch:
+    """Return the watch that the tests of a pool share. It ends with the pool, as its systems do."""
+    return _LATE_HARM.setdefault(systems, LateHarmWatch())
 
 
-def forget_faults_with_test(request: pytest.FixtureRequest, target: Target | Compose) -> None:
+def forget_faults_with_test(
+    request: pytest.FixtureRequest, target: Target | Compose, systems: Clusters
+) -> None:
     """Do not probe a fixture's written target after its test: it may need other fixtures."""
     if hasattr(target, "start"):
-        request.addfinalizer(late_harm_of(request.config).forget)
+        request.addfinalizer(late_harm_of(systems).forget)
 
 
 def watch_for_starvation(system: System, cluster: Cluster) -> StarvationWatch:

@@ -88,6 +88,7 @@ class Trial(Phases):
     _expected: frozenset[Outcome] = frozenset()
     _expects_fresh_reads = False
     _was_available = False
+    _early_harm_line = ""
 
     @property
     def summary(self) -> str:
@@ -160,7 +161,8 @@ class Trial(Phases):
         """Begin the message of a failed expectation with any harm that showed later."""
         harm = next(describe_harm(self._findings()), "")
         if harm not in str(error):
-            error.args = (f"{harm}\n{error}",)
+            message = str(error).removeprefix(self._early_harm_line)  # its counts are out of date
+            error.args = (f"{harm}\n{message}",)
 
     def play(self, *, watch_s: float = 0.0) -> records.Trial:
         """Run the whole trial and return its record.
@@ -259,7 +261,8 @@ class Trial(Phases):
             reaction = self._system.describe_reaction(by, history.receipts[0])
             message = f"{message}\n{reaction}".rstrip()
         if findings.has_wrong_data or findings.crashed:
-            message = f"{next(describe_harm(findings))}\n{message}"
+            self._early_harm_line = f"{next(describe_harm(findings))}\n"
+            message = self._early_harm_line + message
         # In both cases, the flip would not have been rejected, however idle the machine was.
         if by is not None and (reason := self._system.why_blind(by)):
             self._fail(f"{message}\n{reason}")
