@@ -73,6 +73,10 @@ def test_all_mistakes_are_named_at_once_and_tried_once(run_suite):
     assert second["took_s"] < 1
 
 
+def first_message(test):
+    return next(result["message"] for result in test["results"] if result["message"])
+
+
 ROT_TESTS = """
 from straybit import BitRot
 
@@ -95,7 +99,7 @@ def test_bit_rot_says_what_to_change(run_suite):
     }
     gateway, store = run_suite(description, ROT_TESTS)
     assert gateway["status"] == "error"
-    assert "Write BitRot('store')" in gateway["reason"]
-    message = next(result["message"] for result in store["results"] if result["message"])
+    assert "Write BitRot('store')" in first_message(gateway)
+    message = first_message(store)
     assert message.startswith("store exited")
     assert 'disk-checksum: "read checksum error"' in message
