@@ -16,7 +16,7 @@ import msgspec
 import tenacity
 
 from straybit.chaos.errors import UnsupportedError
-from straybit.chaos.history.operations import Origin, TrialStage
+from straybit.chaos.history.operations import Origin, Put, Status, TrialStage
 from straybit.chaos.workload.generators import KeySpace, every_kind
 from straybit.chaos.workload.object_client import object_store
 from straybit.chaos.workload.probes import (
@@ -62,6 +62,11 @@ An upload that timed out may still hold its key's lock, or arrive late and repla
 REMOVAL_TIMEOUT_S = 30.0
 """How long to try to remove the bucket. The server may still be recovering from the last test."""
 REMOVAL_INTERVAL_S = 0.2
+LATE_UPLOAD_S = 15.0
+"""How long a server may go on with an upload after its client has given up.
+
+SeaweedFS retries such an upload while it starts, and then creates a deleted bucket again.
+"""
 MAX_REJECTIONS = 10_000
 """Number of rejections that are kept until a trial asks for them."""
 
@@ -278,6 +283,19 @@ class S3Endpoints:
             reply = replace(recorder, node=service).send(s3, S3Request("GET", bucket, key))
             if reply.status != 404:
                 return  # one upload without a verdict decides the trial
+
+    def late_uploads_for_s(self) -> float:
+        """Return for how long the upload of a probe that timed out may still be stored."""
+        given_up_at = [
+            probe.ended
+            for probe in self.probe_log.operations()
+            if isinstance(probe.request, Put)
+            and probe.status is Status.UNKNOWN
+            and probe.ended - probe.began >= PROBE_TIMEOUT_S
+        ]
+        if not given_up_at:
+            return 0.0
+        return max(0.0, max(given_up_at) + LATE_UPLOAD_S - time.monotonic())
 
     def remove_bucket(self) -> str:
         """Remove the bucket from every store. Return what was left behind, or an empty string."""

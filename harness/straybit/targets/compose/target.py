@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import re
 import shlex
+import time
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import ExitStack, closing, contextmanager, suppress
 from functools import partial
@@ -14,6 +15,7 @@ import msgspec
 
 from straybit.backends import BackendError
 from straybit.backends.containers.engine import find_engine
+from straybit.backends.signals import is_stopping
 from straybit.chaos.errors import TargetError
 from straybit.engine.experiment.command import CommandRunner
 from straybit.quoting import gate
@@ -120,6 +122,8 @@ def _remove_bucket(host: ComposeHost) -> None:
     if host.away():  # the last test has left a service down
         with suppress(BackendError, ProxyError):
             host.services.revive()
+    if not is_stopping():
+        time.sleep(host.s3_endpoints.late_uploads_for_s())  # S3 cannot list or cancel them
     announce(host.s3_endpoints.remove_bucket())
 
 
