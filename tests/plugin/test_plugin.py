@@ -113,6 +113,7 @@ def test_an_undefended_cluster_fails_with_one_replay_line(run, pytester):
         "",
         "*.py:*: trial.expect_detected(*",
         f"repeat: {line}",
+        "(A flip id reads *",
     ]
     result.stdout.fnmatch_lines(said, consecutive=True)
     assert result.stdout.str().count("straybit replay") == 1

@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Collection, Iterable, Sequence
 from dataclasses import KW_ONLY, dataclass
 from typing import Protocol
 
-from straybit.chaos.history.records import SentOn
+from straybit.chaos.history.records import SentOn, TrialHistory
 from straybit.chaos.history.rot import RotReceipt
 from straybit.chaos.workload.recorder import OperationLog, Recorder
 from straybit.chaos.workload.s3_clients import DEFAULT_CHECKSUM
@@ -109,6 +109,18 @@ class InstrumentedSystem(System):
     def describe_reaction_to_rot(self, check: str | None, receipt: RotReceipt) -> str:
         """Return what a node did about a damaged file that `check`, or any, has not noticed."""
         return ""
+
+    def suggest_checks(self, history: TrialHistory) -> Sequence[str]:
+        """Return lines of advice about log lines that could be a check, and have no pattern."""
+        return ()
+
+    def missing_logs(self, nodes: Collection[str], check: str | None = None) -> Sequence[str]:
+        """Return the nodes without a log in which `check`, or any, could report damage to these."""
+        return ()
+
+    def limits_reached(self, since: float) -> Sequence[str]:
+        """Return a sentence for each limit that straybit may have made a container reach."""
+        return ()
 
     def remember_damage(self) -> None:
         """Remember what is wrong now, if it can outlive this object."""

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import ast
 from collections.abc import Generator
-from contextlib import suppress
+from contextlib import nullcontext, suppress
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
@@ -95,7 +95,8 @@ def pytest_runtest_call(item: pytest.Item) -> Generator[None, object, object]:
     """Fail a test if a trial saw harm that the test did not explicitly expect."""
     trials = item.stash.get(CLUSTER_TEST, ClusterTest({})).trials
     try:
-        result = yield
+        with nullcontext() if trials is None else trials.void_at_limits():
+            result = yield
         if trials is not None:
             trials.raise_harm()
     except BaseException:

@@ -18,6 +18,7 @@ from straybit.journal import records
 from straybit.outcome import Outcome
 from straybit.quoting import gate
 from straybit.report import facts
+from straybit.report.ids import explain_ids
 from straybit.report.suite.story import ReportedTest
 
 LOGS = "logs"
@@ -34,7 +35,7 @@ _RUN_ID = re.compile("[0-9a-f]{16}")
 def describe_test(test: ReportedTest, *, verbose: bool, problem: str = "") -> Iterator[str]:
     """Yield the name of a test with its recovery times and the data that it checked.
 
-    If `verbose` is true, also describe all trials and alarms.
+    If `verbose` is true, also describe all trials and alarms, and suggest checks after a pass.
     `problem` says why the test has failed or has no verdict, and comes first.
     """
     lines: list[str] = []
@@ -50,6 +51,9 @@ def describe_test(test: ReportedTest, *, verbose: bool, problem: str = "") -> It
     for check in test.data:
         if not any(f" {line}".endswith(f" {check.summary}") for line in lines):
             lines.append(check.summary)
+    if verbose and not problem:
+        for advice in dict.fromkeys(history.suggested_checks for history in test.histories):
+            lines += advice
     if problem and lines:
         lines.insert(0, problem)
     if lines:
@@ -124,7 +128,8 @@ def shorten_failure(
             representation.reprcrash.lineno = frames[-1].lineno + 1
     places = [_describe_frame(frame, item) for frame in frames[-MAX_FRAMES:]]
     repeat = [f"repeat: {gate.quote(replay)}"] if replay else []
-    representation.reprtraceback.reprentries[-1].lines = [*message, "", *places, *repeat]
+    explained = explain_ids([*message, "", *places, *repeat])
+    representation.reprtraceback.reprentries[-1].lines = list(explained)
     return representation
 
 

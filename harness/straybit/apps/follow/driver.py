@@ -94,6 +94,10 @@ class FollowDriver:
         if self.services is None and self.stores is not None:
             self.stores.reset()  # containers are reset by the rerun driver, once they all run
         run = self.rerun.run(TEST, fault=flip)
+        if self.services is not None and flip is not None:
+            # Without them, a rejection would look like a silent loss.
+            involved = {end for message in run.capture.messages for end in ends_of(message)}
+            self.services.require_logs(involved, "`straybit follow`")
         gaps = () if self.services is None else sorted(self.services.proxies.gaps())
         return RunObservation(
             failure=run.failure,

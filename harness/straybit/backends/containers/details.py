@@ -67,6 +67,20 @@ class RestartPolicy(_Record, frozen=True):
     name: str = ""
 
 
+class LogConfig(_Record, frozen=True):
+    """A logging driver and its options."""
+
+    type: str = ""
+    config: dict[str, str] = {}
+
+    @property
+    def is_readable(self) -> bool:
+        """Whether `docker logs` works. For a remote driver, it reads a local cache."""
+        if self.type in ("json-file", "local", "journald"):
+            return True
+        return self.type != "none" and self.config.get("cache-disabled") != "true"
+
+
 class HostConfig(_Record, frozen=True):
     """The settings that depend on the host. A summary has only `network_mode`."""
 
@@ -78,6 +92,11 @@ class HostConfig(_Record, frozen=True):
     port_bindings: dict[str, tuple[HostPort, ...]] = {}
     tmpfs: dict[str, str] = {}
     mounts: tuple[RequestedMount, ...] = ()
+    log_config: LogConfig = field(default_factory=LogConfig)
+    pids_limit: int = 0
+    """How many processes and threads it may have; 0 or -1 for any number."""
+    memory: int = 0
+    """Its limit in bytes, or 0."""
 
 
 class Healthcheck(_Record, frozen=True):

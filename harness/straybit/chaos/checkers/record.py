@@ -17,7 +17,7 @@ from straybit.chaos.checkers.validity import blame_host, describe_inherited, why
 from straybit.chaos.history.records import TrialHistory
 from straybit.journal import records
 from straybit.journal.records import Detection, Local, TrialKind, TrialPhases
-from straybit.outcome import Evidence, by_luck, judge
+from straybit.outcome import Evidence, Outcome, by_luck, judge
 from straybit_faults.receipt import Receipt
 
 
@@ -70,6 +70,12 @@ def make_record(findings: TrialFindings) -> records.Trial:
         requests=len(clients.reread),
         requests_lost=sum(answer.lost for answer in clients.reread),
     )
+
+
+def outcome_if_logged(findings: TrialFindings) -> Outcome:
+    """Return the outcome that a valid trial would have if a check had logged the fault."""
+    evidence = _evidence(findings, is_valid=True)
+    return judge(msgspec.structs.replace(evidence, detected_by=("a check",)))
 
 
 def trial_record(

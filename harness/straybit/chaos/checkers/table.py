@@ -113,6 +113,8 @@ def explain_outcome(findings: TrialFindings) -> tuple[str, str]:
     name, reason = next(
         (name, line) for name, check in CHECKERS.items() for line in check(findings)
     )
+    if findings.history.missing_logs and not findings.detections:
+        reason += f"; there is no log of {', '.join(findings.history.missing_logs)}"
     return name, "; ".join([reason, *(rot.describe() for rot in findings.rots)])
 
 

@@ -33,6 +33,7 @@ def _reasons(findings: TrialFindings) -> Iterator[str]:
     if _may_hide_damage(history) and not findings.is_harm_proven:
         yield f"cannot tell whether there is damage: {'; '.join(history.away)}"
     yield from _delivery_problems(findings)
+    yield _doubt_about_refusal(findings)
     if history.ended is not None:
         yield doubt_about_rot(findings)
     yield from _earlier_damage(findings)
@@ -48,12 +49,35 @@ def doubt_about_rot(findings: TrialFindings) -> str:
     return next(filter(None, (rot.doubt for rot in findings.rots)), "")
 
 
+def describe_missing_logs(user: str, nodes: Collection[str]) -> str:
+    """Say that `user` needs logs that do not exist, and how to get them."""
+    return (
+        f"{user} needs the log of {', '.join(nodes)}, which the engine does not keep. "
+        "Set `logging: {driver: local}` there"
+    )
+
+
+def _doubt_about_refusal(findings: TrialFindings) -> str:
+    """A node may refuse to use a damaged file, but only its log shows that it did."""
+    history = findings.history
+    damaged = {rot.receipt.node for rot in history.rot if not rot.is_control}
+    nodes = damaged.intersection(history.missing_logs)
+    if not nodes or findings.has_wrong_data or not nodes.issuperset(findings.crashed):
+        return ""
+    has_ended = history.ended is not None
+    if findings.crashed or (has_ended and (findings.stays_broken or findings.hung)):
+        user = "a node failed after bit rot; to tell whether it refused the file, straybit"
+        return describe_missing_logs(user, sorted(nodes))
+    return ""
+
+
 def host_problems(history: TrialHistory) -> list[str]:
     """Describe each problem of the machine that affected a service or the evidence."""
     exits = [exit for exit in history.exits if exit.host]
     if history.is_repair:  # a test may restart services with its own tools
         exits = [exit for exit in exits if not exit.was_signalled]
     problems = [f"{exit.service}: {exit.host}" for exit in exits]
+    problems += history.limits_reached
     problems += history.gaps
     if not problems and history.clock_jump:
         problems.append(history.clock_jump)
@@ -162,7 +186,7 @@ def find_timing_doubt(
 def choose_retry(findings: TrialFindings) -> Retry:
     """Return whether an invalid trial may be tried again."""
     history = findings.history
-    if findings.crashed:
+    if findings.crashed or history.limits_reached:
         return Retry.NEVER
     if has_stalled(history) or history.clock_jump:
         did_badly = findings.is_harm_proven or findings.recovery.problems or findings.clients.hung

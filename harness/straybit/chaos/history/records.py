@@ -294,9 +294,15 @@ class TrialHistory(msgspec.Struct, HistoryAttributes, kw_only=True):
     gaps: tuple[str, ...] = ()
     """Evidence that was lost, such as log lines."""
     clock_jump: str = ""
+    limits_reached: tuple[str, ...] = ()
+    """A sentence for each limit that a container reached while straybit was using it."""
+    missing_logs: tuple[str, ...] = ()
+    """The nodes that could have logged a detection, but have no log."""
 
     # What the caller adds
     doubts: list[Doubt] = []
+    suggested_checks: tuple[str, ...] = ()
+    """Lines of advice about what the nodes logged, and no pattern matched."""
     sticky: bool | None = None
     """Whether damage had stayed before the caller repaired the system."""
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import threading
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, contextmanager
 from copy import deepcopy
 from dataclasses import replace
@@ -12,6 +12,7 @@ from typing import TypeVar
 from weakref import WeakSet
 
 from straybit.chaos.errors import TargetError, UnsupportedError
+from straybit.chaos.history.records import TrialHistory
 from straybit.chaos.history.rot import RotReceipt
 from straybit.chaos.instruments import HealthCheck, HealthProbe, InstrumentedSystem
 from straybit.target import Answer, Notice, State, Step, System
@@ -137,6 +138,18 @@ class Guard(InstrumentedSystem):
     def describe_reaction_to_rot(self, check: str | None, receipt: RotReceipt) -> str:
         """See InstrumentedSystem."""
         return self._instruments.describe_reaction_to_rot(check, receipt)
+
+    def suggest_checks(self, history: TrialHistory) -> Sequence[str]:
+        """See InstrumentedSystem."""
+        return self._instruments.suggest_checks(history)
+
+    def missing_logs(self, nodes: Collection[str], check: str | None = None) -> Sequence[str]:
+        """See InstrumentedSystem."""
+        return self._instruments.missing_logs(nodes, check)
+
+    def limits_reached(self, since: float) -> Sequence[str]:
+        """See InstrumentedSystem."""
+        return self._instruments.limits_reached(since)
 
     def note_disturbance(self) -> None:
         """See InstrumentedSystem."""

@@ -11,7 +11,7 @@ from straybit.chaos.checkers.availability import required_writers
 from straybit.chaos.checkers.findings import TrialFindings
 from straybit.chaos.checkers.ledger import check_ledger, fault_began_at
 from straybit.chaos.checkers.load import MAX_SLOWDOWN
-from straybit.chaos.errors import LateHarmError, TargetError
+from straybit.chaos.errors import InvalidTrial, LateHarmError, TargetError
 from straybit.chaos.history.operations import TrialStage
 from straybit.chaos.history.records import TrialHistory
 from straybit.chaos.instruments import InstrumentedSystem
@@ -54,7 +54,10 @@ class LateHarmWatch:
             self._observer = None
 
     def check(self, *, unless_recent: bool = False) -> None:
-        """Raise LateHarmError, once, if a service has exited, or the system stays broken."""
+        """Raise LateHarmError, once, if a service has exited, or the system stays broken.
+
+        Raises InvalidTrial instead if a container has reached a limit.
+        """
         if (observer := self._observer) is None:
             return
         clock = observer.subject.clock
@@ -65,6 +68,8 @@ class LateHarmWatch:
             problems = self._find_problems(observer)
         except (BackendError, ProxyError):  # straybit's own means have failed, or are closed
             return
+        if problems and (limits := observer.subject.system.limits_reached(observer.history.start)):
+            raise InvalidTrial(f"INVALID: {limits[0]}")
         if problems:
             raise LateHarmError(_describe(observer.history, problems))
         if problems is not None:

@@ -12,7 +12,7 @@ from operator import attrgetter
 
 import msgspec
 
-from straybit.chaos.checkers.attribution import names_of
+from straybit.chaos.checkers.attribution import names_of, receiver_of
 from straybit.chaos.checkers.clients import describe_damage, first_sent_at
 from straybit.chaos.checkers.damage import receivers_of
 from straybit.chaos.checkers.delivery import find_read_times, is_in_proxy, needs_reading
@@ -312,8 +312,12 @@ class Observer:
         self.fetch_log()
         self.fetch_exits()
         self.fetch_load()
+        history.limits_reached = tuple(self._system.limits_reached(self._checkpoint.at))
         if not host_problems(history):  # otherwise the proxy may be out of reach
             history.clock_jump = self._backend.proxy.clock.explain_jump(self._clock_offset)
+            damaged = [rot.receipt.node for rot in history.rot]
+            if nodes := [*map(receiver_of, history.receipts), *damaged]:
+                history.missing_logs = tuple(self._system.missing_logs(nodes))
         services = receivers_of(history).union(history.compared)
         services.update(exit.service for exit in history.exits)
         history.servers = {service: self._backend.server(service) for service in sorted(services)}

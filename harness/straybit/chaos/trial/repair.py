@@ -87,7 +87,8 @@ class Repair:
         is_in_time = bounds.meets(limit_s)
         if reason := why_invalid(findings):
             retry = Retry.NEVER
-            if host_problems(self.history) and not findings.is_harm_proven:
+            may_pass = host_problems(self.history) and not self.history.limits_reached
+            if may_pass and not findings.is_harm_proven:
                 retry = Retry.AGAIN if is_in_time else Retry.SLOWER
             raise InvalidTrial(f"INVALID: {reason}", retry=retry)
 

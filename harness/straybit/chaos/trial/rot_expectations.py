@@ -45,7 +45,8 @@ def check_repaired(findings: TrialFindings, within_s: float) -> None:
         if rot.repaired_at is None:
             message = f"{receipt} was not repaired within {within_s:g} s"
             reasons = [rot.refusal] if rot.refusal else rot.latest.problems[:1]
-            _fail_absent(findings, rot, "; ".join([message, *reasons]), limit_s=within_s)
+            message = with_suggested_checks("; ".join([message, *reasons]), findings)
+            _fail_absent(findings, rot, message, limit_s=within_s)
         at_most_s = rot.repaired_at - receipt.at
         if at_most_s <= within_s:
             continue
@@ -56,6 +57,13 @@ def check_repaired(findings: TrialFindings, within_s: float) -> None:
             last_seen = format_duration(at_least_s)
             raise InvalidTrial(f"INVALID: {message}, but it was last checked after {last_seen}")
         _fail(message, unless=excuse_delay(findings.history, at_least_s, limit_s=within_s))
+
+
+def with_suggested_checks(message: str, findings: TrialFindings) -> str:
+    """Add advice to a failure that may be a node's refusal of a file, which no pattern names."""
+    if not findings.rots or findings.has_wrong_data:
+        return message
+    return "\n".join([message, *findings.history.suggested_checks])
 
 
 def _describe_delay(event: str, took_s: float, within_s: float) -> str:

@@ -14,10 +14,12 @@ from straybit.chaos.checkers.clients import first_sent_at
 from straybit.chaos.checkers.containment import can_see_spread, describe_escapes, describe_unchecked
 from straybit.chaos.checkers.findings import TrialFindings
 from straybit.chaos.checkers.load import excuse_absence, excuse_delay, patience_s
+from straybit.chaos.checkers.record import outcome_if_logged
 from straybit.chaos.checkers.rot import REPAIR, RotFindings
 from straybit.chaos.checkers.table import NO_STATE, describe_harm, why_untimed
 from straybit.chaos.checkers.validity import (
     choose_retry,
+    describe_missing_logs,
     excuse_outcome,
     find_timing_doubt,
     why_invalid,
@@ -39,7 +41,11 @@ from straybit.chaos.trial.data_expectations import (
     require_workload,
 )
 from straybit.chaos.trial.phases import POLL_INTERVAL_S, Phases
-from straybit.chaos.trial.rot_expectations import check_repaired, check_rot_detected
+from straybit.chaos.trial.rot_expectations import (
+    check_repaired,
+    check_rot_detected,
+    with_suggested_checks,
+)
 from straybit.chaos.trial.wording import describe_undetected, describe_unexpected, find_check
 from straybit.journal import records
 from straybit.outcome import DANGEROUS, Outcome
@@ -195,7 +201,11 @@ class Trial(Phases):
     def finish(self, *, sticky: bool | None = None) -> records.Trial:
         """See Phases; the record also has the expected outcome."""
         self.record = self._with_expected(super().finish(sticky=sticky))
+        self._suggest_checks()
         return self.record
+
+    def _suggest_checks(self) -> None:
+        self.history.suggested_checks = tuple(self._system.suggest_checks(self.history))
 
     # -- expectations, for tests -------------------------------------------------------------------
 
@@ -253,7 +263,16 @@ class Trial(Phases):
             if remaining_s <= 0:
                 return
 
+    def _require_logs(self, by: str | None) -> None:
+        """Raise InvalidTrial if a missing log may have had the detection, and nothing is wrong."""
+        findings = TrialFindings(self.history)
+        if not self.history.missing_logs or findings.has_wrong_data or findings.crashed:
+            return
+        if missing := self._system.missing_logs(self.history.missing_logs, by):
+            self._void(describe_missing_logs("expect_detected", missing), Retry.NEVER)
+
     def _fail_undetected(self, by: str | None, within_s: float) -> NoReturn:
+        self._require_logs(by)
         history = self.history
         findings = TrialFindings(history)
         message = describe_undetected(findings, by, within_s, advice=self._system.check_advice)
@@ -277,6 +296,8 @@ class Trial(Phases):
         delays = [rot.detected_after_s(by) for rot in findings.rots]
         slowest_s = None if None in delays else max(delay or 0.0 for delay in delays)
         self.detection_limits += ((by, AssertedLimit(within_s, slowest_s)),)
+        if slowest_s is None:
+            self._require_logs(by)
         check_rot_detected(findings, by, within_s, system=self._system)
 
     def expect_repaired(self, *, within_s: float | str | None = None) -> None:
@@ -289,6 +310,8 @@ class Trial(Phases):
             raise UnsupportedError("expect_repaired is about BitRot; use expect_recovered")
         within_s = self.budgets["recovered"] if within_s is None else self._stretched(within_s)
         self._watch_rot(lambda rot: rot.repaired_at is not None, within_s)
+        if not self._is_judged:
+            self._suggest_checks()
         check_repaired(self._findings(), within_s)
 
     def _watch_rot(self, is_done: Callable[[RotFindings], bool], timeout_s: float) -> None:
@@ -503,6 +526,7 @@ class Trial(Phases):
         findings = TrialFindings(self.history)
         if Outcome.DEGRADED in self._expected or self._expected - HARMLESS:
             self._late_harm.forget()
+        self._require_known_outcome(record.outcome, findings)
         if record.outcome in self._expected:
             return
         if not self._expected and record.outcome in HARMLESS and not findings.stays_broken:
@@ -514,6 +538,14 @@ class Trial(Phases):
         if record.outcome not in HARMLESS or findings.stays_broken:
             self._fail(message)
         self._fail(message, unless=excuse_outcome(findings, record.outcome, self._expected))
+
+    def _require_known_outcome(self, outcome: Outcome, findings: TrialFindings) -> None:
+        """Raise InvalidTrial if a missing log decides whether the outcome is an expected one."""
+        missing = self.history.missing_logs
+        if not missing or outcome is Outcome.INVALID:
+            return
+        if (outcome in self._expected) != (outcome_if_logged(findings) in self._expected):
+            self._void(describe_missing_logs("expect_outcome", missing), Retry.NEVER)
 
     def _stretched(self, within_s: float | str) -> float:
         return to_seconds(within_s) * self._system.slow_motion
@@ -544,4 +576,5 @@ class Trial(Phases):
         """Raise TrialFailed, or InvalidTrial if `unless` names a load that explains the failure."""
         if unless:
             self._void(f"{unless}; {message}", Retry.SLOWER)
+        message = with_suggested_checks(message, TrialFindings(self.history))
         raise TrialFailed(self._with_context(message), self.history.replay)

@@ -3,17 +3,18 @@
 from __future__ import annotations
 
 import shlex
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from contextlib import contextmanager
 from dataclasses import KW_ONLY, dataclass, field
 from functools import partial
 from typing import Any
 
-from straybit.chaos.errors import TrialFailed
+from straybit.chaos.errors import InvalidTrial, TrialFailed
 from straybit.chaos.faults.fault import FaultLog
 from straybit.chaos.faults.flips import AT_WRITE, require_flips
 from straybit.chaos.faults.plan import BoundStep
 from straybit.chaos.history.records import CommandPeriod, TrialHistory
-from straybit.chaos.instruments import Tracer
+from straybit.chaos.instruments import InstrumentedSystem, Tracer
 from straybit.chaos.trial.budgets import replay_options
 from straybit.chaos.trial.late_harm import LateHarmWatch
 from straybit.chaos.trial.lifecycle import RUNNING
@@ -107,6 +108,23 @@ class Trials:
         trial = make_trial(**self.options)
         self.made += (trial,)
         return trial
+
+    @contextmanager
+    def void_at_limits(self) -> Iterator[None]:
+        """Turn a failure of the block into InvalidTrial if a container has reached a limit."""
+        __tracebackhide__ = True
+        system = self.system
+        began = system.backend.clock.now()
+        try:
+            yield
+        except AssertionError as failure:
+            limits = system.limits_reached(began) if isinstance(system, InstrumentedSystem) else ()
+            if not limits:
+                raise
+            message = f"INVALID: {limits[0]}"
+            if limits[0] not in str(failure):
+                message += f"\nThat may have caused this: {failure}"
+            raise InvalidTrial(message).with_traceback(failure.__traceback__) from None
 
     def raise_harm(self) -> None:
         """Raise TrialFailed for harm that the test has not expected, or that came later."""

@@ -18,6 +18,7 @@ import pytest
 from straybit.chaos.errors import InvalidTrial, TrialFailed
 from straybit.journal.records import PytestResult, SourceExcerpt
 from straybit.quoting import gate
+from straybit.report.ids import explain_ids
 from straybit.report.suite.logs import remove_colours
 from straybit_faults.flip import FlipIdError
 
@@ -52,7 +53,7 @@ def describe_failure(
     if isinstance(excinfo.value, TrialFailed | InvalidTrial | FlipIdError | pytest.fail.Exception):
         lines = str(excinfo.value).removeprefix("INVALID: ").splitlines()
         own_lines = [line for line in lines if not line.startswith(("flip: ", "replay: "))]
-        message = _clean("\n".join(own_lines))[:MAX_MESSAGE_LENGTH]
+        message = _clean("\n".join(explain_ids(own_lines)))[:MAX_MESSAGE_LENGTH]
         traceback = ""
     else:
         message = message_of(report)

@@ -18,6 +18,7 @@ from straybit.chaos.errors import InvalidTrial
 from straybit.chaos.workload.endpoints import S3Endpoints
 from straybit.compat.clusters import MachineMethods
 from straybit.engine.capture.messages import CapturedMessage, TrafficReader
+from straybit.quoting.complaints import names_a_check
 from straybit.target import Exit
 from straybit.targets.compose.attach.attachment import Attachment
 from straybit.targets.compose.attach.cuts import cut_packets
@@ -36,6 +37,8 @@ from straybit_faults.wire import Direction
 
 LISTEN_S = 3.0
 """How long to record nodes that only talk by themselves. Most send a heartbeat every second."""
+START_UP_S = 30.0
+"""This much of the beginning of a log shows what a node logs at every start."""
 
 
 class ComposeHost(MachineMethods):
@@ -109,17 +112,30 @@ class ComposeHost(MachineMethods):
 
     def describe_log(self, check: str, node: str, *, since: float, event: str) -> str:
         """Return what a node has logged since an event; see `describe_new_lines`."""
-        if container_of(node) not in self.services.names:
+        container = container_of(node)
+        if container not in self.services.names:
             return ""
-        before: list[str] = []
-        after: list[str] = []
-        # Only the baseline runs are sure to have had no rejection.
-        for at, line in self.services.log(container_of(node), after=self._attached_at):
-            if self.services.clock.from_unix(at) >= since:
-                after.append(line)
-            elif at <= self._learned_at:
+        if container in self.services.without_log():
+            return f"{node} {event}, and has no log."
+        before, after = self.split_log(node, since=since)
+        return describe_new_lines(check, node, before, [line for _, line in after], event=event)
+
+    def split_log(self, node: str, *, since: float) -> tuple[list[str], list[tuple[float, str]]]:
+        """Return what a node logs without a fault, and its lines since a time, with their times."""
+        container = container_of(node)
+        log = self.services.log(container) if container in self.services.names else []
+        before = []
+        after = []
+        for logged_at, line in log:
+            at = self.services.clock.from_unix(logged_at)
+            is_start_up = logged_at <= min(self._attached_at, log[0][0] + START_UP_S)
+            # Only the baseline runs are sure to have had no rejection.
+            is_baseline = self._attached_at < logged_at <= self._learned_at
+            if at >= since:
+                after.append((at, line))
+            elif is_baseline or (is_start_up and not names_a_check(line)):
                 before.append(line)
-        return describe_new_lines(check, node, before, after, event=event)
+        return before, after
 
     def untouched(
         self,

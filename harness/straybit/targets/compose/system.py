@@ -24,10 +24,12 @@ from dataclasses import dataclass, field
 
 from straybit.backends import BackendError
 from straybit.backends.clock import LIVE
+from straybit.backends.containers.containers import service_of
 from straybit.backends.signals import is_stopping
 from straybit.chaos.checkers.attribution import receiver_of
 from straybit.chaos.errors import TargetError
 from straybit.chaos.faults.flips import toxic_of
+from straybit.chaos.history.records import TrialHistory
 from straybit.chaos.history.rot import RotReceipt
 from straybit.chaos.instruments import HealthProbe, InstrumentedSystem
 from straybit.chaos.steady import await_no_problems
@@ -44,8 +46,9 @@ from straybit.targets.compose.evidence.damage_memory import find_earlier_damage,
 from straybit.targets.compose.evidence.data import ComposeData
 from straybit.targets.compose.evidence.log_notices import LogNotices
 from straybit.targets.compose.evidence.state_reader import ExpectedLines, StateReader
+from straybit.targets.compose.evidence.unnamed_checks import suggest_checks
 from straybit.targets.compose.host import ComposeHost
-from straybit.targets.compose.network.traffic import without_port
+from straybit.targets.compose.network.traffic import link_ends, without_port
 from straybit_faults.attach.link_set import PORT_SEPARATOR
 from straybit_faults.client import ProxyError
 from straybit_faults.flip import Flip
@@ -119,6 +122,16 @@ class ComposeSystem(InstrumentedSystem):
 
     def learn(self) -> None:
         """Send the traffic without a fault, as a baseline. Raises TargetError and BackendError."""
+        self._services.require_logs(self._services.hints.notices, "`notices` in x-straybit")
+        began = time.monotonic()
+        try:
+            self._record_baseline()
+        except (TargetError, BackendError):
+            if limits := self.limits_reached(began):  # any other advice would mislead
+                raise TargetError(f"Before any fault, {limits[0]}.") from None
+            raise
+
+    def _record_baseline(self) -> None:
         if problems := self._await_health():
             raise TargetError(
                 f"The application did not work within {START_TIMEOUT_S:g} s, "
@@ -145,9 +158,10 @@ class ComposeSystem(InstrumentedSystem):
         def probe() -> list[str]:
             return self.try_uploads() or self.health.failures()
 
+        began = time.monotonic()
         problems = await_no_problems(probe, LIVE, SILENT_WAIT_S, every_s=START_POLL_S)
-        if not problems:
-            return ()
+        if not problems or self.limits_reached(began):
+            return problems
         announce(f"Waiting for the application: {problems[0]}")
         return await_no_problems(probe, LIVE, START_TIMEOUT_S - SILENT_WAIT_S, every_s=START_POLL_S)
 
@@ -189,6 +203,28 @@ class ComposeSystem(InstrumentedSystem):
         return self.backend.describe_log(
             check or DISK_CHECK, receipt.node, since=receipt.at, event="got the damaged file"
         )
+
+    def suggest_checks(self, history: TrialHistory) -> Sequence[str]:
+        """See InstrumentedSystem."""
+        with suppress(BackendError):  # advice must not change a verdict
+            return list(suggest_checks(self.backend, history))
+        return ()
+
+    def missing_logs(self, nodes: Collection[str], check: str | None = None) -> Sequence[str]:
+        """See InstrumentedSystem. Any service that talks to others may verify a checksum."""
+        missing = self._services.without_log()
+        if not missing:
+            return ()
+        if check is not None and check not in self._services.hints.checks:
+            involved = {check}  # a service, or a check of a client
+        else:
+            involved = {service_of(without_port(node)) for node in nodes}
+            involved.update(*map(link_ends, self.backend.used_links()))
+        return [name for name in missing if service_of(name) in involved]
+
+    def limits_reached(self, since: float) -> Sequence[str]:
+        """See InstrumentedSystem."""
+        return self._services.limits.reached(since)
 
     def remember_damage(self) -> None:
         """See InstrumentedSystem."""

@@ -7,6 +7,7 @@ import pytest
 
 from straybit.apps.follow.errors import TraceError
 from straybit.apps.follow.tracer import ValueTracer
+from straybit.backends import BackendError
 from straybit.engine.experiment.runner import Failure
 from straybit.targets.compose.description.links import ComposeLink
 from straybit_faults.wire import Direction
@@ -80,6 +81,20 @@ def test_a_gap_only_voids_what_rests_on_unseen_traffic():
     assert verdicts(play, services) == ["test web harmless", "web store unnoticed"]
     services.proxies.gaps = lambda: {"store"}
     assert verdicts(play, services) == ["test web unseen", "web store unnoticed"]
+
+
+def test_only_the_services_with_messages_need_a_log():
+    """A rejection by one of them would go unseen."""
+
+    def play(network):
+        network.post("test:web", b"19.99")
+
+    services = Services()
+    services.without_log = lambda: ["cron"]
+    assert verdicts(play, services)
+    services.without_log = lambda: ["cron", "web"]
+    with pytest.raises(BackendError, match="needs the log of web,"):
+        verdicts(play, services)
 
 
 @pytest.mark.parametrize("spelled", [b"two%20apples", b"two+apples"])

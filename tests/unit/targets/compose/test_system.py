@@ -6,6 +6,7 @@ from unittest.mock import Mock
 import pytest
 
 from straybit import BitFlip
+from straybit.backends import BackendError
 from straybit.backends.containers.details import ContainerDetails
 from straybit.backends.containers.engine import EngineError
 from straybit.chaos.errors import TargetError
@@ -35,6 +36,7 @@ class Shop(ComposeServices):
         self.hints = Hints(reset={"db": "reset"}, state={"db": "state"})
         self.names, self.rows, self.waiting, self.answers = [], [], [], []
         self.container_id = "1"
+        self.limits = SimpleNamespace(reached=lambda _: [])
 
     def inspect(self, name):
         return ContainerDetails(id=self.container_id)
@@ -63,6 +65,23 @@ def system(shop):
     system.learn()
     assert system.prepare([FLIP]) == []
     return system
+
+
+def test_a_service_without_a_log_is_refused_if_it_has_notices(shop, system):
+    """Its pattern could never match."""
+    shop.without_log = lambda: ["db"]
+    system.learn()
+    shop.hints = Hints(notices={"db": "bad crc"})
+    with pytest.raises(BackendError, match="`notices` in x-straybit needs the log of db"):
+        system.learn()
+
+
+def test_the_log_of_a_bystander_is_not_missed(shop, system):
+    """Neither is any log if the check is that of a client."""
+    shop.without_log = lambda: ["db", "queue", "cron"]
+    system.backend.used_links = lambda: ["worker:db"]
+    assert system.missing_logs(["queue..5672"]) == ["db", "queue"]
+    assert system.missing_logs(["queue"], "md5") == []
 
 
 def test_an_order_that_is_billed_twice_is_damage(shop, system):
@@ -113,6 +132,7 @@ def test_a_wrong_value_that_a_service_writes_to_its_database_has_not_spread(shop
         shop.rows.append("99.99" if backend.proxy.book else "19.99")
         return []
 
+    backend.split_log = lambda node, since: ([], [])
     system = ComposeSystem(backend, send)
     system.learn()
     system.prepare, system.felt = (

@@ -23,12 +23,14 @@ from straybit.backends.containers.details import ContainerDetails, ContainerSumm
 from straybit.backends.containers.engine import EngineError
 from straybit.backends.containers.ports import PortKeeper
 from straybit.backends.containers.route import PortRoute
+from straybit.chaos.checkers.validity import describe_missing_logs
 from straybit.chaos.workload.values import without_workload
 from straybit.engine.state.lines import BaselineLines
 from straybit.quoting import gate
 from straybit.quoting.complaints import MAX_BRIEF_LENGTH, SERVICE_LOGS, Complaint, cause_of_exit
 from straybit.target import Exit
 from straybit.targets.compose.containers.group import READY_S, ContainerGroup
+from straybit.targets.compose.containers.limits import LimitWatch
 from straybit.targets.compose.containers.shells import ContainerShells, UserCommand
 from straybit.targets.compose.containers.stopping import StopRefusal, StopRules, find_stop_effects
 from straybit.targets.compose.containers.succession import Succession, is_stop_signal
@@ -77,7 +79,10 @@ class ComposeServices(Containers):
         self.clock = proxies.server.clock
         self.baseline_states: dict[str, BaselineLines] = {}
         """The output of each container's `state` command after a baseline run."""
-        self.shells = ContainerShells(application.engine, self)
+        self.details: dict[str, ContainerDetails] = {}
+        """Each name's current container as it was first seen. Only its settings stay true."""
+        self.limits = LimitWatch(application.engine, self, self.details)
+        self.shells = ContainerShells(application.engine, self, self.limits)
         self._say = say
         self._is_attached = is_attached
         self._signalled: set[str] = set()
@@ -92,8 +97,6 @@ class ComposeServices(Containers):
         self.find()
         self._found_at = time.monotonic()
         self._started_ids = dict(self._containers)
-        self.details: dict[str, ContainerDetails] = {}
-        """Each name's current container as it was first seen. Only its settings stay true."""
         for name in self:
             self._read_details(name)
         self._keepers = {
@@ -138,6 +141,10 @@ class ComposeServices(Containers):
             self._told_to_stop.discard(name)
         elif kind == "die" and name in self._told_to_stop and name in self._succession.waiting:
             self.excuse_stop(name)
+        elif kind == "die" and name not in self._signalled and self.is_unexpected(name, t):
+            self.limits.note_crash(name, t)
+        elif kind == "oom":
+            self.limits.note_oom_kill(name, t)
         super()._handle_event(kind, name, attributes, t)
         if kind in ("start", "die"):
             self._follow_ports(name)
@@ -290,6 +297,7 @@ class ComposeServices(Containers):
     def close(self) -> None:
         """End the shells, stop following the engine's events, and release the kept ports."""
         self.shells.close()
+        self.limits.close()
         for keeper in self._keepers.values():
             keeper.close()
         super().close()
@@ -476,6 +484,18 @@ class ComposeServices(Containers):
 
     # -- logs --------------------------------------------------------------------------------------
 
+    def without_log(self) -> list[str]:
+        """Return the containers whose log the engine does not keep. It reads as empty."""
+        return [name for name in self.names if not self._has_log(name)]
+
+    def _has_log(self, name: str) -> bool:
+        return self.details[name].host_config.log_config.is_readable
+
+    def require_logs(self, services: Collection[str], user: str) -> None:
+        """Raise EngineError if one of these services has no log, which `user` needs."""
+        if missing := [name for name in self.without_log() if service_of(name) in services]:
+            raise EngineError(describe_missing_logs(user, missing))
+
     def complaints(self) -> Iterator[Complaint]:
         """Yield the errors logged since the last call, using each service's `notices` pattern."""
         for service, at, line in self.new_lines():
@@ -506,6 +526,8 @@ class ComposeServices(Containers):
     def _read_log(
         self, name: str, after: float, tail: int | Literal["all"]
     ) -> list[tuple[float, str]]:
+        if not self._has_log(name):
+            return []
         id = self.id_of(name)
         try:
             return super()._read_log(name, after, tail)

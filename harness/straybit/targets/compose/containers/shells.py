@@ -22,6 +22,7 @@ from straybit.backends.containers.reaper import TAG_VARIABLE, CommandReaper
 from straybit.backends.containers.shell import ContainerShell, NoShellError
 from straybit.quoting import gate
 from straybit.targets.announce import LOG
+from straybit.targets.compose.containers.limits import LimitWatch
 from straybit.targets.compose.network.image import proxy_image
 
 INSPECT_INTERVAL_S = 0.5
@@ -86,9 +87,12 @@ class _Pool:
 class ContainerShells:
     """Runs commands in long-lived shells. Thread-safe; no command waits for a running one."""
 
-    def __init__(self, engine: Engine, containers: Containers) -> None:
+    def __init__(
+        self, engine: Engine, containers: Containers, limits: LimitWatch | None = None
+    ) -> None:
         self._engine = engine
         self._containers = containers
+        self._limits = limits or LimitWatch(engine, containers, {})
         self._has_shell: dict[str, bool] = {}  # by the container's id
         self._pools: dict[tuple[str, str], _Pool] = defaultdict(_Pool)
         self._reaper = CommandReaper(lambda: proxy_image(engine, LOG.info))
@@ -100,6 +104,26 @@ class ContainerShells:
 
         Raises EngineError if it fails or times out, or if the container is paused or stopped.
         """
+        self._limits.sample(name)
+        began = time.monotonic()
+        try:
+            output = self._output_of(name, command)
+        except EngineError:
+            if limit := self._limits.explain_failure(name, began):
+                self._close_free_shells(name)
+                raise EngineError(f"`{command.key}` failed: {limit}") from None
+            raise
+        self._limits.sample(name)
+        return output
+
+    def _close_free_shells(self, name: str) -> None:
+        """Make room in a container, which idle shells would keep full for all later tests."""
+        with self._lock:
+            for (container, _), pool in self._pools.copy().items():
+                while container == name and pool.free:
+                    pool.free.pop().close()
+
+    def _output_of(self, name: str, command: UserCommand) -> str:
         failure = f"`{command.key}` failed in {name}"
         run = CommandRun(command.timeout_s, self._container_check(name))
         try:

@@ -11,14 +11,19 @@ from straybit.quoting.complaints import SERVICE_LOGS, Complaint, mentions_damage
 
 DISK_CHECK = "disk-checksum"
 """The name to suggest for the check of a file."""
+MESSAGE_CHECK = "message-checksum"
 MAX_LINES_SHOWN = 8
+MAX_LINES_SUGGESTED = 3
+"""The limit if the test has not asked for a detection."""
 MAX_LINE_LENGTH = 300
 MAX_WHOLE_LENGTH = 40
 
 _COLOUR = re.compile(r"\x1b\[[0-9;]*m")
-_WORD = r"[A-Za-z]+(?:[:_-]+[A-Za-z]+)*"
+_JSON_ESCAPE = re.compile(r'\\+(?:["nrt]|u[0-9a-f]{4})')
+_LETTERS = r"(?:(?i:crc\d+c?|md5|sha\d+)|[A-Za-z]+)"
+_WORD = rf"{_LETTERS}(?:[:_-]+{_LETTERS})*"
 _PHRASE = re.compile(rf"\b{_WORD}(?: {_WORD})+\b(?!=)")
-"""Words without digits, which are the same in each run. They need no escapes in a pattern.
+"""Words without numbers, which are the same in each run. They need no escapes in a pattern.
 
 A colon ends a phrase, because the same error may be reported from several places.
 """
@@ -33,31 +38,68 @@ def describe_new_lines(
     event: str = "got the message",
 ) -> str:
     """Show what a node has logged `after` a fault and not `before`, and a pattern for it."""
-    known = set(map(phrases_in, before))
+    advice = suggest_pattern(check, f"{node} {event}", before, after, max_lines=MAX_LINES_SHOWN)
+    return "\n".join(advice) or f"{node} {event}, and logged nothing new."
+
+
+def suggest_pattern(
+    check: str,
+    event: str,
+    before: Sequence[str],
+    after: Sequence[str],
+    *,
+    max_lines: int = MAX_LINES_SUGGESTED,
+) -> list[str]:
+    """Return the lines of `describe_new_lines`, or none if nothing is new."""
+    known = set(map(_candidates_in, before)) if after else set()
     new_lines = []
     for line in filter(str.strip, after):
-        if (phrases := phrases_in(line)) not in known:
+        if (phrases := _candidates_in(line)) not in known:
             known.add(phrases)
             new_lines.append(line)
     if not new_lines:
-        return f"{node} {event}, and logged nothing new."
+        return []
 
-    new_lines.sort(key=lambda line: (not names_a_check(line), not SERVICE_LOGS.detect(line)))
-    shown = [gate.mask(line) for line in new_lines[:MAX_LINES_SHOWN]]
-    advice = [f"{node} {event}, and then logged:"]
+    new_lines.sort(key=_likelihood, reverse=True)
+    shown = [gate.mask(line) for line in new_lines[:max_lines]]
+    advice = [f"{event}, and then logged:"]
     advice += [f"  {_excerpt(line)}" for line in shown]
     earlier = "\n".join(before)
-    if unique := [phrase for phrase in phrases_in(shown[0]) if phrase not in earlier]:
+    if unique := [phrase for phrase in _candidates_in(shown[0]) if phrase not in earlier]:
         pattern = max(unique, key=_weight)
         advice.append("If the first line is the rejection, put this under `checks` in x-straybit:")
         advice.append(f"  {check}: {json.dumps(pattern)}")
-    return "\n".join(advice)
+    return advice
+
+
+def reports_damage(line: str) -> bool:
+    """Return whether a line says that a check failed, or complains about damage."""
+    plain = without_colours(line)
+    is_complaint = SERVICE_LOGS.detect(plain) is not None
+    return names_a_check(_without_codes(line)) or (is_complaint and mentions_damage(plain))
+
+
+def _likelihood(line: str) -> tuple[bool, bool, bool]:
+    is_complaint = SERVICE_LOGS.detect(line) is not None
+    return names_a_check(_without_codes(line)), reports_damage(line), is_complaint
+
+
+def _candidates_in(line: str) -> tuple[str, ...]:
+    """Return the possible patterns for a line: its phrases, and names such as `BadDigest`."""
+    plain = _without_codes(line)
+    words = re.findall(r"\w+", plain) if names_a_check(plain) else []
+    return (*phrases_in(line), *filter(names_a_check, words))
+
+
+def _without_codes(line: str) -> str:
+    """Replace colours and the escapes of JSON with a mark that no phrase can span."""
+    return _JSON_ESCAPE.sub("|", _COLOUR.sub("|", line))
 
 
 def _excerpt(line: str) -> str:
     """Shorten a line around its main phrase, which comes late in a log of JSON."""
     plain = without_colours(line).strip()
-    phrase = max(phrases_in(line), key=_weight, default="")
+    phrase = max(_candidates_in(line), key=_weight, default="")
     position = plain.find(phrase)
     if position + len(phrase) <= MAX_LINE_LENGTH:
         return plain[:MAX_LINE_LENGTH]
@@ -86,5 +128,5 @@ def _weight(phrase: str) -> tuple[bool, bool, int]:
 
 def phrases_in(line: str) -> tuple[str, ...]:
     """Return the phrases of a line, or else its single words."""
-    plain = _COLOUR.sub("|", line)
+    plain = _without_codes(line)
     return tuple(_PHRASE.findall(plain) or re.findall(r"\b[A-Za-z_]+\b", plain))
