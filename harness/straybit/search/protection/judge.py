@@ -25,6 +25,7 @@ from straybit.search.protection.model import (
 from straybit.search.protection.objections import Arrival, match_objections
 from straybit.search.protection.rot_judge import judge_rot
 from straybit.targets.compose.network.traffic import sender_and_receiver
+from straybit.targets.compose.node_names import container_of
 from straybit_faults.receipt import Receipt
 from straybit_faults.values.flips import DAMAGED
 
@@ -70,6 +71,8 @@ def judge_round(round: Round, seen: RoundObservation, usual: Collection[str]) ->
             attempts, harm, is_proof=bool(proof), is_pristine=is_pristine
         )
 
+    receivers = {hit.shot: container_of(hit.arrival.node) for hit in hits}
+    attempts = [_unless_log_is_missing(one, receivers[one.shot], history) for one in attempts]
     delivered = {hit.shot for hit in hits}
     attempts += [_missed(shot, round, NOT_SENT) for shot in round.shots if shot not in delivered]
     is_lasting = findings.crashed or history.last_state(TrialStage.RECOVERY).problems
@@ -80,6 +83,14 @@ def judge_round(round: Round, seen: RoundObservation, usual: Collection[str]) ->
         harm=harm,
         spoils_cluster=bool(is_lasting) and not is_explained,
     )
+
+
+def _unless_log_is_missing(attempt: Attempt, receiver: str, history: TrialHistory) -> Attempt:
+    """Silence says nothing about a receiver without a log."""
+    has_evidence = attempt.proof or attempt.trouble or attempt.rejections
+    if has_evidence or receiver not in history.missing_logs:
+        return attempt
+    return _unclear(attempt, f"{receiver} has no log that could show a rejection")
 
 
 def _missed(shot: Shot, round: Round, why: str) -> Attempt:

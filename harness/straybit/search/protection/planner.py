@@ -51,6 +51,11 @@ class _Wish:
         return is_nameless or any(attempt.trouble for attempt in self.notes.last_round)
 
     @property
+    def is_early(self) -> bool:
+        """Whether it is the first for a message with the workload's data."""
+        return self.notes.has_workload_data and not self.notes.last_round
+
+    @property
     def is_overdue(self) -> bool:
         """Whether its message seems to come only now and then."""
         notes = self.notes
@@ -75,16 +80,30 @@ class RoundPlanner:
         self._events = [TRAFFIC, RECONNECT, *notebook.outline.restarts]
         self._fired: defaultdict[str, int] = defaultdict(lambda: seed)
 
-    def rounds(self) -> Iterator[Round]:
-        """Yield all rounds. Flips in the workload's data come early, and damage nothing else."""
+    def rounds(self, *, is_time_limited: bool = False) -> Iterator[Round]:
+        """Yield all rounds. Flips in the workload's data come early, and damage nothing else.
+
+        Files are slow, so they come late, unless the time could run out before that.
+        They always follow the restarts, which show what a node logs at every start.
+        """
         yield self._round(TRAFFIC)
-        yield from self._try_places(
-            lambda wish: wish.notes.has_workload_data and not wish.notes.last_round
-        )
+        takes_turns = is_time_limited and any(notes.rot for notes in self.selected())
+        early_rounds = self._try_places(lambda wish: wish.is_early)
+        yield from itertools.islice(early_rounds, 1 if takes_turns else None)
         for event in self._events[1:]:
             if not self._has_found_named_place():
                 yield self._round(event)
+        if takes_turns:
+            yield from self._take_turns()
         yield from self._try_places(lambda _: True)
+
+    def _take_turns(self) -> Iterator[Round]:
+        """Alternate between files and messages. A file gets its verdict before the next begins."""
+        while files := [wish for wish in self._wishes() if wish.event is None]:
+            yield self._combine([max(files, key=lambda wish: len(wish.notes.rounds))])
+            if messages := [wish for wish in self._wishes() if wish.event is not None]:
+                early = [wish for wish in messages if wish.is_early]
+                yield self._combine(sorted(early or messages, key=self._priority))
 
     def selected(self) -> list[PlaceNotes]:
         """Return the places that were asked for."""

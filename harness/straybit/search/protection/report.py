@@ -14,6 +14,7 @@ from straybit.journal.file import details_in
 from straybit.journal.records import Table
 from straybit.journal.result import RunResult
 from straybit.quoting import gate
+from straybit.report.ids import notes_on_ids
 from straybit.report.run_junit import run_junit_xml, without_verdict
 from straybit.report.template import template
 from straybit.report.write import as_json, load_result
@@ -21,6 +22,7 @@ from straybit.search.protection.picture import draw
 from straybit.search.protection.verdicts import PlaceRow, PlaceVerdict
 
 DETAIL_OF = "protection"
+MAX_REASONS_SHOWN = 3
 
 
 class ProtectionMap(msgspec.Struct, frozen=True, kw_only=True):
@@ -34,6 +36,32 @@ class ProtectionMap(msgspec.Struct, frozen=True, kw_only=True):
     def findings(self) -> list[PlaceRow]:
         """The unprotected places."""
         return [row for row in self.rows if row.verdict is PlaceVerdict.UNPROTECTED]
+
+    @property
+    def tried(self) -> list[PlaceRow]:
+        """The places that have a verdict."""
+        return [row for row in self.rows if row.verdict is not PlaceVerdict.NOT_TRIED]
+
+    @property
+    def untried_line(self) -> str:
+        """One line for all other places, with their most common reasons; empty without any."""
+        names_by_reason: dict[str, list[str]] = {}
+        for row in self.rows:
+            if row.verdict is PlaceVerdict.NOT_TRIED:
+                names_by_reason.setdefault(row.why, []).append(row.name)
+        groups = sorted(names_by_reason.items(), key=lambda group: -len(group[1]))
+        parts = []
+        for why, names in groups[:MAX_REASONS_SHOWN]:
+            subject = names[0] if len(names) == 1 else f"{len(names)} kinds"
+            parts.append(f"{subject} ({why})")
+        if others := sum(len(names) for _, names in groups[MAX_REASONS_SHOWN:]):
+            parts.append(f"{others} more")
+        return f"Not tried: {'; '.join(parts)}." if parts else ""
+
+    @property
+    def notes(self) -> list[str]:
+        """Explanations of the ids in the rows."""
+        return notes_on_ids("\n".join(row.why for row in self.tried))
 
     @property
     def headline(self) -> str:
@@ -89,10 +117,13 @@ def terminal_lines(protection: ProtectionMap, result: RunResult) -> Iterator[str
         yield from (f"This test repeats {row.name}:", "")
         yield from textwrap.indent(row.test, "    ").splitlines()
         yield ""
-    where_width = max((len(row.where) for row in protection.rows), default=0)
-    what_width = max((len(row.what) for row in protection.rows), default=0)
-    for row in protection.rows:
+    where_width = max((len(row.where) for row in protection.tried), default=0)
+    what_width = max((len(row.what) for row in protection.tried), default=0)
+    for row in protection.tried:
         yield f"{row.where:{where_width}}  {row.what:{what_width}}  {row.verdict:13}  {row.why}"
+    yield from protection.notes
+    if protection.untried_line:
+        yield protection.untried_line
     if protection.rows:
         yield from ("", protection.headline)
     yield from protection.left_out

@@ -29,17 +29,21 @@ def judge_rot(
         return replace(attempt, proof=proof)
 
     rejections = list(_rejections(rot, objections))
+    needs_log = not rejections and rot.node in findings.history.missing_logs
+    is_unnamed = not rejections and not needs_log
     exits = [exit for exit in findings.history.exits if exit.service == rot.node]
-    if exits and not rejections:
+    if exits and is_unnamed:
         crash = f'{rot.node} exited without naming the damage: "{exits[0].words}"'
         return replace(attempt, proof=crash) if is_pristine else attempt.on_used_cluster(crash)
     # A node that has named the damage may refuse to start, or to return the data.
     harm = [*describe_harm(findings), *rot.latest.unhealthy]
-    if findings.has_wrong_data or (harm and not rejections):
+    if findings.has_wrong_data or (harm and is_unnamed):
         return replace(attempt, trouble=harm[0])
     doubt = "" if exits else rot.rot.why_unchecked
     if not (rejections or rot.was_met):
         doubt = "nothing shows that the damage was read"
+    if needs_log:
+        doubt = f"{rot.node} has no log that could show a rejection"
     if doubt:
         return replace(attempt, ending=Ending.MISSED, why=doubt)
     return replace(attempt, rejections=rejections, is_unreadable=bool(rot.latest.problems))

@@ -110,7 +110,7 @@ class MapRun:
             self._why_stopped = self._why_stopped and "the time was over"
 
     def _plan(self, _: Sequence[None]) -> Iterator[Probe[Round]]:
-        for round in self._planner.rounds():
+        for round in self._planner.rounds(is_time_limited=self._settings.time_s is not None):
             self._progress.show(self._describe(round))
             yield Probe(self._settings.file, round)
         self._why_stopped = ""

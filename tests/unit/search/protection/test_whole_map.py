@@ -1,20 +1,25 @@
 """The planner, the judge and the verdicts together, on a cluster that only writes histories."""
 
-from dataclasses import dataclass, field
+import itertools
+from dataclasses import dataclass, field, replace
 
 import msgspec
 import pytest
 
-from straybit import Provoke
+from straybit import BitRot, Provoke
 from straybit.chaos.history.records import FaultPeriod, TrialHistory
 from straybit.chaos.trial.budgets import BUDGETS
 from straybit.engine.capture.messages import CapturedMessage
+from straybit.journal.result import fold
+from straybit.report.template import template
 from straybit.search.protection.judge import judge_round
 from straybit.search.protection.model import ClusterOutline, Holdings, RoundObservation
 from straybit.search.protection.notebook import Notebook
 from straybit.search.protection.objections import in_log_line
-from straybit.search.protection.places import MessagePlace
+from straybit.search.protection.picture import draw
+from straybit.search.protection.places import FilePlace, MessagePlace
 from straybit.search.protection.planner import RoundPlanner
+from straybit.search.protection.report import ProtectionMap, terminal_lines
 from straybit.search.protection.roles import Roles
 from straybit.search.protection.verdicts import make_row
 from straybit.target import Exit
@@ -52,13 +57,14 @@ class Cluster:
     state: list = field(default_factory=list)
     crashes_in: int = 0
     renewals: int = 0
+    missing_logs: tuple = ()
 
     def run(self, round):
         if round.needs_new_cluster:
             self.state, self.crashes_in = [], 0
             self.renewals += 1
         before = Holdings({"b": " ".join(self.state)})
-        history = TrialHistory(budgets=BUDGETS, ended=99.0)
+        history = TrialHistory(budgets=BUDGETS, ended=99.0, missing_logs=self.missing_logs)
         self.crashes_in -= 1
         if self.crashes_in == 0:
             history.exits = (Exit(service="b", status=1, t=9.0),)
@@ -203,3 +209,47 @@ def test_an_address_is_flipped_only_on_a_network_without_a_way_out(enclosed, ver
     """Elsewhere, a node could connect to a stranger."""
     cluster = Cluster({"meet": "stores"}, value=b"192.0.2.7")
     assert verdicts(cluster, enclosed=enclosed) == {"meet": verdict}
+
+
+def test_silence_proves_nothing_without_a_log():
+    """A wrong value still counts."""
+    rows = draw_map(Cluster({"ping": "", "meet": "stores"}, missing_logs=("b",)))
+    assert (rows["ping"].verdict, rows["meet"].verdict) == ("not tried", "unprotected")
+    assert "b has no log" in rows["ping"].why
+
+
+def test_with_a_time_limit_files_take_turns_with_messages():
+    """A file comes right after the restart, however many messages are waiting."""
+    cluster = Cluster(dict.fromkeys(["ping", "pong", "meet"], "bad checksum"))
+    notebook = Notebook(
+        ClusterOutline(
+            roles=Roles({"peers": ("a", "b")}, {}), nodes={"peers": ["a", "b"]}, restarts=[RESTART]
+        )
+    )
+    files = {FilePlace("peers", "/data/log"): BitRot("a")}
+    events = []
+    for round in itertools.islice(RoundPlanner(notebook).rounds(is_time_limited=True), 6):
+        events.append(round.event)
+        seen = cluster.run(round) if round.event else RoundObservation(history=None)
+        notebook.add(judge_round(round, replace(seen, files=files), ()))
+    assert events[2:] == [RESTART, None, Provoke("traffic"), None]
+
+
+def test_the_rows_that_were_not_tried_take_one_line():
+    """The page keeps their details behind that line."""
+    rows = (
+        *draw_map(Cluster(MIXED), max_rounds=1).values(),
+        draw_map(Cluster({"fail": ""}))["fail"],
+    )
+    protection = ProtectionMap(nodes={"peers": ("a", "b")}, rows=rows)
+    context = {"map": protection, "result": fold([]), "picture": draw(protection.nodes, rows)}
+    summary, page = (
+        template(f"protection.{kind}.j2", "straybit.search.protection").render(context)
+        for kind in ("md", "html")
+    )
+    for text in ("\n".join(terminal_lines(protection, fold([]))), summary):
+        assert "Not tried: 3 kinds" in text
+        assert "fail" in text
+        assert "pong" not in text
+    shown, folded = page.split("<summary>Not tried: 3 kinds (stop).")
+    assert (shown.count('<tr id="place-'), folded.count('<tr id="place-')) == (1, 3)
