@@ -19,8 +19,6 @@ pytestmark = [pytest.mark.docker, pytest.mark.timeout(400)]
 
 EXAMPLE = Path(__file__).parents[2] / "examples" / "real-cluster"
 TUTORIAL = Path(__file__).parents[2] / "docs" / "tutorial" / "first-suite.md"
-HINTS = re.compile(r"^x-straybit:\n(  .*\n)+", re.MULTILINE)
-HINT_KEY = re.compile(r"^  (\w+):", re.MULTILINE)
 NOT_PASSED = (TrialFailed, InvalidTrial)
 """On a busy machine, a missed time limit has no verdict."""
 
@@ -77,7 +75,7 @@ class TestEachTestCanFail:
 
 
 def test_init_writes_a_suite_that_passes(folder, straybit, tmp_path):
-    """The tutorial's CI job passes with its hints. Afterwards, straybit's bucket is gone."""
+    """The tutorial's CI job passes with its one edit. Afterwards, straybit's bucket is gone."""
     file = folder / "compose.yaml"
     services, _, _ = file.read_text().partition("x-straybit:")
     file.write_text(services)
@@ -86,12 +84,10 @@ def test_init_writes_a_suite_that_passes(folder, straybit, tmp_path):
     assert file.read_text() == services
 
     tutorial = TUTORIAL.read_text()
-    asked = HINTS.search(done.stdout)[0]
-    hints = HINTS.search(tutorial.partition("## 3.")[2])[0]
-    assert set(HINT_KEY.findall(asked)) <= set(HINT_KEY.findall(hints))
-    file.write_text(services + hints)
-    tests = tmp_path / "chaos-tests" / "test_chaos.py"
-    tests.write_text(tests.read_text().replace("peers", "gossip"))
+    permission = re.search(r"^  (may_restore: .*)", tutorial, re.MULTILINE)[1]
+    description = tmp_path / "chaos-tests" / "straybit.yaml"
+    description.write_text(description.read_text().replace(f"# {permission}", permission))
+    assert "chaos-secret" not in description.read_text()
 
     job = re.search(r"- run: (timeout .* pytest .*)", tutorial)[1]
     assert job in (EXAMPLE.parent / "github-own-nodes.yml").read_text()
@@ -104,7 +100,7 @@ def test_init_writes_a_suite_that_passes(folder, straybit, tmp_path):
         words, cwd=tmp_path, env=environment, capture_output=True, text=True, check=False
     )
     assert done.returncode == 0, done.stdout
-    assert " 5 passed" in done.stdout, done.stdout
+    assert " 6 passed" in done.stdout, done.stdout
 
     url = f"http://{compose(folder, 'port', 'lb', '80').strip()}"
     session = boto3.Session("chaos", "chaos-secret", region_name="us-east-1")

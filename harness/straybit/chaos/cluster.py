@@ -240,6 +240,13 @@ class Cluster:
         """Stop a service, whatever its state, and start it again with the same data."""
         self._by_hand.restart(name)
 
+    def missing_permission(self) -> str:
+        """Return why straybit may not damage the volumes, with the line that allows it; or "".
+
+        Without that permission, `BitRot` is an error. Pass this text to `pytest.skip` instead.
+        """
+        return self._site.disks.missing_permission()
+
     def leader(self) -> str:
         """Return the node in which the command `leader` of x-straybit succeeds.
 

@@ -91,6 +91,10 @@ class Disks:
         """Return the disk and the clock for the fault of that name. Raises FlipIdError."""
         raise _out_of_reach(node)
 
+    def missing_permission(self) -> str:
+        """Return what the user has to allow before any damage, or an empty string."""
+        return ""
+
     @property
     def needs_restore(self) -> bool:
         """Whether `restore` will erase what was written since the first damage."""

@@ -15,8 +15,11 @@ from straybit.backends.containers.engine import find_engine
 from straybit.cli._applications import say
 from straybit.cli._errors import one_line
 from straybit.disk import replace_files
+from straybit.quoting import gate
 from straybit.targets.compose.containers.application import Application
-from straybit.targets.compose.description.hints import KEY
+from straybit.targets.compose.description.hints import KEY, Hints
+from straybit.targets.compose.description.own_file import split_files
+from straybit.targets.compose.scaffold.description import DescriptionDraft
 from straybit.targets.compose.scaffold.draft import SuiteDraft
 from straybit.targets.compose.scaffold.watch import watch_application
 from straybit_faults.client import ProxyError
@@ -27,11 +30,12 @@ SUFFIXES = (".py", ".ini", ".md")
 
 TESTS = "test_chaos.py"
 SETTINGS = "pytest.ini"
-_SETTINGS_TEXT = """\
+DESCRIPTION = "straybit.yaml"
+_SETTINGS_TEXT = f"""\
 [pytest]
-# -v also prints what detected each fault, and how soon.
-addopts = -v
-straybit_target = {target}
+# -v also prints what detected each fault, and how soon; -ra says why a test was skipped.
+addopts = -v -ra
+straybit_target = {DESCRIPTION}
 # Derive these from your clients' timeouts.
 straybit_budgets = detected=2s,recovered=30s
 """
@@ -49,9 +53,10 @@ def command(folder: Path, file: Path | None) -> None:
     """Write the chaos suite to FOLDER (default: chaos-tests).
 
     The suite has tests of MD5, CRC and recovery budgets.
-    With --file, straybit attaches to the containers for a few seconds to see who talks to whom,
-    and prints the lines that the compose file needs.
-    If one of the suite's files exists already, nothing is written, and the exit code is 2.
+    With --file, straybit attaches to the containers to see who talks to whom, and describes them
+    in FOLDER/straybit.yaml. For a store that it knows, it fills in the commands, and tries them,
+    which stores a few ids. If FOLDER has that description and no tests, it only drafts the tests.
+    If another of the suite's files exists already, nothing is written, and the exit code is 2.
     """
     if file is None:
         _copy_suite(folder)
@@ -70,21 +75,42 @@ def _copy_suite(folder: Path) -> None:
 
 
 def _draft_suite(folder: Path, file: Path) -> None:
-    _refuse_existing(folder, (SETTINGS, TESTS))  # before anything is attached
+    description_file = folder / DESCRIPTION
+    is_described = os.path.lexists(description_file)
+    _refuse_existing(folder, [TESTS] if is_described else [SETTINGS, TESTS])  # before attaching
     with one_line(ProxyError), closing(find_engine()) as engine:
-        draft = SuiteDraft(watch_application(Application(engine, [str(file)]), say))
-        for sentence in draft.omissions():
+        compose_file = _compose_file_of(file)
+        if is_described and _compose_file_of(description_file) != compose_file:
+            _refuse_existing(folder, [DESCRIPTION])
+        application = Application(engine, [str(description_file if is_described else compose_file)])
+        seen = watch_application(application, say)
+        taken = Hints.__struct_fields__ if is_described else application.model.get(KEY) or ()
+        description = DescriptionDraft(seen, taken)
+        draft = SuiteDraft(seen, description)
+        for sentence in draft.omissions:
             say(sentence)
         if not draft.source():
             raise ValueError("Nothing was written. Try again while the application is in use.")
 
-    target = os.path.relpath(file.resolve(), folder.resolve())
-    settings = _SETTINGS_TEXT.format(target=target)
-    _write_files(folder, {SETTINGS: settings.encode(), TESTS: draft.source().encode()})
-    if lines := list(draft.missing_hints()):
-        click.echo(f"Add these lines to {file}, and replace the words in capitals:\n")
-        click.echo("\n  ".join([f"{KEY}:", *lines]) + "\n")
+    texts = {
+        SETTINGS: _SETTINGS_TEXT,
+        DESCRIPTION: description.text(os.path.relpath(compose_file, folder.resolve())),
+        TESTS: draft.source(),
+    }
+    kept = [name for name in (SETTINGS, DESCRIPTION) if os.path.lexists(folder / name)]
+    _write_files(folder, {name: text.encode() for name, text in texts.items() if name not in kept})
+    if blanks := list(description.blanks()):
+        click.echo(f"Replace these words in {description_file}:")
+        for blank in blanks:
+            click.echo(f"  {gate.quote(blank)}")
+        click.echo(f"To get any tests that need them, then delete {TESTS} and run init again.")
     click.echo(f"Run the suite:\n  pytest {shlex.quote(str(folder))}")
+
+
+def _compose_file_of(file: Path) -> Path:
+    """Return the compose file that a file is, or describes."""
+    (compose_file,), _ = split_files([str(file)])
+    return Path(compose_file).resolve()
 
 
 def _refuse_existing(folder: Path, names: Iterable[str]) -> None:

@@ -4,7 +4,8 @@ import threading
 from http.server import BaseHTTPRequestHandler, HTTPServer
 from types import SimpleNamespace
 
-from straybit.targets.compose.scaffold.watch import _find_s3_port
+from straybit.targets.compose.description.hints import S3Hint
+from straybit.targets.compose.scaffold.s3_tryout import find_s3_port
 
 
 class TwoApis(BaseHTTPRequestHandler):
@@ -12,7 +13,7 @@ class TwoApis(BaseHTTPRequestHandler):
         self.send_response(403)
         self.end_headers()
         if self.headers.get("Authorization", "").startswith("AWS "):
-            self.wfile.write(b"<Error><Code>AccessDenied</Code></Error>")
+            self.wfile.write(b"<Error><Code>AccessDenied</Code><Region>north</Region></Error>")
 
 
 def test_a_server_may_speak_s3_only_to_signed_requests():
@@ -23,4 +24,4 @@ def test_a_server_may_speak_s3_only_to_signed_requests():
         services = SimpleNamespace(
             application=SimpleNamespace(model=model), published=lambda *_: server.server_address
         )
-        assert _find_s3_port(services, "store", print) == 8080
+        assert find_s3_port(services, "store", print) == S3Hint("KEY", "SECRET", 8080, "north")

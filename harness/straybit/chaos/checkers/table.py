@@ -163,7 +163,11 @@ def _describe_recovery(findings: TrialFindings) -> str:
 
 
 def _describe_no_effect(findings: TrialFindings) -> str:
-    comparison = "nothing differs" if findings.history.compared else NO_STATE
+    comparison = NO_STATE
+    if findings.history.compared:
+        comparison = "nothing differs"
+    elif any(ledger.read_through for ledger in findings.ledgers):
+        comparison = "no read showed a wrong value"
     description = f"no check detected the flip, and {comparison}"
     if receivers := findings.delivery.unconfirmed:
         description += f"; acknowledged by {', '.join(receivers)}, but possibly not read"

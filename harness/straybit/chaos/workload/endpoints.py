@@ -75,13 +75,13 @@ class S3Endpoint(msgspec.Struct, frozen=True, kw_only=True):
     """A service that speaks S3 at `url`, which leads through the proxy of `link`.
 
     If `uploads` is false, straybit only uses it when a test asks for that.
-    For `verifies`, see `S3`.
+    For `keys` and `verifies`, see `S3`.
     """
 
     service: str
     link: str
     url: str
-    keys: tuple[str, str]
+    keys: tuple[str, str] | None
     region: str
     uploads: bool = True
     verifies: bool = True
@@ -154,7 +154,8 @@ class S3Endpoints:
 
     def add(self, endpoint: S3Endpoint) -> None:
         """Add an endpoint, and keep its secret key out of reports."""
-        gate.learn("secret_key", endpoint.keys[1])
+        if endpoint.keys is not None:
+            gate.learn("secret_key", endpoint.keys[1])
         self.by_service[endpoint.service] = endpoint
 
     def count_servers(self, calls: Collection[tuple[str, str]], instances: Iterable[str]) -> None:

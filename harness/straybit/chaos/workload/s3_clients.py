@@ -228,7 +228,7 @@ class S3:
     """One boto3 client in one mode against one endpoint; thread-safe.
 
     `deadline_s` limits both the wait for a connection and each wait for data.
-    `keys` are the access key and the secret key.
+    `keys` are the access key and the secret key. With None, requests are not signed.
     Server and network errors are returned as a `Reply`, not raised.
     If `answer` is given, it handles each request instead of the network;
     its exceptions count as network errors.
@@ -241,7 +241,7 @@ class S3:
         mode: Mode = MODES["today-default"],
         *,
         deadline_s: float = 1.0,
-        keys: tuple[str, str] = ("", ""),
+        keys: tuple[str, str] | None = ("", ""),
         region: str | None = None,
         answer: Callable[[AWSPreparedRequest], AWSResponse] | None = None,
         verifies: bool = True,
@@ -250,7 +250,7 @@ class S3:
         self.on_reply: Callable[[Reply], None] = lambda _: None
         self.send: Callable[[S3Request, Callable[[], Reply]], Reply] = lambda _, send: send()
         """Wraps each request. It must call its second argument, and return the result."""
-        if not all(keys):
+        if keys is not None and not all(keys):
             keys = PLACEHOLDER_KEYS
         self._client = _boto3_client(endpoint, mode, deadline_s, keys, region, verifies=verifies)
         if not verifies:
@@ -381,11 +381,12 @@ def _boto3_client(
     endpoint: str,
     mode: Mode,
     deadline_s: float,
-    keys: tuple[str, str],
+    keys: tuple[str, str] | None,
     region: str | None,
     *,
     verifies: bool,
 ) -> S3Client:
+    from botocore import UNSIGNED  # noqa: PLC0415 - with boto3
     from botocore.config import Config  # noqa: PLC0415 - with boto3
 
     settings: dict[str, Any] = {
@@ -400,8 +401,10 @@ def _boto3_client(
     if has_checksum_settings():
         settings["request_checksum_calculation"] = mode.calculate
         settings["response_checksum_validation"] = mode.calculate
+    if keys is None:
+        settings["signature_version"] = UNSIGNED
     with _SESSION_LOCK:
-        client: S3Client = _session(keys).client(
+        client: S3Client = _session(keys or PLACEHOLDER_KEYS).client(
             "s3",
             region,
             endpoint_url=endpoint,

@@ -47,7 +47,7 @@ class ClusterSupply:
         if not (hints.describes_cluster or hints.traffic or hints.state or hints.s3 or hints.write):
             raise TargetError(
                 f"{file} has no x-straybit that describes its nodes. "
-                f"Start them, and run `straybit init --file {file}`."
+                f"Name the straybit.yaml that `straybit init --file {file}` writes."
             )
         self.roles = find_roles(model, hints.groups)
         self._file = file

@@ -66,6 +66,9 @@ class _Volumes(Disks):
             aim, system.backend, disks=system.disks, routes=routes, requests=system.trials.requests
         )
 
+    def missing_permission(self) -> str:
+        return self.system.disks.missing_permission()
+
     @property
     def needs_restore(self) -> bool:
         return self.system.disks.is_damaged

@@ -5,7 +5,6 @@ from __future__ import annotations
 import os
 import re
 import shlex
-import time
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import ExitStack, closing, contextmanager, suppress
 from functools import partial
@@ -15,7 +14,6 @@ import msgspec
 
 from straybit.backends import BackendError
 from straybit.backends.containers.engine import find_engine
-from straybit.backends.signals import is_stopping
 from straybit.chaos.errors import TargetError
 from straybit.engine.experiment.command import CommandRunner
 from straybit.quoting import gate
@@ -27,7 +25,7 @@ from straybit.targets.compose.containers.services import ComposeServices
 from straybit.targets.compose.description.hints import Hints
 from straybit.targets.compose.evidence.first_try import try_description
 from straybit.targets.compose.host import ComposeHost
-from straybit.targets.compose.network.s3_endpoints import find_endpoints
+from straybit.targets.compose.network.s3_endpoints import find_endpoints, remove_bucket
 from straybit.targets.compose.nodes import compose_system
 from straybit.targets.compose.session import behind_proxies, command_as_test, read_hints
 from straybit.targets.compose.system import ComposeSystem, describe_failure
@@ -43,6 +41,7 @@ _DURATION = re.compile(r"\b\d[\d.]* ?(ms|s|seconds?)\b")
 class Compose(msgspec.Struct, frozen=True):
     """The application of a compose file, for the fixture `straybit_target`.
 
+    `file` may also be a description that names its compose file, as `straybit init` writes it.
     `traffic` replaces the command in `x-straybit`:
     it exercises the application once, and waits for the result.
     It may return a list of `straybit.target.Answer`.
@@ -75,7 +74,7 @@ def start_compose(
         with behind_proxies(
             application,
             hints,
-            _as_test(target, hints),
+            _as_test(target, hints, application.folder),
             say=announce,
             show_progress=LOG.info,
             names_replicas=True,
@@ -84,7 +83,7 @@ def start_compose(
             host = ComposeHost(session.services, session.proxies.server, seed)
 
             def learn() -> ComposeSystem:
-                system = compose_system(host, _sender(target, session.services))
+                system = compose_system(host, _sender(target, session.services, application.folder))
                 system.learn()
                 return system
 
@@ -116,28 +115,25 @@ def _own_bucket(host: ComposeHost) -> Iterator[ExitStack]:
 
 
 def _remove_bucket(host: ComposeHost) -> None:
-    if not host.s3_endpoints.by_service:
-        return
-    announce(f"Removing the bucket {host.s3_endpoints.bucket}.")
-    if host.away():  # the last test has left a service down
+    if host.s3_endpoints.by_service and host.away():  # the last test has left a service down
         with suppress(BackendError, ProxyError):
             host.services.revive()
-    if not is_stopping():
-        time.sleep(host.s3_endpoints.late_uploads_for_s())  # S3 cannot list or cancel them
-    announce(host.s3_endpoints.remove_bucket())
+    remove_bucket(host.s3_endpoints, announce)
 
 
-def _as_test(target: Compose, hints: Hints) -> RunTest:
+def _as_test(target: Compose, hints: Hints, folder: Path) -> RunTest:
     """Return a function that runs this machine's traffic once, without comparing its output."""
     if (function := target.traffic) is not None:
         return lambda _: describe_failure(_call_function(function))
     if not hints.traffic or not isinstance(hints.traffic, str):
         return lambda _: ""
-    run = command_as_test(_traffic_command(target, hints.traffic))
+    run = command_as_test(_traffic_command(folder, hints.traffic))
     return lambda _: run(TRAFFIC_TIMEOUT_S)
 
 
-def _sender(target: Compose, services: ComposeServices) -> Callable[[], list[Answer]] | None:
+def _sender(
+    target: Compose, services: ComposeServices, folder: Path
+) -> Callable[[], list[Answer]] | None:
     """Return a function that runs the traffic once, or None if there is no traffic."""
     if target.traffic is not None:
         return partial(_call_function, target.traffic)
@@ -146,13 +142,12 @@ def _sender(target: Compose, services: ComposeServices) -> Callable[[], list[Ans
         return None
     if not isinstance(traffic, str):
         return partial(_run_in_containers, services, traffic)
-    words = _traffic_command(target, traffic)
+    words = _traffic_command(folder, traffic)
     runner = CommandRunner(words, ignore=[_DURATION], limit_s=TRAFFIC_TIMEOUT_S)
     return partial(_run_command, runner)
 
 
-def _traffic_command(target: Compose, command: str) -> list[str]:
-    folder = Path(target.file).resolve().parent
+def _traffic_command(folder: Path, command: str) -> list[str]:
     return ["sh", "-c", f"cd {shlex.quote(str(folder))} && {command}"]
 
 

@@ -21,6 +21,7 @@ from straybit.targets.compose.description.env_files import read_env_file
 from straybit.targets.compose.description.files import default_override, main_file
 from straybit.targets.compose.description.hints import KEY
 from straybit.targets.compose.description.links import ComposeLink, Model, settings_of
+from straybit.targets.compose.description.own_file import split_files
 from straybit_faults.attach.sockets import TABLES, outgoing, parse_sockets
 
 # Labels of the containers that compose creates.
@@ -38,25 +39,28 @@ class Application(ContainerGroup):
 
     If containers are running from these files, they are the application,
     whatever project name, profiles and variables they were started with.
+    A description in a file of its own stands for its compose file, and raises TargetError if wrong.
     Secrets in the application's settings are registered for redaction.
     """
 
     def __init__(self, engine: Engine, files: Sequence[str] = ()) -> None:
         compose_version()
         self.engine = engine
+        files, self.description = split_files(files)
         self._given_files = [Path(file).resolve() for file in files]
         self._main_file = main_file(files)
         self.files = self._given_files or [path for path in [self._main_file] if path]
         """The compose files, as far as they are known."""
         self._options = [f"--file={file}" for file in files]
-        _learn_env_files([Path.cwd() / ".env", self._folder() / ".env"])
+        _learn_env_files([Path.cwd() / ".env", self.folder / ".env"])
 
         self.project = self._find_running_project()
         if not self.project:
             self.model = self._read_model()
             self.project = str(self.model["name"])
         self.label = f"{PROJECT}={self.project}"
-        self.adopt_running_files()
+        if not self.adopt_running_files():
+            self._add_description(self.folder)
 
     def members(self) -> list[ContainerSummary]:
         """See ContainerGroup."""
@@ -106,16 +110,16 @@ class Application(ContainerGroup):
             "Choose one with COMPOSE_PROJECT_NAME."
         )
 
-    def adopt_running_files(self) -> None:
-        """Also use the files from which the running containers were created, if there are any."""
+    def adopt_running_files(self) -> bool:
+        """Also use the files that created the running containers. Return whether any run."""
         running = self.summaries(*STARTED)
         if not running:
-            return
+            return False
         all_labels = [summary.labels for summary in running]
         labels = max(all_labels, key=lambda labels: labels[CONFIG_FILES].count(","))
         config_files = _existing_files(labels[CONFIG_FILES])
         env_files = _existing_files(labels.get(ENV_FILES, ""))
-        local_dir = self._folder()
+        local_dir = self.folder
         running_dir = Path(labels[WORKING_DIR]).resolve()
         is_same_tree = local_dir.is_relative_to(running_dir) or running_dir.is_relative_to(
             local_dir
@@ -131,8 +135,18 @@ class Application(ContainerGroup):
         self._options += [f"--file={path}" for path in self.files]
         self._options += [f"--env-file={path}" for path in env_files]
         self.model = self._read_running_model(set(map(self.service_in, running)))
+        self._add_description(running_dir, env_files)
+        return True
 
-    def _folder(self) -> Path:
+    def _add_description(self, project_dir: Path, env_files: Sequence[Path] = ()) -> None:
+        if self.description is not None:
+            options = [f"--project-directory={project_dir}", f"--project-name={self.project}"]
+            options += [f"--env-file={path}" for path in env_files]
+            self.model = self.description.add_to(self.model, options)
+
+    @property
+    def folder(self) -> Path:
+        """The folder of the first compose file that the user has named, or the current one."""
         return self._given_files[0].parent if self._given_files else Path.cwd()
 
     # -- the model ---------------------------------------------------------------------------------

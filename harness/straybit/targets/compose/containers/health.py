@@ -44,6 +44,10 @@ class ContainerHealth:
         results = LIVE.together(calls, at_once=MAX_COMMANDS_AT_ONCE)
         return [failure for failure in results if failure]
 
+    def has_command(self, name: str) -> bool:
+        """Return whether a container has a `healthy` or a `healthcheck`."""
+        return self._command_of(name) is not None
+
     def failure_of(self, name: str) -> str:
         """Return how the command of one container fails; "" if it passes, or if there is none."""
         services = self._services

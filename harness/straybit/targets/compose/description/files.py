@@ -63,6 +63,12 @@ def find_dropped_key(key: str, files: Sequence[Path]) -> Iterator[str]:
                 pending.append(other)
 
 
+def has_top_level_key(key: str, path: Path) -> bool:
+    """Return whether a line of a file begins with this key."""
+    pattern = re.compile(rf"^[\"']?{re.escape(key)}[\"']?\s*:", re.MULTILINE)
+    return path.is_file() and bool(pattern.search(_read_without_comments(path)))
+
+
 def _read_without_comments(path: Path) -> str:
     with suppress(OSError):
         return _COMMENT.sub("", path.read_text(encoding="utf-8-sig", errors="replace"))

@@ -31,6 +31,8 @@ class S3Hint(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """A service that speaks S3. `port` is inside its container, and must be published.
 
     With `https`, straybit's client uses TLS, and verifies no certificate.
+    With `keys_from`, the keys may name variables of that service's container, such as `$PASSWORD`.
+    With `anonymous`, requests are not signed.
     """
 
     access_key: str = ""
@@ -38,6 +40,8 @@ class S3Hint(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     port: int | None = None
     region: str = "us-east-1"
     https: bool = False
+    keys_from: str = ""
+    anonymous: bool = False
 
 
 class TlsHint(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
@@ -68,6 +72,7 @@ class Hints(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     `leader` has commands that succeed only in the leader.
     `may_restore` names services whose volumes may be damaged, and rolled back afterwards.
     `keeps_data_for` is the age, such as `40s`, from which the ids of `write` may expire.
+    With `only_checks`, other complaints in a log are no detections, even without any `checks`.
     """
 
     reset: dict[str, str] = {}
@@ -88,6 +93,7 @@ class Hints(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     leader: dict[str, str] = {}
     may_restore: tuple[str, ...] = ()
     keeps_data_for: str | float | None = None
+    only_checks: bool = False
 
     def __post_init__(self) -> None:
         if self.keeps_data_s is not None and self.keeps_data_s < MIN_LIFETIME_S:
@@ -136,6 +142,7 @@ _EXAMPLES = {
     "leader": "{nodes: COMMAND}",
     "may_restore": "[db]",
     "keeps_data_for": "40s",
+    "only_checks": "true",
 }
 """The form of each key's value, for error messages."""
 
@@ -170,6 +177,7 @@ def hints_in(model: Model, overrides: Hints) -> Hints:
         read=_by_service(in_file.read, groups),
         leader=_by_service(in_file.leader, groups),
         keeps_data_for=in_file.keeps_data_for,
+        only_checks=in_file.only_checks,
         may_restore=tuple(_by_service(dict.fromkeys(in_file.may_restore), groups)),
     )
     _validate(hints, model)
@@ -272,6 +280,8 @@ def _validate(hints: Hints, model: Model) -> None:
     if not isinstance(hints.traffic, str):
         names += hints.traffic
     _require_known(names, [*model["services"], *hints.groups])
+    key_holders = [hint.keys_from for hint in hints.s3.values() if hint.keys_from]
+    _require_known(key_holders, list(model["services"]))
 
 
 def _require_known(names: Iterable[str], known: Sequence[str]) -> None:

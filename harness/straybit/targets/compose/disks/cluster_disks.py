@@ -81,6 +81,18 @@ class ClusterDisks:
 
     def require_restorable(self, *damaged: str) -> None:
         """Refuse unless the whole cluster can be put back after damage to these containers."""
+        self.require_possible(*damaged)
+        if reason := self.missing_permission():
+            raise VolumeRefusedError(reason)
+
+    def missing_permission(self) -> str:
+        """Return what the user has yet to allow for a restore, or an empty string."""
+        return volumes.describe_missing_permission(
+            self.nodes(), created=self._created.names, may_restore=self._services.hints.may_restore
+        )
+
+    def require_possible(self, *damaged: str) -> None:
+        """Like `require_restorable`, but take the user's permission for granted."""
         services = self._services
         application = self._application
         containers = {name: services.inspect(name) for name in services.names}
@@ -94,9 +106,6 @@ class ClusterDisks:
                 )
         names = volumes.volumes_in(*nodes.values())
         volumes.refuse_other_users(application.engine, application.project, names)
-        volumes.require_permission(
-            nodes, created=self._created.names, may_restore=services.hints.may_restore
-        )
         for name in nodes:
             if refusal := services.stop_refusal(service_of(name)):
                 raise VolumeRefusedError(

@@ -9,6 +9,7 @@ from functools import partial
 
 from straybit.backends import BackendError
 from straybit.backends.containers.containers import service_of
+from straybit.chaos.history.operations import TrialStage
 from straybit.chaos.history.rot import ReadResult, RotRead
 from straybit.chaos.trial.workloads import SEED_TIMEOUT_S
 from straybit.chaos.workload.object_client import (
@@ -94,6 +95,17 @@ def await_every_size(session: StoreSession, is_on_disk: Callable[[bytes], bool])
         for _size in PADDING_BYTES:
             session.write_everywhere()
         session.seed(SEED_TIMEOUT_S)  # waits until reads show them
+
+
+def await_write_on_shard(session: StoreSession, node: str) -> None:
+    """Write more ids until a node that gets only some of them shows one."""
+
+    def shows_one() -> bool:
+        reading = session.read_everywhere(TrialStage.BASELINE, session.acknowledged).get(node)
+        return reading is None or len(reading.missing) < len(session.acknowledged)
+
+    if node in session.store.shards and not _has_objects(session):
+        session.write_until(shows_one, SEED_TIMEOUT_S)
 
 
 def _has_objects(session: StoreSession) -> bool:

@@ -88,6 +88,7 @@ class VolumeRot(FileDamage):
         if rot.key is None and rot.value is None and rot.offset is None:
             for session in sessions:
                 stored_data.await_every_size(session, self._is_on_disk)
+                stored_data.await_write_on_shard(session, self._host.node_of(self.node))
         workload = stored_data.workload_data(sessions)
         data = self._find_data(workload)
         request = protocol.DamageFile(
@@ -116,7 +117,7 @@ class VolumeRot(FileDamage):
         """Replace the advice of a refusal if the data is on other nodes, and not on this one."""
         try:
             yield
-        except VolumeRefusedError:
+        except VolumeRefusedError as error:
             needles = [needle.data for needle in data.needles[:MAX_TRIED_NEEDLES]]
             holders = [
                 node
@@ -125,6 +126,9 @@ class VolumeRot(FileDamage):
             ]
             if not holders or self.node in holders:
                 raise
+            if self._rot.path:  # it may have other pieces of the data, in files that do not match
+                message = f"{error}. Some of the data is in the volumes of {', '.join(holders)}"
+                raise VolumeRefusedError(message) from None
             raise VolumeRefusedError(
                 f"the data is not in its volumes, but in those of {', '.join(holders)}. "
                 f"Write BitRot({self._host.node_of(holders[0])!r})"

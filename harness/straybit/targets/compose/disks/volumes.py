@@ -120,18 +120,20 @@ def refuse_other_users(engine: Engine, project: str, volumes: Collection[str]) -
             )
 
 
-def require_permission(
+def describe_missing_permission(
     nodes: Mapping[str, NodeMounts], *, created: Collection[str], may_restore: Collection[str]
-) -> None:
-    """Refuse unless straybit has `created` each volume, or the user has listed its services."""
+) -> str:
+    """Return "" if straybit has `created` each volume, or the user has listed its services."""
     owners = [name for name, mounts in nodes.items() if volumes_in(mounts).difference(created)]
     services = sorted(set(map(service_of, owners)))
-    if unlisted := [service for service in services if service not in may_restore]:
-        raise VolumeRefusedError(
-            f"straybit did not create the volumes of {', '.join(unlisted)}, "
-            "and a restore discards whatever anybody writes to them during the test. "
-            f"Allow that with `may_restore: [{', '.join(services)}]` in x-straybit"
-        )
+    unlisted = [service for service in services if service not in may_restore]
+    if not unlisted:
+        return ""
+    return (
+        f"straybit did not create the volumes of {', '.join(unlisted)}, "
+        "and a restore discards whatever anybody writes to them during the test. "
+        f"Allow that with `may_restore: [{', '.join(services)}]` in x-straybit"
+    )
 
 
 def refuse_outside_path(mounts: NodeMounts, pattern: str) -> None:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import shlex
 from collections import defaultdict
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 from contextlib import suppress
 from functools import partial
 
@@ -49,6 +49,16 @@ def _find_blank_keys(host: ComposeHost) -> Iterator[str]:
             yield f"`s3` of {service} still has {' and '.join(BLANK_KEYS)}; replace these words"
 
 
+def missing_programs(
+    services: ComposeServices, container: str, programs: Collection[str]
+) -> set[str]:
+    """Return those of the programs that a container is known to lack."""
+    script = _PRINT_MISSING.format(shlex.join(sorted(programs)))
+    with suppress(BackendError):  # it does not run yet, or has no shell
+        return set(services.shell(container, script).split()).intersection(programs)
+    return set()
+
+
 def _find_missing_programs(services: ComposeServices) -> Iterator[str]:
     keys_by_program: dict[str, dict[str, list[str]]] = defaultdict(lambda: defaultdict(list))
     for key, commands in services.hints.commands.items():
@@ -58,11 +68,8 @@ def _find_missing_programs(services: ComposeServices) -> Iterator[str]:
 
     containers_by_use = defaultdict(list)
     for container, keys in keys_by_program.items():
-        script = _PRINT_MISSING.format(shlex.join(sorted(keys)))
-        with suppress(BackendError):  # it does not run yet, or has no shell
-            printed = services.shell(container, script).split()
-            for program in filter(keys.__contains__, printed):
-                containers_by_use[program, *keys[program]].append(container)
+        for program in sorted(missing_programs(services, container, keys)):
+            containers_by_use[program, *keys[program]].append(container)
 
     for (program, *keys_of_program), containers in containers_by_use.items():
         users = " and ".join(f"`{key}`" for key in keys_of_program)

@@ -16,8 +16,8 @@ class LogNotices:
 
     A line that matches one of the `checks` is a notice by that check.
     Any other complaint is a notice by its service, unless baseline runs had it too.
-    Once a file names its checks, only its own patterns count: the nodes of a cluster warn about
-    each other all the time.
+    Once a file has `checks` or `only_checks`, only its own patterns count: the nodes of a cluster
+    warn about each other all the time.
     """
 
     def __init__(self, services: ComposeServices) -> None:
@@ -26,6 +26,7 @@ class LogNotices:
             name: SERVICE_LOGS.with_pattern(pattern)
             for name, pattern in services.hints.checks.items()
         }
+        self._ignores_complaints = bool(self._checks) or services.hints.only_checks
         self._baseline = KnownComplaints()
 
     def learn(self, *, is_last_run: bool) -> None:
@@ -60,7 +61,7 @@ class LogNotices:
                 if rejection := detector.detect(line, service, at=at):
                     rejections.append(_as_notice(rejection, check, is_single=True))
             pattern = self._services.hints.notices.get(service) or None
-            if self._checks and pattern is None:
+            if self._ignores_complaints and pattern is None:
                 continue
             if complaint := SERVICE_LOGS.with_pattern(pattern).detect(line, service, at=at):
                 complaints.append(complaint)

@@ -1,11 +1,14 @@
-"""Find the addresses of the services that `x-straybit` says speak S3."""
+"""The services that `x-straybit` says speak S3: their addresses, keys and bucket."""
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+import time
+from collections.abc import Callable, Iterator
+from string import Template
 
+from straybit.backends.signals import is_stopping
 from straybit.chaos.errors import TargetError
-from straybit.chaos.workload.endpoints import S3Endpoint
+from straybit.chaos.workload.endpoints import S3Endpoint, S3Endpoints
 from straybit.targets.compose.attach.attachment import Attachment
 from straybit.targets.compose.containers.services import ComposeServices
 from straybit.targets.compose.description.hints import KEY, S3Hint
@@ -22,18 +25,53 @@ def find_endpoints(services: ComposeServices) -> Iterator[S3Endpoint]:
             "and straybit cannot attach on this engine. See `straybit doctor`."
         )
     for service, hint in services.hints.s3.items():
-        ports = published_ports(services.application.model["services"][service])
-        port = _choose_port(service, hint, list(dict.fromkeys(ports)))
-        is_main_port = not ports or port == ports[0]
-        scheme = "https" if hint.https else "http"
-        yield S3Endpoint(
-            service=service,
-            link=link_name(TEST, service, None if is_main_port else port),
-            url=f"{scheme}://{format_address(*services.published(service, port))}",
-            keys=(hint.access_key, hint.secret_key),
-            region=hint.region,
-            verifies=not hint.https,
-        )
+        yield endpoint_of(services, service, hint)
+
+
+def endpoint_of(services: ComposeServices, service: str, hint: S3Hint) -> S3Endpoint:
+    """Return the endpoint of one service. Raises TargetError and BackendError."""
+    ports = published_ports(services.application.model["services"][service])
+    port = _choose_port(service, hint, list(dict.fromkeys(ports)))
+    is_main_port = not ports or port == ports[0]
+    scheme = "https" if hint.https else "http"
+    return S3Endpoint(
+        service=service,
+        link=link_name(TEST, service, None if is_main_port else port),
+        url=f"{scheme}://{format_address(*services.published(service, port))}",
+        keys=None if hint.anonymous else _keys_of(services, hint),
+        region=hint.region,
+        verifies=not hint.https,
+    )
+
+
+def remove_bucket(endpoints: S3Endpoints, say: Callable[[str], None]) -> None:
+    """Remove straybit's bucket, or say that it is left."""
+    if not endpoints.by_service:
+        return
+    say(f"Removing the bucket {endpoints.bucket}.")
+    if not is_stopping():
+        time.sleep(endpoints.late_uploads_for_s())  # S3 cannot list or cancel them
+    if left := endpoints.remove_bucket():
+        say(left)
+
+
+def _keys_of(services: ComposeServices, hint: S3Hint) -> tuple[str, str]:
+    if not hint.keys_from:
+        return hint.access_key, hint.secret_key
+    place = f"`s3` in {KEY} takes its keys from {hint.keys_from}"
+    if hint.keys_from not in services.details:
+        raise TargetError(f"{place}, which has no container. Start it.")
+    environment = services.details[hint.keys_from].config.environment
+
+    def expand(key: str) -> str:
+        if not key:
+            raise TargetError(f"{place}, but one is empty. Write $$NAME, with two dollar signs.")
+        template = Template(key)
+        if missing := [name for name in template.get_identifiers() if name not in environment]:
+            raise TargetError(f"{place}, which has no variable {missing[0]}.")
+        return template.safe_substitute(environment)
+
+    return expand(hint.access_key), expand(hint.secret_key)
 
 
 def _choose_port(service: str, hint: S3Hint, ports: list[int]) -> int:

@@ -1,308 +1,270 @@
-"""Draft a chaos suite from what was seen of an application. This module does no I/O."""
+"""Draft the tests that can run on an application. This module does no I/O."""
 
 from __future__ import annotations
 
-import json
-from collections.abc import Iterator, Mapping, Sequence
-from dataclasses import dataclass
+import re
+from collections.abc import Collection, Sequence
 
-from straybit.engine.capture.messages import CapturedMessage
-from straybit.targets.compose.description.hints import Hints
-from straybit.targets.compose.evidence.check_advice import DISK_CHECK
+from msgspec.structs import replace
+
+from straybit.backends.containers.containers import service_of
 from straybit.targets.compose.network.seen_flips import as_source, frequent_flips
 from straybit.targets.compose.network.survey import LinkSurvey
-from straybit.targets.compose.network.traffic import TEST, link_ends, link_name, link_nodes
+from straybit.targets.compose.network.traffic import TEST, link_name
 from straybit.targets.compose.node_names import NodeNames
-from straybit_faults.flip import FieldAim, Flip, Link
-from straybit_faults.wire import Direction, FieldClass
+from straybit.targets.compose.scaffold.description import DescriptionDraft
+from straybit.targets.compose.scaffold.knowledge import DataFiles
+from straybit.targets.compose.scaffold.seen import ROUTINE_S, SeenApplication, SeenCluster
+from straybit_faults.flip import FieldAim, Flip
+from straybit_faults.wire import FieldClass
 
 CRC_CHECK = "gossip-crc"
-WRITE_CHECK = "checksum"
-GROUP = "peers"
-ROUTINE_S = 3.0
-"""Messages that were sent for a shorter time, such as those of a join, may never come again."""
+"""The name that the manual teaches for the check of gossip."""
 
+_HEAD = '''\
+"""Checksums and recovery of the services that straybit.yaml describes.
+
+Wrong or lost data fails any of these tests, without an assertion.
+"""
+'''
 _MD5_TEST = """
-def test_md5_rejects_a_changed_upload(cluster):
+def test_md5_rejects_a_changed_upload{suffix}(cluster):
     fault = {fault}
     with cluster.trial(fault, checksum="md5") as trial:
         trial.expect_detected(by="md5")
     trial.expect_outcome("DETECTED")  # nothing wrong was stored or returned
 """
 _CRC_TEST = """
-def test_the_crc_rejects_a_flipped_bit(cluster):
+def test_the_crc_rejects_a_flipped_bit{suffix}(cluster):
     flip = {flip}
     with cluster.trial(flip) as trial:
-        trial.expect_detected(by={check})
-"""
-_WRITE_TEST = """
-def test_a_replica_rejects_a_changed_write(cluster):
-    with cluster.trial(BitFlip("{group}:{group}", write=True)) as trial:
-        # If your nodes reject it without a log line, write `pass`. Wrong data still fails the test.
-        trial.expect_detected(by={check})
+        trial.expect_detected(by="{check}")
 """
 _KILL_TEST = """
-def test_a_killed_node_comes_back(cluster):
+def test_a_killed_node_comes_back{suffix}(cluster):
     node = {node}
     with cluster.trial(Kill(node)) as trial:
         trial.watch(2)
     trial.expect_recovered()
 """
 _PARTITION_TEST = """
-def test_a_partition_heals(cluster):
+def test_a_partition_heals{suffix}(cluster):
     node = {node}
     with cluster.trial(Isolate(node{within})) as trial:
-        trial.watch(15)  # seconds; longer than an election or a failover takes
+        trial.watch(15)  # seconds; make it longer than an election or a failover takes
     trial.expect_recovered()
 """
 _ROT_TEST = """
-def test_bit_rot_is_detected(cluster):
-    with cluster.trial(BitRot("{node}")) as trial:  # path="*.db" would choose the file
-        trial.expect_detected()
-{repair}    trial.expect_contained()
+def test_bit_rot_reaches_no_client{suffix}(cluster):
+    if reason := cluster.missing_permission():
+        pytest.skip(reason)
+    node = {node}
+    with cluster.trial(BitRot(node{path})) as trial:
+        {expectation}
 """
-_REPAIR = (
-    "        trial.expect_repaired(within_s=30)  # remove this if a node may refuse to start\n"
-)
+_MESSAGE_TEST = """
+def test_a_flipped_bit_does_no_harm{suffix}(cluster):
+    flip = {flip}
+    with cluster.trial(flip) as trial:
+        {expectation}
+    trial.expect_contained()
+"""
+_WRITE_TEST = """
+def test_a_changed_write_is_not_stored{suffix}(cluster):
+    # This comes last, because a cluster that fails it may stay damaged.
+    with cluster.trial(BitFlip("{group}:{group}", write=True)) as trial:
+        {expectation}
+"""
+_ORDER = (_MD5_TEST, _CRC_TEST, _KILL_TEST, _PARTITION_TEST, _ROT_TEST, _MESSAGE_TEST, _WRITE_TEST)
+"""A cluster that fails one of the last two may stay damaged."""
 _FAULTS = ("BitFlip", "BitRot", "FaultyBalancer", "Isolate", "Kill")
-_DATA_COMMANDS = {
-    "write": "stores $$ID as a value, and fails unless that was acknowledged",
-    "read": "prints all these values, from the node's own copy if it can",
-    "leader": "succeeds only in the leader; if there is none, name a node in the tests",
-}
-
-_UNKNOWN_PATTERN = "PATTERN  # logged for a rejected message; if unsure, leave it for one run"
-_MEMBERLIST = "memberlist"
-_MEMBERLIST_PATTERN = (
-    "invalid checksum for UDP packet  # Alertmanager logs it only at the level debug"
-)
-_MEMBERLIST_GOSSIP = FieldAim("user", 0, "crc", (0,), identity="crc *")
-"""Idle nodes may send nothing with a CRC. The user's `traffic` then provokes this message."""
-
-
-@dataclass(frozen=True, kw_only=True)
-class SeenApplication:
-    """What was seen of an application.
-
-    `images` has the image of each running service, and `links` the wire of each link in use.
-    `s3_ports` has the port of each service that answered like an S3 server.
-    `hints` is what its file already has.
-    `with_volumes` are the services that can write to a volume.
-    """
-
-    images: Mapping[str, str]
-    links: Mapping[str, str]
-    s3_ports: Mapping[str, int]
-    hints: Hints
-    messages: Sequence[CapturedMessage] = ()
-    with_volumes: Sequence[str] = ()
+_NO_KNOWN_LINE = 'trial.watch(1)  # to require a line of `checks`: trial.expect_detected(by="NAME")'
 
 
 class SuiteDraft:
-    """The tests that fit an application, and the hints that they need."""
+    """The tests that fit an application. `omissions` has a sentence on each that does not."""
 
-    def __init__(self, seen: SeenApplication) -> None:
+    def __init__(self, seen: SeenApplication, description: DescriptionDraft) -> None:
         self._seen = seen
-        self._calls = {
-            link: link_ends(link) for link in sorted(seen.links) if link_ends(link)[0] != TEST
-        }
-        s3_services = list(seen.hints.s3 or seen.s3_ports)
-        self._balancer = next(filter(self._forwards_http, s3_services), None)
-        self._s3 = self._balancer or next(iter(s3_services), None)
-        self._peers = self._find_peers()
-        self._group = self._name_group()
-        nodes = sorted({node for link in self._calls for node in link_nodes(link)})
-        self._names = NodeNames(nodes, {self._group: self._peers})
-        callees = [link_nodes(link)[1] for link in self._calls]
-        self._victim = (self._names.members(self._group) or callees or [""])[-1]
+        self._description = description
+        self._tests: dict[str, list[tuple[str, dict[str, str]]]] = {test: [] for test in _ORDER}
+        self.omissions: list[str] = []
 
-        self._messages = [message for message in seen.messages if self._joins_peers(message.link)]
-        wires = {wire for link, wire in seen.links.items() if self._joins_peers(link)}
-        self._wires = wires.union(message.wire for message in self._messages)
-        self._only_gossip = self._wires == {_MEMBERLIST}
-        """Whether the peers have no protocol that could replicate a write."""
-        self._changes_write = bool(self._peers) and not self._only_gossip
-        behind_s3 = {callee for caller, callee in self._calls.values() if caller == self._s3}
-        stores_objects = not {self._s3, *behind_s3}.isdisjoint(self._peers)
-        self._needs_commands = self._changes_write and not stores_objects
-        """Whether only `write` and `read` can reach the data of the peers."""
-        stores = [*seen.hints.read, *sorted(behind_s3), self._s3]
-        if self._changes_write:
-            stores = [*self._peers, *stores]
-        self._rotten = next((name for name in stores if name in seen.with_volumes), None)
-        """A service with a volume that the workload's data should reach."""
-
-    def _forwards_http(self, service: str) -> bool:
-        for link, (caller, callee) in self._calls.items():
-            is_one_way = (callee, caller) not in self._calls.values()
-            if caller == service and is_one_way and self._seen.links[link] == "http1":
-                return True
-        return False
-
-    def _find_peer_link(self) -> str:
-        """Return a link between two nodes of a cluster, or an empty string.
-
-        Such nodes have the same image, or call each other.
-        """
-        images = self._seen.images
-        candidates = []
-        for link, (caller, callee) in self._calls.items():
-            is_mutual = (callee, caller) in self._calls.values()
-            if caller != self._balancer and (is_mutual or images.get(caller) == images.get(callee)):
-                is_known = self._seen.links[link] == _MEMBERLIST
-                candidates.append((not is_known, not is_mutual, link))
-        return min(candidates)[-1] if candidates else ""
-
-    def _find_peers(self) -> list[str]:
-        """Return the ends of a peer link, and all services of their kind that these can reach."""
-        peers = list(self._calls.get(self._find_peer_link(), ()))
-        images = {self._seen.images.get(peer) for peer in peers}
-        for peer in peers:
-            partners = {name for pair in self._calls.values() if peer in pair for name in pair}
-            new = partners.difference(peers, [self._balancer])
-            peers += [name for name in new if self._seen.images.get(name) in images]
-        return sorted(set(peers) - {self._balancer})
-
-    def _name_group(self) -> str:
-        """Return the group of the peers, or an unused name for it."""
-        groups = self._seen.hints.groups
-        for name, members in groups.items():
-            if sorted(members) == self._peers:
-                return name
-        name = GROUP
-        while name in groups or name in self._seen.images:
-            name = f"all-{name}"
-        return name
-
-    def _joins_peers(self, link: str) -> bool:
-        return set(link_ends(link)).issubset(self._peers)
-
-    def _seen_checksum(self) -> Flip | None:
-        """Return a flip in the checksum that the peers have sent most often."""
-        survey = LinkSurvey(ports={}, names=self._names)
-        flips = frequent_flips(self._messages, survey, FieldClass.CHECKSUM, min_span_s=ROUTINE_S)
-        return next(flips, None)
-
-    def _crc_flip(self) -> Flip | None:
-        flip = self._seen_checksum()
-        if flip is None and self._only_gossip:
-            return Flip(Link(self._group, self._group), Direction.UP, _MEMBERLIST_GOSSIP)
-        return flip
-
-    # -- results -----------------------------------------------------------------------------------
+        self._add_upload()
+        for cluster in seen.clusters:
+            self._add_outages(cluster)
+            self._add_rot(cluster)
+            if len(seen.nodes_of(cluster.services)) > 1:
+                self._add_message(cluster)
+                self._add_write(cluster)
+        if not seen.clusters:
+            self._add_for_application()
 
     def source(self) -> str:
         """Return the text of the test module, or an empty string if no test fits."""
-        tests = "\n".join(self._tests())
-        if not tests:
+        functions = []
+        for template, uses in self._tests.items():
+            suffixes = _suffixes([subject for subject, _ in uses])
+            for suffix, (_, values) in zip(suffixes, uses, strict=True):
+                functions.append(template.format(suffix=suffix, **values))
+        if not functions:
             return ""
-        head = '"""Checksums and recovery of the services of the compose file in pytest.ini."""\n'
-        if names := [name for name in _FAULTS if f"{name}(" in tests]:
-            head += f"\nfrom straybit import {', '.join(names)}\n"
-        return f"{head}\n{tests}"
+        tests = "\n".join(functions)
+        imports = "import pytest\n\n" if self._tests[_ROT_TEST] else ""
+        faults = ", ".join(name for name in _FAULTS if f"{name}(" in tests)
+        return f"{_HEAD}\n{imports}from straybit import {faults}\n\n{tests}"
 
-    def _tests(self) -> Iterator[str]:
-        if self._balancer:
-            yield _MD5_TEST.format(fault=f'FaultyBalancer("{self._balancer}")')
-        elif self._s3:
-            aim = 'message="request", identity="PUT /*/*", field="body", bit=0'
-            yield _MD5_TEST.format(fault=f'BitFlip("{self._client_link()}", {aim})')
-        if flip := self._crc_flip():
-            yield _CRC_TEST.format(flip=as_source(flip), check=self._check(CRC_CHECK))
-        if self._victim:
-            node = f'"{self._victim}"'
-            if self._needs_commands or self._seen.hints.leader:
-                node = f"cluster.leader()  # or any node, such as {node}"
-            within = f', within="{self._group}"' if self._peers else ""
-            yield _KILL_TEST.format(node=node)
-            yield _PARTITION_TEST.format(node=node, within=within)
-        if self._rotten:
-            node = (self._names.members(self._rotten) or [self._rotten])[0]
-            yield _ROT_TEST.format(node=node, repair=_REPAIR if self._rotten in self._peers else "")
-        # This test comes last, because a cluster that fails it may stay damaged.
-        if self._changes_write:
-            yield _WRITE_TEST.format(group=self._group, check=self._check(WRITE_CHECK))
+    def _add(self, template: str, cluster: SeenCluster, **values: str) -> None:
+        self._tests[template].append((self._name_of(cluster), values))
 
-    def _check(self, name: str) -> str:
-        """Return a check's name in quotes. If the file only has other checks, take the first."""
-        checks = self._seen.hints.checks
-        return json.dumps(name if name in checks else next(iter(checks), name))
+    def _omit(self, fault: str, cluster: SeenCluster, reason: str) -> None:
+        self.omissions.append(f"No test of {fault} for {self._name_of(cluster)}: {reason}.")
 
-    def _client_link(self) -> str:
-        service = self._s3 or ""
-        with_port = link_name(TEST, service, self._seen.s3_ports.get(service))
-        return with_port if with_port in self._seen.links else link_name(TEST, service)
+    def _name_of(self, cluster: SeenCluster) -> str:
+        return self._description.group_of(cluster.services) or ", ".join(cluster.services)
 
-    def omissions(self) -> Iterator[str]:
-        """Yield a sentence for each test that does not fit."""
-        if not self._s3:
-            yield (
-                "There is no test of MD5: no published port answered like an S3 server. "
-                "If one is, name it under `s3` in x-straybit, and run init again."
+    def _with_command(self, key: str, cluster: SeenCluster) -> list[str]:
+        return sorted(self._description.services_with(key).intersection(cluster.services))
+
+    def _expectation(self, check: str) -> str:
+        if check in self._description.checks:
+            return f'trial.expect_detected(by="{check}")'
+        return _NO_KNOWN_LINE
+
+    # -- nodes and disks ---------------------------------------------------------------------------
+
+    def _add_for_application(self) -> None:
+        """Add the tests for services that are neither peers nor known stores."""
+        seen = self._seen
+        if seen.calls:
+            self._add_outages(SeenCluster((seen.calls[-1][1],)), has_peers=False)
+        else:
+            self.omissions.append("No test of a kill or a partition: no services talked.")
+        if seen.with_volumes:
+            self._add_rot(SeenCluster(tuple(seen.with_volumes)))
+
+    def _add_outages(self, cluster: SeenCluster, *, has_peers: bool = True) -> None:
+        seen = self._seen
+        victim = seen.nodes_of(_with_data(cluster))[-1]
+        leaders = self._with_command("leader", cluster)
+        node = _node_source(victim, takes_leader=bool(leaders))
+        victims = leaders or [service_of(victim)]
+
+        if refusals := [seen.unkillable[name] for name in victims if name in seen.unkillable]:
+            self._omit("a kill", cluster, refusals[0])
+        else:
+            self._add(_KILL_TEST, cluster, node=node)
+
+        if has_peers and len(seen.nodes_of(cluster.services)) == 1:
+            self._omit("a partition", cluster, "it has no peers")
+            return
+        group = self._description.group_of(cluster.services) if has_peers else None
+        self._add(
+            _PARTITION_TEST, cluster, node=node, within=f', within="{group}"' if group else ""
+        )
+
+    def _add_rot(self, cluster: SeenCluster) -> None:
+        seen = self._seen
+        holders = [node for node in seen.nodes_of(_with_data(cluster)) if node in seen.holders]
+        without_volume = set(self._with_command("read", cluster)).difference(seen.with_volumes)
+        if seen.why_no_rot:
+            self._omit("bit rot", cluster, seen.why_no_rot)
+        elif not holders:
+            self._omit("bit rot", cluster, "no data of `s3` or `write` was found in a volume")
+        elif without_volume:
+            self._omit("bit rot", cluster, f"{min(without_volume)} has no volume to roll back")
+        else:
+            self._add_rot_among(holders, cluster)
+
+    def _add_rot_among(self, holders: Sequence[str], cluster: SeenCluster) -> None:
+        # A follower may replace the damage with its leader's copy, without ever checking it.
+        leaders = self._seen.nodes_of(self._with_command("leader", cluster))
+        node = _node_source(
+            holders[-1], takes_leader=bool(leaders) and set(leaders) <= set(holders)
+        )
+        role = cluster.roles.get(service_of(holders[-1]))
+        data = role.rot if role and role.rot else DataFiles()
+        path = f', path="{data.files}"' if data.files else ""
+        self._add(
+            _ROT_TEST, cluster, node=node, path=path, expectation=self._expectation(data.check)
+        )
+
+    # -- messages ----------------------------------------------------------------------------------
+
+    def _add_upload(self) -> None:
+        seen = self._seen
+        service = seen.balancer or next(iter(seen.s3), None)
+        if service is None:
+            self.omissions.append("No test of MD5: no published port answered like an S3 server.")
+            return
+        if seen.balancer:
+            fault = f'FaultyBalancer("{service}")'
+        else:
+            with_port = link_name(TEST, service, seen.s3[service].hint.port)
+            link = with_port if with_port in seen.links else link_name(TEST, service)
+            fault = (
+                f'BitFlip("{link}", message="request", identity="PUT /*/*", field="body", bit=0)'
             )
-        if not self._peers:
-            yield "There is no test of a CRC: no two nodes of the same kind talked to each other."
-        elif self._crc_flip() is None:
-            yield "There is no test of a CRC: no routine message had one that straybit can locate."
-        if not self._victim:
-            yield "There is no test of a kill or a partition: no service talked to another one."
-        if self._seen.with_volumes and not self._rotten:
-            yield "There is no test of bit rot: no service with a volume has `s3` or `read`."
+        self._add(_MD5_TEST, SeenCluster((service,)), fault=fault)
 
-    def missing_hints(self) -> Iterator[str]:
-        """Yield the lines that `x-straybit` lacks. The user replaces the words in capitals."""
-        hints = self._seen.hints
-        if self._s3 and not hints.s3:
-            port = self._seen.s3_ports[self._s3]
-            yield "s3:"
-            yield f"  {self._s3}: {{port: {port}, access_key: KEY, secret_key: SECRET}}"
-        if self._peers:
-            yield from self._missing_hints_for_peers()
-        elif self._victim and not (self._balancer or hints.traffic or hints.healthy):
-            yield f"traffic: COMMAND  # uses the application, and fails without {self._victim}"
-        if self._rotten:
-            yield from self._missing_hints_for_rot()
+    def _add_message(self, cluster: SeenCluster) -> None:
+        flip = self._routine_flip(cluster, [FieldClass.CHECKSUM])
+        check = cluster.store.message_check if cluster.store else CRC_CHECK
+        if flip and check in self._description.checks:
+            self._add(_CRC_TEST, cluster, flip=as_source(flip), check=check)
+            return
+        if self._seen.only_gossips(cluster):
+            flip = flip or self._routine_flip(cluster, [FieldClass.PAYLOAD, *FieldClass])
+        if flip:
+            self._add(_MESSAGE_TEST, cluster, flip=as_source(flip), expectation=_NO_KNOWN_LINE)
+        else:
+            self._omit("a CRC", cluster, "no routine message had one that straybit can locate")
 
-    def _missing_hints_for_rot(self) -> Iterator[str]:
-        hints = self._seen.hints
-        if not hints.checks and not self._peers:
-            yield from self._checks()
-        if not set(self._seen.with_volumes).issubset(hints.may_restore):
-            names = ", ".join(self._seen.with_volumes)
-            yield f"may_restore: [{names}]  # bit rot rolls their volumes back after its test"
+    def _routine_flip(self, cluster: SeenCluster, classes: Sequence[FieldClass]) -> Flip | None:
+        """Return a flip in a field of the first class that the nodes keep sending."""
+        messages = self._seen.messages_within(cluster)
+        survey = LinkSurvey(ports={}, names=NodeNames(self._seen.nodes, self._description.groups))
+        for field_class in classes:
+            for flip in frequent_flips(messages, survey, field_class, min_span_s=ROUTINE_S):
+                aim = flip.aim
+                assert isinstance(aim, FieldAim)
+                # The start of an encrypted datagram is a header, which its seal may not cover.
+                sizes = [
+                    message.size_of(field)
+                    for message in messages
+                    if message.kind == aim.kind and (field := message.field(aim.field))
+                ]
+                return replace(flip, aim=replace(aim, bits=(min(sizes) // 2 * 8,)))
+        return None
 
-    def _missing_hints_for_peers(self) -> Iterator[str]:
-        hints = self._seen.hints
-        group = self._group
-        if group not in hints.groups:
-            yield "groups:"
-            yield f"  {group}: [{', '.join(self._peers)}]"
-        if not hints.checks:
-            yield from self._checks()
-        yield from self._command("healthy", "succeeds only while the node sees all the others")
-        if self._only_gossip:
-            yield from self._command("state", "prints what the node holds, without times or counts")
-            if not hints.traffic and self._seen_checksum() is None:
-                yield "traffic:"
-                yield f"  {self._peers[0]}: COMMAND  # makes it gossip, and leaves `state` the same"
+    def _add_write(self, cluster: SeenCluster) -> None:
+        fault = "a changed write"
+        readers = self._with_command("read", cluster)
+        has_commands = readers and self._with_command("write", cluster)
+        group = self._description.group_of(readers or cluster.services)
+        if not (has_commands or self._seen.stores_objects(cluster)):
+            self._omit(fault, cluster, "it has neither `s3` nor a working `write` and `read`")
+        elif group is None:
+            self._omit(fault, cluster, "no entry of `groups` has these services")
+        else:
+            check = cluster.store.write_check if cluster.store else ""
+            self._add(_WRITE_TEST, cluster, group=group, expectation=self._expectation(check))
 
-        optional = "" if self._needs_commands else "# "
-        for key, purpose in _DATA_COMMANDS.items():
-            for line in self._command(key, purpose):
-                yield optional + line
 
-    def _checks(self) -> Iterator[str]:
-        yield "checks:"
-        if self._crc_flip():
-            pattern = _MEMBERLIST_PATTERN if _MEMBERLIST in self._wires else _UNKNOWN_PATTERN
-            yield f"  {CRC_CHECK}: {pattern}"
-        if self._changes_write:
-            yield f"  {WRITE_CHECK}: {_UNKNOWN_PATTERN}"
-        if self._rotten:
-            yield f"  {DISK_CHECK}: PATTERN  # logged for a damaged file"
+def _node_source(node: str, *, takes_leader: bool) -> str:
+    return f'cluster.leader()  # or any node, such as "{node}"' if takes_leader else f'"{node}"'
 
-    def _command(self, key: str, purpose: str) -> Iterator[str]:
-        """Yield the lines of a command for the peers, unless they have one."""
-        if getattr(self._seen.hints, key).keys().isdisjoint(self._peers):
-            yield f"{key}:"
-            yield f"  {self._group}: COMMAND  # {purpose}"
+
+def _with_data(cluster: SeenCluster) -> Collection[str]:
+    """Return the services whose role is to keep data, or all if that is not known."""
+    return [service for service, role in cluster.roles.items() if role.rot] or cluster.services
+
+
+def _suffixes(subjects: Sequence[str]) -> list[str]:
+    """Return what tells the names of the same test on these subjects apart."""
+    if len(subjects) == 1:
+        return [""]
+    suffixes = ["_in_" + re.sub(r"\W+", "_", subject) for subject in subjects]
+    if len(set(suffixes)) < len(suffixes):
+        return [f"{suffix}_{number}" for number, suffix in enumerate(suffixes, 1)]
+    return suffixes

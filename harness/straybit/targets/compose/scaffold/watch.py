@@ -1,72 +1,207 @@
-"""Watch the running containers of an application, without any fault."""
+"""Watch the running containers of an application, and try commands on them, without any fault."""
 
 from __future__ import annotations
 
-import http.client
-import re
+from collections import defaultdict
+from collections.abc import Mapping
 from contextlib import closing
+from functools import partial
 
-from straybit.backends import BackendError
 from straybit.backends.clock import LIVE
 from straybit.backends.containers.containers import service_of
 from straybit.targets.compose.containers.application import Application
-from straybit.targets.compose.containers.services import ComposeServices
-from straybit.targets.compose.description.hints import Hints
-from straybit.targets.compose.description.links import published_ports
+from straybit.targets.compose.containers.health import ContainerHealth
+from straybit.targets.compose.description.hints import Hints, S3Hint
+from straybit.targets.compose.description.mistakes import BLANK_KEYS
+from straybit.targets.compose.disks.agent import VolumeRefusedError
 from straybit.targets.compose.host import ComposeHost
+from straybit.targets.compose.network.s3_endpoints import remove_bucket
 from straybit.targets.compose.network.traffic import TEST, link_ends
-from straybit.targets.compose.scaffold.draft import SeenApplication
-from straybit.targets.compose.session import Say, behind_proxies, read_hints
+from straybit.targets.compose.scaffold import s3_tryout
+from straybit.targets.compose.scaffold.recognition import (
+    RETRY_INTERVAL_S,
+    START_TIMEOUT_S,
+    recognise_nodes,
+)
+from straybit.targets.compose.scaffold.seen import (
+    SeenApplication,
+    TriedEndpoint,
+    calls_in,
+    find_balancer,
+    known_clusters,
+)
+from straybit.targets.compose.scaffold.tryout import CommandTryout
+from straybit.targets.compose.session import ProxiedApplication, Say, behind_proxies, read_hints
 
 WATCH_S = 5.0
-REQUEST_TIMEOUT_S = 10.0
-"""The first request through new proxies takes seconds on a busy machine."""
-MAX_REPLY_BYTES = 4_096
-_S3_DOCUMENT = re.compile(rb"<Error[ >].*<Code>|<ListAllMyBucketsResult", re.DOTALL)
-"""The reply of S3 to `GET /` without valid keys: an error, or the list of buckets."""
-_S3_HEADERS = {"Authorization": "AWS straybit:unsigned"}
-"""A server that has several APIs, such as OpenStack Swift, chooses S3 by this header."""
+TRAFFIC_INTERVAL_S = 0.5
 
 
 def watch_application(application: Application, say: Say) -> SeenApplication:
-    """Attach to an application for a few seconds. Raises BackendError, ProxyError, TargetError."""
+    """Attach to an application for a while. Raises BackendError, ProxyError and TargetError."""
     hints = read_hints(application, Hints(), say)
-    # Attaching would run the `reset` commands, and looking must not change any data.
+    # Attaching would run the `reset` commands, and looking must not erase any data.
     harmless = Hints(may_restart=hints.may_restart, may_damage=hints.may_damage)
     with behind_proxies(
         application, harmless, lambda _: "", say=say, show_progress=say, names_replicas=True
     ) as session:
-        services = session.services
-        host = ComposeHost(services, session.proxies.server, seed=0)
-        say(f"Watching for {WATCH_S:g} s, then sending `GET /` to each published port.")
-        LIVE.pause(WATCH_S)
-        services.forget_finished()
-        names = list(dict.fromkeys(map(service_of, services.names)))
-        s3_ports = {name: port for name in names if (port := _find_s3_port(services, name, say))}
-        host.recognise()
-        used = host.used_links().items()
+        session.services.covers_replicas = True
+        host = ComposeHost(session.services, session.proxies.server, seed=0)
+        with closing(host.s3_endpoints):
+            try:
+                return _Watch(session, host, hints, say).run()
+            finally:
+                remove_bucket(host.s3_endpoints, say)
+
+
+class _Watch:
+    """The steps of one look at an application."""
+
+    def __init__(
+        self, session: ProxiedApplication, host: ComposeHost, hints: Hints, say: Say
+    ) -> None:
+        self._services = services = session.services
+        self._disks = session.disks
+        self._host = host
+        self._hints = hints
+        self._say = say
+        say("Looking for programs that straybit knows.")
+        nodes = recognise_nodes(services)
+        self._matches = {service_of(name): node.match for name, node in nodes.items()}
+        self._tryout = CommandTryout(services, nodes, hints)
+
+    def run(self) -> SeenApplication:
+        self._announce_writes()
+        self._tryout.try_data()
+        self._watch_traffic()
+        s3 = self._try_s3()
+        self._host.recognise()
+        links = self._links()
+        messages = self._host.links.seen_messages()
+        known = known_clusters(self._matches, links)
+        for cluster in known:
+            self._tryout.try_cluster(cluster)
         return SeenApplication(
-            images={name: services.inspect(name).image for name in names},
-            links={link: wire for link, wire in used if {TEST, *names}.issuperset(link_ends(link))},
-            s3_ports=s3_ports,
-            hints=hints,
-            messages=host.links.seen_messages(),
-            with_volumes=sorted(set(map(service_of, session.disks.nodes()))),
+            hints=self._hints,
+            services=list(self._services.application.model["services"]),
+            images=self._images(),
+            nodes=list(map(self._host.node_of, self._services.names)),
+            links=links,
+            messages=messages,
+            known=known,
+            commands=self._tryout.results(),
+            s3=s3,
+            with_healthcheck=self._with_healthcheck(),
+            unkillable=self._unkillable(),
+            with_volumes=sorted(set(map(service_of, self._disks.nodes()))),
+            holders=self._find_holders(s3),
+            why_no_rot=self._why_no_rot(),
         )
 
+    def _announce_writes(self) -> None:
+        by_store = defaultdict(list)
+        for service, match in self._matches.items():
+            by_store[match.store.name, match.store.writes].append(service)
+        for (store, writes), names in by_store.items():
+            self._say(f"Found {store} in {', '.join(sorted(names))}.")
+            if writes:
+                self._say(f"  Trying its commands. They write {writes}; nothing removes that.")
+        if self._hints.write:
+            self._say("Storing a few ids with your own `write`.")
 
-def _find_s3_port(services: ComposeServices, service: str, say: Say) -> int | None:
-    for port in published_ports(services.application.model["services"][service]):
+    def _watch_traffic(self) -> None:
+        self._say(f"Watching for {WATCH_S:g} s, then sending `GET /` to each published port.")
+        deadline = LIVE.now() + WATCH_S
+        while LIVE.now() < deadline:
+            self._tryout.send_traffic()
+            LIVE.pause(TRAFFIC_INTERVAL_S)
+        self._services.forget_finished()
+
+    def _images(self) -> dict[str, str]:
+        services = self._services
+        return {service_of(name): services.details[name].image for name in sorted(services.names)}
+
+    def _links(self) -> dict[str, str]:
+        running = {TEST, *self._images()}
+        used = self._host.used_links().items()
+        return {link: wire for link, wire in used if running.issuperset(link_ends(link))}
+
+    # -- S3 ----------------------------------------------------------------------------------------
+
+    def _try_s3(self) -> dict[str, TriedEndpoint]:
+        endpoints = self._host.s3_endpoints
+        tried = {}
+        for service, hint in (self._hints.s3 or self._find_s3()).items():
+            candidates = [hint]
+            if (hint.access_key, hint.secret_key) == BLANK_KEYS:
+                behind = [callee for caller, callee in calls_in(self._links()) if caller == service]
+                names = [name for name in (service, *behind) if name in self._matches]
+                servers = {name: self._matches[name] for name in names}
+                candidates = list(s3_tryout.with_known_keys(hint, servers))
+            if candidates:
+                self._say(f"Uploading through {service}, to the new bucket {endpoints.bucket}.")
+            tried[service] = s3_tryout.try_keys(
+                self._services, endpoints, service=service, blank=hint, candidates=candidates
+            )
+        return tried
+
+    def _find_s3(self) -> dict[str, S3Hint]:
+        """Return the balancer if there is one, or else all services that answer like S3."""
+        if any(match.store.s3_keys is not None for match in self._matches.values()):
+            ask_quietly = partial(self._ask_ports, lambda _: None)
+            LIVE.wait_until(lambda: bool(ask_quietly()), START_TIMEOUT_S, every_s=RETRY_INTERVAL_S)
+        found = self._ask_ports(self._say)
+        balancer = find_balancer(found, self._links(), self._images())
+        return {balancer: found[balancer]} if balancer else found
+
+    def _ask_ports(self, say: Say) -> dict[str, S3Hint]:
+        found = {}
+        for service in self._images():
+            match = self._matches.get(service)
+            if match and match.store.s3_keys is None:
+                continue  # it might log the request as an attack
+            if hint := s3_tryout.find_s3_port(self._services, service, say):
+                found[service] = hint
+        return found
+
+    # -- what tests need ---------------------------------------------------------------------------
+
+    def _with_healthcheck(self) -> list[str]:
+        health = ContainerHealth(self._services)
+        checked = filter(health.has_command, self._images())
+        return [name for name in checked if not health.failure_of(name)]
+
+    def _unkillable(self) -> dict[str, str]:
+        reasons = {}
+        for service in self._images():
+            if refusal := self._services.stop_refusal(service):
+                reasons[service] = f"{refusal.reason}. {refusal.advice}"
+        return reasons
+
+    def _why_no_rot(self) -> str:
         try:
-            address = services.published(service, port)
-            with closing(http.client.HTTPConnection(*address, REQUEST_TIMEOUT_S)) as connection:
-                connection.request("GET", "/", headers=_S3_HEADERS)
-                reply = connection.getresponse()
-                body = reply.read(MAX_REPLY_BYTES)
-        except (OSError, http.client.HTTPException, BackendError):
-            say(f"{service}:{port} did not answer plain HTTP.")
-            continue
-        if _S3_DOCUMENT.search(body):
-            return port
-        say(f"{service}:{port} answered with status {reply.status}, and not as S3 does.")
-    return None
+            self._disks.require_possible()
+        except VolumeRefusedError as error:
+            return str(error)
+        return ""
+
+    def _find_holders(self, s3: Mapping[str, TriedEndpoint]) -> list[str]:
+        """Return the nodes with new data in a volume. Without keys for S3, go by their roles."""
+        with_volumes = self._disks.nodes()
+        if not with_volumes:
+            return []
+        ids = set(self._tryout.shown.values())
+        working = [service for service, endpoint in s3.items() if not endpoint.error]
+        for service in working[:1]:
+            ids.update(s3_tryout.upload_samples(self._host.s3_endpoints, service))
+
+        holders = set(filter(self._tryout.saves_to_volume, with_volumes))
+        for id in ids:
+            holders.update(name for name, files in self._disks.files_with(id).items() if files)
+        if s3 and not working:
+            holders.update(filter(self._is_object_server, with_volumes))
+        return sorted(map(self._host.node_of, holders))
+
+    def _is_object_server(self, name: str) -> bool:
+        match = self._matches.get(service_of(name))
+        return bool(match and match.store.s3_keys is not None and match.role.rot)

@@ -63,6 +63,7 @@ def notices_for(lines, **keys):
     ("keys", "checks"),
     [
         ({}, ["node-1"]),
+        ({"only_checks": True}, []),
         ({"checks": {"crc": "sum is off"}}, ["crc"]),
         ({"checks": {"crc": "sum is off"}, "notices": {"node-1": "peer"}}, ["crc", "node-1"]),
     ],

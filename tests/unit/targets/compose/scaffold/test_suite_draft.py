@@ -1,117 +1,203 @@
-"""The suite that `straybit init --file` drafts."""
+"""The suite and the description that `straybit init --file` drafts."""
 
 import ast
 
+import pytest
+
 from straybit.engine.capture.messages import CapturedMessage
-from straybit.targets.compose.description.hints import Hints
-from straybit.targets.compose.scaffold.draft import SeenApplication, SuiteDraft
+from straybit.targets.compose.description.hints import Hints, S3Hint
+from straybit.targets.compose.network.traffic import link_nodes
+from straybit.targets.compose.scaffold.description import DescriptionDraft
+from straybit.targets.compose.scaffold.draft import SuiteDraft
+from straybit.targets.compose.scaffold.knowledge import match_roles
+from straybit.targets.compose.scaffold.seen import (
+    SeenApplication,
+    TriedCommand,
+    TriedEndpoint,
+    known_clusters,
+)
 from straybit_faults.wire import Direction, Field, FieldClass
 
 IMAGES = {"edge": "nginx", "blobs": "minio", "a": "node", "b": "node", "c": "node"}
+PAIR = {"b:a": "turns"}
+DATA = {"write": {"a": "put", "b": "put"}, "read": {"a": "get", "b": "get"}}
 
 
-def draft_for(links, s3_ports=(), messages=(), volumes=(), **hints):
-    seen = SeenApplication(
-        images=IMAGES,
-        links=links,
-        s3_ports=dict(s3_ports),
-        hints=Hints(**hints),
-        messages=messages,
-        with_volumes=volumes,
-    )
-    draft = SuiteDraft(seen)
-    ast.parse(draft.source())
-    return draft
+class Drafts:
+    def __init__(self, links, *, hints=(), programs=(), s3_ports=(), **facts):
+        matches = {name: next(match_roles([line])) for name, line in dict(programs).items()}
+        seen = SeenApplication(
+            hints=Hints(**dict(hints)),
+            services=list(IMAGES),
+            images=IMAGES,
+            nodes=sorted({*matches, *(node for link in links for node in link_nodes(link))}),
+            links=links,
+            known=known_clusters(matches, links),
+            s3={
+                name: TriedEndpoint(S3Hint("KEY", "SECRET", port), "no keys")
+                for name, port in dict(s3_ports).items()
+            },
+            **facts,
+        )
+        description = DescriptionDraft(seen, taken=hints)
+        suite = SuiteDraft(seen, description)
+        self.tests = suite.source()
+        self.omissions = " ".join(suite.omissions)
+        self.description = description.text("../compose.yaml")
+        self.blanks = [blank.partition(":")[0] for blank in description.blanks()]
+        ast.parse(self.tests)
 
 
-def test_a_whole_cluster_gets_all_tests():
-    """The balancer is preferred to the server behind it, although both answer as S3."""
-    links = {"edge:blobs": "http1", "a:b": "memberlist", "c:a": "memberlist", "a:blobs": "http1"}
-    draft = draft_for(links, {"blobs": 9000, "edge": 80})
-    for call in ('FaultyBalancer("edge")', 'BitFlip("peers:peers", message=', 'node = "c"'):
-        assert call in draft.source()
-    lines = list(draft.missing_hints())
-    assert "  peers: [a, b, c]" in lines
-    assert "  edge: {port: 80, access_key: KEY, secret_key: SECRET}" in lines
-    assert len([line for line in lines if not line.startswith("#")]) < 15
-    assert list(draft.omissions()) == []
+def postgres_pair(*, failing="", **facts):
+    commands = {}
+    for key in ("healthy", "write", "read", "leader"):
+        command = TriedCommand(f"psql {key} $ID", "no\nsuch user" if key == failing else "")
+        commands[key] = {"a": command, "b": command}
+    return Drafts(PAIR, programs={"a": "postgres", "b": "postgres"}, commands=commands, **facts)
+
+
+def datagrams(*times, kind="ping", field_class=FieldClass.CHECKSUM):
+    return [
+        CapturedMessage(
+            link="b:a",
+            wire="memberlist",
+            connection=0,
+            direction=Direction.UP,
+            kind=kind,
+            identity="",
+            data=bytes(40),
+            fields=(Field("bytes", 0, 40, field_class),),
+            at=at,
+            udp_port=7946,
+        )
+        for at in times
+    ]
+
+
+def test_a_known_store_has_no_blanks():
+    """Its commands stand once for the group, and its tests use the leader and the known check."""
+    drafts = postgres_pair()
+    assert drafts.blanks == []
+    assert "  write:\n    postgres: |-\n      psql write $$ID\n" in drafts.description
+    assert "match your application" in drafts.description
+    for call in ("cluster.leader()", 'within="postgres"', "write=True", 'by="wal-crc"'):
+        assert call in drafts.tests
+
+
+@pytest.mark.parametrize(("key", "call"), [("write", "write=True"), ("leader", "leader()")])
+def test_a_line_that_fails_becomes_a_blank(key, call):
+    """The error and the command are comments, and no test needs it."""
+    drafts = postgres_pair(failing=key)
+    assert drafts.blanks == [f"COMMAND in `{key}` of postgres"]
+    assert f"# no such user\n    #   psql {key} $$ID\n    postgres: COMMAND" in drafts.description
+    assert call not in drafts.tests
+
+
+def test_servers_that_do_not_talk_are_not_replicas():
+    """Each gets its own test, under its own name."""
+    drafts = Drafts({}, programs={"a": "postgres", "b": "postgres"})
+    assert "groups" not in drafts.description
+    assert "comes_back_in_a(" in drafts.tests
+    assert "comes_back_in_b(" in drafts.tests
+    assert "Isolate" not in drafts.tests
+
+
+def test_an_unknown_store_gets_blanks_and_no_placeholder_for_a_check():
+    """Its tests name a node, and need no log line."""
+    drafts = Drafts({"a#1:a#2": "turns"})
+    assert drafts.blanks == [f"COMMAND in `{key}` of peers" for key in ("healthy", "write", "read")]
+    assert "only_checks: true" in drafts.description
+    assert 'node = "a#2"' in drafts.tests
+    assert "write=True" not in drafts.tests
+
+
+def test_a_healthcheck_replaces_healthy():
+    """That goes for each service by itself, and for a known command that has failed."""
+    assert Drafts(PAIR, with_healthcheck=["a"]).blanks[0] == "COMMAND in `healthy` of b"
+    assert postgres_pair(failing="healthy", with_healthcheck=["a", "b"]).blanks == []
+
+
+def test_what_the_compose_file_has_is_used_and_left_out():
+    """A test does not ask for a check that the user's own `checks` lack."""
+    drafts = postgres_pair(hints={"groups": {"ring": ("b", "a")}, "checks": {"x": "y"}, **DATA})
+    for key in ("groups", "checks", "write", "read"):
+        assert f"{key}:" not in drafts.description
+    assert "  healthy:\n    ring:" in drafts.description
+    assert 'BitFlip("ring:ring", write=True)' in drafts.tests
+    assert "wal-crc" not in drafts.tests
+
+
+def test_a_balancer_changes_the_uploads():
+    """The keys are the only blanks."""
+    drafts = Drafts({"edge:blobs": "http1"}, s3_ports={"edge": 80})
+    assert 'FaultyBalancer("edge")' in drafts.tests
+    assert 'node = "blobs"' in drafts.tests
+    assert drafts.blanks == ["KEY and SECRET in `s3` of edge"]
 
 
 def test_a_server_without_a_balancer_gets_a_flip_on_its_own_port():
     """The tests that don't fit are named."""
-    draft = draft_for({"test:blobs": "http1", "test:blobs..9000": "http1"}, {"blobs": 9000})
-    assert 'BitFlip("test:blobs..9000"' in draft.source()
-    assert len(list(draft.omissions())) == 2
-
-
-def test_what_the_file_has_is_used_and_not_printed():
-    """That includes the names of its groups and checks."""
-    draft = draft_for(
-        {"a:b": "turns"},
-        groups={"ring": ("b", "a")},
-        checks={"seal": "x"},
-        healthy={"a": "true"},
-        traffic="true",
-    )
-    assert 'by="seal"' in draft.source()
-    assert 'BitFlip("ring:ring", write=True)' in draft.source()
-    assert list(draft.missing_hints())[::2] == ["write:", "read:", "leader:"]
+    links = {"test:blobs": "http1", "test:blobs..9000": "http1"}
+    drafts = Drafts(links, s3_ports={"blobs": 9000})
+    assert 'BitFlip("test:blobs..9000"' in drafts.tests
+    assert "No test of a kill" in drafts.omissions
 
 
 def test_an_idle_application_gets_no_suite():
     """A suite without tests would pass."""
-    assert draft_for({"test:edge": "http1"}).source() == ""
+    assert Drafts({"test:edge": "http1"}).tests == ""
 
 
-def test_replicas_are_peers_whose_leader_is_killed_and_cut_off():
-    """The partition outlasts an election, and leaves the clients connected."""
-    draft = draft_for({"a#1:a#2": "turns"})
-    for call in ("cluster.leader()", "Kill(node)", 'Isolate(node, within="peers")', "watch(15)"):
-        assert call in draft.source()
-    assert "  peers: [a]" in draft.missing_hints()
-
-
-def ping_at(seconds):
-    return CapturedMessage(
-        link="b:a",
-        wire="memberlist",
-        connection=0,
-        direction=Direction.UP,
-        kind="ping",
-        identity="crc udp plain b",
-        data=bytes(9),
-        fields=(Field("crc", 1, 4, FieldClass.CHECKSUM),),
-        at=seconds,
+def test_a_checksum_must_be_detected_only_if_its_line_is_known():
+    """Otherwise the test asserts that nothing wrong is stored."""
+    seen = datagrams(0, 4)
+    assert (
+        'by="gossip-crc"'
+        in Drafts(PAIR, messages=seen, hints={"checks": {"gossip-crc": "x"}}).tests
     )
-
-
-def test_a_checksum_that_was_seen_is_flipped():
-    """The nodes send it by themselves, so they need no traffic."""
-    draft = draft_for({"b:a": "memberlist"}, messages=[ping_at(0), ping_at(4)])
-    assert '"peers:peers", message="ping", identity="crc *", field="crc"' in draft.source()
-    assert "traffic:" not in draft.missing_hints()
+    assert "test_a_flipped_bit_does_no_harm" in Drafts(PAIR, messages=seen).tests
 
 
 def test_a_checksum_that_was_only_sent_briefly_is_not_flipped():
-    """The test of a write does not get the pattern of the gossip either."""
-    links = {"b:a": "memberlist", "b:a..8300": "turns"}
-    draft = draft_for(links, messages=[ping_at(0), ping_at(0.5)])
-    assert 'field="crc"' not in draft.source()
-    assert "no test of a CRC" in " ".join(draft.omissions())
-    assert "checksum: PATTERN" in " ".join(draft.missing_hints())
+    """It may never come again."""
+    drafts = Drafts(PAIR, messages=datagrams(0, 0.5))
+    assert "BitFlip" not in drafts.tests
+    assert "No test of a CRC" in drafts.omissions
 
 
-def test_a_node_with_a_volume_gets_bit_rot():
-    """The permission covers every volume, because all are restored together."""
-    draft = draft_for({"a#1:a#2": "turns"}, volumes=["a", "edge"])
-    assert 'BitRot("a#1")' in draft.source()
-    assert "expect_repaired" in draft.source()
-    assert list(draft.missing_hints())[-1].startswith("may_restore: [a, edge]")
+def test_encrypted_gossip_gets_a_flip_behind_its_header():
+    """Such peers are asked for their state, and not for writes."""
+    seen = datagrams(0, 4, kind="datagram", field_class=FieldClass.PAYLOAD)
+    drafts = Drafts({"b:a": "datagram"}, messages=seen, with_healthcheck=["a", "b"])
+    assert '"peers:peers", message="datagram", field="bytes", bit=160' in drafts.tests
+    assert drafts.blanks == ["COMMAND in `state` of peers"]
 
 
-def test_a_single_server_need_not_repair_bit_rot():
-    """It has no other copy."""
-    draft = draft_for({"edge:blobs": "http1"}, {"edge": 80}, volumes=["blobs"])
-    assert 'BitRot("blobs")' in draft.source()
-    assert "expect_repaired" not in draft.source()
-    assert "checks:" in draft.missing_hints()
+def test_bit_rot_goes_to_a_node_that_has_the_data():
+    """The permission covers every volume, and stays a comment."""
+    drafts = postgres_pair(with_volumes=["a", "b", "edge"], holders=["a"])
+    assert 'node = "a"\n    with cluster.trial(BitRot(node, path="base/*"))' in drafts.tests
+    assert "pytest.skip(reason)" in drafts.tests
+    assert "\n  # may_restore: [a, b, edge]\n" in drafts.description
+
+
+def test_bit_rot_prefers_the_leader():
+    """A standby of PostgreSQL would overwrite the page from its log, and pass without checksums."""
+    drafts = postgres_pair(with_volumes=["a", "b"], holders=["a", "b"])
+    assert "pytest.skip(reason)\n    node = cluster.leader()" in drafts.tests
+
+
+@pytest.mark.parametrize(
+    ("facts", "fault", "reason"),
+    [
+        ({"with_volumes": ["a", "b"]}, "BitRot", "no data"),
+        ({"with_volumes": ["a"], "holders": ["a"]}, "BitRot", "b has no volume"),
+        ({"holders": ["a"], "why_no_rot": "a bind mount"}, "BitRot", "a bind mount"),
+        ({"unkillable": {"a": "it has a tmpfs"}}, "Kill", "it has a tmpfs"),
+    ],
+)
+def test_a_fault_that_would_be_refused_is_not_drafted(facts, fault, reason):
+    """The user is told why."""
+    drafts = postgres_pair(**facts)
+    assert fault not in drafts.tests
+    assert reason in drafts.omissions

@@ -1,0 +1,239 @@
+"""Draft the description of an application, from what was tried on it. This module does no I/O."""
+
+from __future__ import annotations
+
+import json
+import re
+import textwrap
+from collections.abc import Collection, Iterable, Iterator, Mapping
+from dataclasses import dataclass
+
+import msgspec
+
+from straybit.targets.compose.description.hints import KEY, S3Hint
+from straybit.targets.compose.description.mistakes import BLANK_COMMAND, BLANK_KEYS
+from straybit.targets.compose.description.own_file import FOR_KEY
+from straybit.targets.compose.scaffold.seen import SeenApplication, SeenCluster, TriedCommand
+
+UNKNOWN_GROUP = "peers"
+COMMENT_WIDTH = 94
+
+_HEAD = "# What straybit knows about your services. As in a compose file, $$ is a dollar sign."
+_PURPOSES = {
+    "healthy": "Succeeds only while the node works, and sees its peers.",
+    "write": (
+        "Stores $$ID, and fails unless that was acknowledged. Make it match your application: if "
+        "that waits for replicas or for the disk, and not for the client's default, so must this."
+    ),
+    "read": "Prints all these ids, from the node's own copy if it can.",
+    "leader": "Succeeds only in the leader.",
+    "state": "Prints what the node holds, without times or counts.",
+    "traffic": "Makes a node send messages, and leaves `state` the same.",
+}
+_PLAIN_SCALAR = re.compile(r"(?!(?:true|false|null)$)[a-z][\w.-]*", re.IGNORECASE | re.ASCII)
+
+
+@dataclass(frozen=True)
+class _Entry:
+    """The command of a service for one key. `note` is a comment for the user."""
+
+    command: TriedCommand
+    note: str = ""
+
+
+_UNKNOWN = _Entry(TriedCommand("", "straybit does not know this program"))
+
+
+class DescriptionDraft:
+    """The keys of x-straybit that are missing. Those that are `taken` stand somewhere else."""
+
+    def __init__(self, seen: SeenApplication, taken: Collection[str]) -> None:
+        self._seen = seen
+        self._taken = taken
+        self.groups = dict(seen.hints.groups)
+        self.checks = dict(seen.hints.checks)
+        self._entries: dict[str, dict[str, _Entry]] = {key: {} for key in _PURPOSES}
+        for cluster in seen.clusters:
+            self._add_groups(cluster)
+            if cluster.store is None:
+                self._add_blanks(cluster)
+            else:
+                self._add_commands(cluster)
+            if cluster.store and "checks" not in taken:
+                self.checks |= cluster.store.checks
+        for key in self._entries.keys() & taken:
+            self._entries[key] = {}
+
+    def _add_groups(self, cluster: SeenCluster) -> None:
+        if "groups" in self._taken or len(self._seen.nodes_of(cluster.services)) == 1:
+            return
+        name = cluster.store.group if cluster.store else UNKNOWN_GROUP
+        self._add_group(name, cluster.services)
+        for role in cluster.store.roles if cluster.store else ():
+            members = tuple(service for service, own in cluster.roles.items() if own is role)
+            if 1 < len(members) < len(cluster.services):
+                self._add_group(f"{name}-{role.name}", members)
+
+    def _add_group(self, name: str, members: tuple[str, ...]) -> None:
+        while name in self.groups or name in self._seen.services:
+            name = f"all-{name}"
+        self.groups[name] = members
+
+    def _add_blanks(self, cluster: SeenCluster) -> None:
+        seen = self._seen
+        keys = ["write", "read"]
+        if seen.stores_objects(cluster):
+            keys = []
+        elif seen.only_gossips(cluster):
+            keys = ["state"]
+        for service in cluster.services:
+            for key in keys if service in seen.with_healthcheck else ["healthy", *keys]:
+                self._entries[key][service] = _UNKNOWN
+
+    def _add_commands(self, cluster: SeenCluster) -> None:
+        seen = self._seen
+        for key, commands in seen.commands.items():
+            services = [service for service in cluster.services if service in commands]
+            if key == "traffic":
+                services = services[:1]
+            # `cluster.leader()` cannot choose between stores, so the largest one gets it.
+            if key == "leader" and (self._entries[key] or len(seen.nodes_of(services)) == 1):
+                continue
+            for service in services:
+                command = commands[service]
+                has_substitute = key == "healthy" and service in seen.with_healthcheck
+                if not (command.error and has_substitute):
+                    note = cluster.roles[service].notes.get(key, "")
+                    self._entries[key][service] = _Entry(command, note)
+
+    # -- what the tests can rely on ----------------------------------------------------------------
+
+    def services_with(self, key: str) -> set[str]:
+        """Return the services that have a command for this key, and not just a blank."""
+        own = self._seen.hints.commands[key]
+        services = {service for service, text in own.items() if text != BLANK_COMMAND}
+        entries = self._entries[key]
+        return services | {service for service in entries if not entries[service].command.error}
+
+    def group_of(self, services: Iterable[str]) -> str | None:
+        """Return the smallest group that has all these services."""
+        wanted = set(services)
+        names = [name for name, members in self.groups.items() if wanted.issubset(members)]
+        return min(names, key=lambda name: len(self.groups[name]), default=None)
+
+    def blanks(self) -> Iterator[str]:
+        """Yield a line for each thing that the user has to fill in, with the reason."""
+        for service, endpoint in self._seen.s3.items():
+            if endpoint.error and "s3" not in self._taken:
+                yield f"{' and '.join(BLANK_KEYS)} in `s3` of {service}: {endpoint.error}"
+        for key, entries in self._entries.items():
+            for name, entry in self._by_group(entries).items():
+                if entry.command.error:
+                    yield f"{BLANK_COMMAND} in `{key}` of {name}: {entry.command.error}"
+        if self._needs_traffic:
+            yield f"{BLANK_COMMAND} in `traffic`: nothing else would notice a fault"
+
+    @property
+    def _needs_traffic(self) -> bool:
+        seen = self._seen
+        has_probes = seen.clusters or seen.balancer or seen.hints.healthy
+        return bool(seen.calls) and not has_probes and "traffic" not in self._taken
+
+    def _by_group(self, entries: Mapping[str, _Entry]) -> dict[str, _Entry]:
+        """Replace the services of a group by its name, if they have the same command."""
+        left = dict(entries)
+        named = {}
+        for name, members in sorted(self.groups.items(), key=lambda group: -len(group[1])):
+            if left.keys() >= set(members):
+                commands = [left[member].command for member in members]
+                if len({(command.text, not command.error) for command in commands}) == 1:
+                    named[name] = left[members[0]]
+                    left = {service: left[service] for service in left if service not in members}
+        return named | left
+
+    # -- the text ----------------------------------------------------------------------------------
+
+    def text(self, compose_file: str) -> str:
+        """Return the file. `compose_file` is the path from its folder."""
+        sections = {
+            "groups": self._group_lines(),
+            "s3": self._s3_lines(),
+            **{key: self._command_lines(key) for key in self._entries},
+            "checks": self._check_lines(),
+            "may_restore": self._permission_lines(),
+        }
+        blocks = ["\n".join(lines) for key, lines in sections.items() if key not in self._taken]
+        body = textwrap.indent("\n\n".join(filter(None, blocks)), "  ")
+        return f"{_HEAD}\n{FOR_KEY}: {_scalar(compose_file)}\n\n{KEY}:\n{body}\n"
+
+    def _group_lines(self) -> Iterator[str]:
+        if self.groups:
+            yield "groups:"
+        for name, members in self.groups.items():
+            yield f"  {_scalar(name)}: {_sequence(members)}"
+
+    def _s3_lines(self) -> Iterator[str]:
+        if self._seen.s3:
+            yield "# Where to upload. The keys must be allowed to create a bucket."
+            yield "s3:"
+        defaults = S3Hint()
+        for service, endpoint in self._seen.s3.items():
+            yield from _comment(endpoint.error, indent="  ")
+            yield f"  {_scalar(service)}:"
+            for name, value in msgspec.structs.asdict(endpoint.hint).items():
+                if value != getattr(defaults, name):
+                    yield f"    {name}: {_scalar(value)}"
+
+    def _command_lines(self, key: str) -> Iterator[str]:
+        entries = self._by_group(self._entries[key])
+        if key == "traffic" and self._needs_traffic:
+            yield "# Runs on this machine: uses the application, and fails if a service is missing."
+            yield f"traffic: {BLANK_COMMAND}"
+        if not entries:
+            return
+        for comment in dict.fromkeys([_PURPOSES[key], *(entry.note for entry in entries.values())]):
+            yield from _comment(comment)
+        yield f"{key}:"
+        for name, entry in entries.items():
+            lines = entry.command.text.replace("$", "$$").splitlines()
+            if entry.command.error:
+                yield from _comment(entry.command.error, indent="  ")
+                yield from (f"  #   {line}" for line in lines)
+                yield f"  {_scalar(name)}: {BLANK_COMMAND}"
+            else:
+                yield f"  {_scalar(name)}: |-"
+                yield from (f"    {line}" for line in lines)
+
+    def _check_lines(self) -> Iterator[str]:
+        if self.checks:
+            yield "# What a node logs when it rejects a message or a file: regular expressions."
+            yield "checks:"
+            for name, pattern in self.checks.items():
+                yield f"  {name}: {_scalar(pattern)}"
+        elif self._seen.clusters and "only_checks" not in self._taken:
+            yield "# Nodes warn about each other all the time, so no log line counts as a detection"
+            yield "# until you name it under `checks`. Tests show the lines that could be one."
+            yield "only_checks: true"
+
+    def _permission_lines(self) -> Iterator[str]:
+        if self._seen.with_volumes and not self._seen.why_no_rot:
+            yield "# Bit rot damages these services' volumes and rolls them back, which discards"
+            yield "# whatever was written during the test. To allow that, remove the next `#`."
+            yield f"# may_restore: {_sequence(self._seen.with_volumes)}"
+
+
+def _scalar(value: str | int) -> str:
+    """Return a value as compose must find it in a file."""
+    if isinstance(value, str) and _PLAIN_SCALAR.fullmatch(value):
+        return value
+    return json.dumps(value, ensure_ascii=False).replace("$", "$$")
+
+
+def _sequence(names: Iterable[str]) -> str:
+    return f"[{', '.join(map(_scalar, names))}]"
+
+
+def _comment(text: str, *, indent: str = "") -> Iterator[str]:
+    printable = "".join(char if char.isprintable() else " " for char in text)
+    for line in textwrap.wrap(printable, COMMENT_WIDTH):
+        yield f"{indent}# {line}"

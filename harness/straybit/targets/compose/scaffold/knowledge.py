@@ -1,0 +1,125 @@
+"""What `init` knows about stores. Each file in `stores/` is one `KnownStore`.
+
+Commands are Jinja templates. Besides a store's own variables, they can use these:
+`program` and `service`, `client`, `count` for the number of nodes that have the role,
+and `any_node` for the environment of all the store's containers, which is not for secrets.
+"""
+
+from __future__ import annotations
+
+import re
+import shlex
+from collections.abc import Iterator, Mapping, Sequence
+from functools import cache
+from importlib.resources import files
+from pathlib import PurePosixPath
+
+import jinja2
+import msgspec
+
+from straybit.targets.compose.description.hints import S3Hint
+
+_TEMPLATES = jinja2.Environment(undefined=jinja2.StrictUndefined)
+_TEMPLATES.filters["quote"] = shlex.quote
+
+
+class DataFiles(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+    """Where a role keeps data.
+
+    `files` is a `path` for `BitRot`. `check` is set if the node always logs damage to them.
+    `saves_to` is for a node that may write nothing until it stops: a command whose last line is
+    the folder, and which fails if the node saves nothing.
+    """
+
+    files: str = ""
+    check: str = ""
+    saves_to: str = ""
+
+
+class StoreRole(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+    """One kind of node, with its commands for x-straybit, and `notes` on them for the user.
+
+    A node has the first role whose `process` matches the start of a command line, without the
+    program's folder, and whose `reply` is in the output of `login`. Named groups become variables.
+    """
+
+    name: str
+    process: str
+    login: str = ""
+    reply: str = ""
+    healthy: str = ""
+    write: str = ""
+    read: str = ""
+    leader: str = ""
+    state: str = ""
+    traffic: str = ""
+    notes: dict[str, str] = {}
+    rot: DataFiles | None = None
+
+
+class KnownStore(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+    """A store. `group` names its nodes, and `writes` tells the user what its commands store.
+
+    `variables` are patterns for the command line, whose named groups replace the `defaults`.
+    `client` becomes the first of the `clients` with which the command `login` succeeds.
+    `s3_keys` is set if the store speaks S3. The first entry whose variables exist is tried.
+    `message_check` is the one of the `checks` that logs a wrong checksum in a routine message,
+    and `write_check` the one that logs a changed write.
+    """
+
+    name: str
+    group: str
+    roles: tuple[StoreRole, ...]
+    writes: str = ""
+    variables: tuple[str, ...] = ()
+    defaults: dict[str, str] = {}
+    clients: tuple[str, ...] = ("",)
+    login: str = ""
+    s3_keys: tuple[S3Hint, ...] | None = None
+    checks: dict[str, str] = {}
+    message_check: str = ""
+    write_check: str = ""
+
+
+class RoleMatch(msgspec.Struct, frozen=True):
+    """A role that a container may have, and the variables for its commands."""
+
+    store: KnownStore
+    role: StoreRole
+    variables: Mapping[str, object]
+
+    def with_variables(self, **more: object) -> RoleMatch:
+        """Return a copy that also has these variables."""
+        return RoleMatch(self.store, self.role, {**self.variables, **more})
+
+    def render(self, template: str) -> str:
+        """Return a command. Raises jinja2.UndefinedError if it needs an unknown variable."""
+        return _TEMPLATES.from_string(template).render(self.variables).strip()
+
+
+@cache
+def known_stores() -> tuple[KnownStore, ...]:
+    """Return all stores, in the order of their files' names."""
+    paths = sorted(files(__package__).joinpath("stores").iterdir(), key=lambda path: path.name)
+    return tuple(msgspec.toml.decode(path.read_bytes(), type=KnownStore) for path in paths)
+
+
+def match_roles(command_lines: Sequence[str]) -> Iterator[RoleMatch]:
+    """Yield the roles that a container with these processes may have."""
+    for store in known_stores():
+        for role in store.roles:
+            for line in command_lines:
+                program, space, arguments = line.partition(" ")
+                short_line = PurePosixPath(program).name + space + arguments
+                if re.match(role.process, short_line):
+                    variables = {"program": program, **_variables_in(short_line, store)}
+                    yield RoleMatch(store, role, variables)
+                    break
+
+
+def _variables_in(command_line: str, store: KnownStore) -> dict[str, str]:
+    variables = dict(store.defaults)
+    for pattern in store.variables:
+        if match := re.search(pattern, command_line):
+            variables |= match.groupdict()
+    return variables

@@ -1,0 +1,133 @@
+"""Find the containers in which a known store runs, and a client that can log in to each."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from functools import partial
+
+from jinja2 import UndefinedError
+
+from straybit.backends import BackendError
+from straybit.backends.clock import LIVE
+from straybit.backends.containers.containers import service_of
+from straybit.chaos.steady import await_no_problems
+from straybit.chaos.workload.stores import OPERATION_TIMEOUT_S
+from straybit.targets.compose.containers.health import MAX_COMMANDS_AT_ONCE
+from straybit.targets.compose.containers.services import ComposeServices
+from straybit.targets.compose.containers.shells import UserCommand
+from straybit.targets.compose.description.mistakes import first_programs
+from straybit.targets.compose.evidence.first_try import missing_programs
+from straybit.targets.compose.scaffold.knowledge import RoleMatch, match_roles
+
+START_TIMEOUT_S = 30.0
+"""How long to repeat each step that fails, since the cluster may still be forming."""
+RETRY_INTERVAL_S = 1.0
+
+
+@dataclass(frozen=True)
+class KnownNode:
+    """A container of a known store. `error` says why no client can log in to it."""
+
+    match: RoleMatch
+    error: str = ""
+
+    def command(self, template: str) -> str:
+        """Return a command for this node; "" if it needs the reply to a login that has failed."""
+        try:
+            return self.match.render(template)
+        except UndefinedError:
+            if self.error:
+                return ""
+            raise
+
+
+def recognise_nodes(services: ComposeServices) -> dict[str, KnownNode]:
+    """Return the nodes of known stores, by container. Raises BackendError."""
+    candidates = _await_programs(services)
+    nodes: dict[str, KnownNode | None] = {}
+
+    def without_login() -> list[str]:
+        failed = [name for name, node in nodes.items() if node and node.error]
+        return failed if nodes else list(candidates)
+
+    def log_in_to_rest() -> list[str]:
+        names = without_login()
+        logins = [partial(_choose_role, services, name, candidates) for name in names]
+        nodes.update(zip(names, LIVE.together(logins, at_once=MAX_COMMANDS_AT_ONCE), strict=True))
+        return without_login()
+
+    await_no_problems(log_in_to_rest, LIVE, START_TIMEOUT_S, every_s=RETRY_INTERVAL_S)
+    return {name: node for name, node in nodes.items() if node}
+
+
+def _await_programs(services: ComposeServices) -> dict[str, list[RoleMatch]]:
+    """Return the possible roles of each container that has any.
+
+    Another container of a store's image may be a replica that is still copying its first data,
+    or a job that sets the cluster up, so it gets some time.
+    """
+    candidates: dict[str, list[RoleMatch]] = {}
+
+    def find_undecided() -> list[str]:
+        services.forget_finished()
+        candidates.clear()
+        for name in services.names:
+            if matches := list(match_roles(_command_lines(services, name))):
+                candidates[name] = matches
+        images = {services.details[name].image for name in candidates}
+        others = [name for name in services.names if name not in candidates]
+        return [name for name in others if services.details[name].image in images]
+
+    await_no_problems(find_undecided, LIVE, START_TIMEOUT_S, every_s=RETRY_INTERVAL_S)
+    return candidates
+
+
+def _command_lines(services: ComposeServices, name: str) -> list[str]:
+    try:
+        table = services.application.engine.ask(
+            lambda api: api.top(services.id_of(name)), f"the processes of {name} cannot be listed"
+        )
+    except BackendError:  # it has just exited, or the engine's host has no `ps`
+        config = services.details[name].config
+        return [" ".join(config.command), " ".join(config.cmd)]
+    return [row[-1] for row in table["Processes"] or ()]
+
+
+def _choose_role(
+    services: ComposeServices, name: str, candidates: Mapping[str, Sequence[RoleMatch]]
+) -> KnownNode | None:
+    """Return None if the store answers, but runs in a way that no role describes."""
+    for candidate in candidates[name]:
+        any_node: dict[str, str] = {}
+        for other, matches in candidates.items():
+            if matches[0].store is candidate.store:
+                any_node |= services.details[other].config.environment
+        match = candidate.with_variables(service=service_of(name), any_node=any_node, count=1)
+        node, output = _log_in(services, name, match)
+        if node.error:
+            return node
+        if reply := re.search(match.role.reply, output):
+            return KnownNode(node.match.with_variables(**reply.groupdict()))
+    return None
+
+
+def _log_in(services: ComposeServices, name: str, match: RoleMatch) -> tuple[KnownNode, str]:
+    """Return the node with the first client that works, and the output of its login."""
+    login = match.role.login or match.store.login
+    if not login:
+        return KnownNode(match), ""
+    clients = [match.render(client) for client in match.store.clients]
+    programs = {program for client in clients for program in first_programs(client)}
+    missing = missing_programs(services, name, programs)
+    installed = [client for client in clients if missing.isdisjoint(first_programs(client))]
+    failures = []
+    for client in installed or clients:
+        with_client = match.with_variables(client=client)
+        command = UserCommand("login", with_client.render(login), OPERATION_TIMEOUT_S)
+        try:
+            return KnownNode(with_client), services.shells.run(name, command)
+        except BackendError as error:
+            failures.append(KnownNode(with_client, str(error)))
+    return failures[0], ""

@@ -1,0 +1,180 @@
+"""Try the commands of known stores, before they go into a description."""
+
+from __future__ import annotations
+
+import itertools
+import secrets
+from collections import defaultdict
+from collections.abc import Callable, Collection, Iterable, Mapping
+from functools import partial
+from pathlib import PurePosixPath
+
+from straybit.backends import BackendError
+from straybit.backends.clock import LIVE
+from straybit.backends.containers.containers import service_of
+from straybit.chaos.steady import await_no_problems
+from straybit.chaos.workload.stores import OPERATION_TIMEOUT_S
+from straybit.chaos.workload.values import make_key, value_of
+from straybit.targets.compose.containers.health import MAX_COMMANDS_AT_ONCE
+from straybit.targets.compose.containers.services import ComposeServices
+from straybit.targets.compose.containers.shells import UserCommand
+from straybit.targets.compose.description.hints import Hints
+from straybit.targets.compose.description.mistakes import BLANK_COMMAND
+from straybit.targets.compose.disks.volumes import mounts_of
+from straybit.targets.compose.evidence.data_commands import CommandClient
+from straybit.targets.compose.scaffold.recognition import (
+    RETRY_INTERVAL_S,
+    START_TIMEOUT_S,
+    KnownNode,
+)
+from straybit.targets.compose.scaffold.seen import SeenCluster, TriedCommand
+
+Errors = dict[str, str]
+"""Why something has failed, by container."""
+
+
+class CommandTryout:
+    """Runs the commands of known nodes. For a key that `hints` has, it takes the user's own."""
+
+    def __init__(
+        self, services: ComposeServices, nodes: Mapping[str, KnownNode], hints: Hints
+    ) -> None:
+        self._services = services
+        self._nodes = dict(nodes)
+        self._hints = hints
+        self._errors: dict[str, Errors] = defaultdict(dict)
+        self._keys = map(partial(make_key, secrets.randbits(32)), itertools.count())
+        self._acknowledged: list[str] = []
+        self._leaderless: set[str] = set()
+        self.shown: dict[str, bytes] = {}
+        """A new id that each container's `read` has printed."""
+
+    def results(self) -> dict[str, dict[str, TriedCommand]]:
+        """Return the commands that were tried, by key and service."""
+        results: dict[str, dict[str, TriedCommand]] = {}
+        for key, errors in self._errors.items():
+            by_service = results[key] = {}
+            for name, text in self._known_commands(key).items():
+                command = TriedCommand(text, self._nodes[name].error or errors.get(name, ""))
+                first = by_service.setdefault(service_of(name), command)
+                if command != first and not first.error:
+                    error = command.error or "each container of the service needs another command"
+                    by_service[service_of(name)] = TriedCommand(text, error)
+        return results
+
+    # -- data --------------------------------------------------------------------------------------
+
+    def try_data(self) -> None:
+        """Write ids until every node shows one. Followers may refuse the writes."""
+        writes = self._runnable("write")
+        reads = self._runnable("read")
+        write_errors = self._errors["write"]
+        read_errors = self._errors["read"]
+
+        def write_and_read() -> Errors:
+            write_errors.update(self._on_each(self._write, writes))
+            return self._on_each(self._read, reads)
+
+        read_errors.update(_retry(write_and_read))
+        for name in self.shown:
+            write_errors.pop(name, None)
+
+    def _write(self, name: str, command: str) -> None:
+        key = next(self._keys)
+        CommandClient(self._services, name, command, "").write(key, value_of(key))
+        self._acknowledged.append(key)
+
+    def _read(self, name: str, command: str) -> None:
+        values = CommandClient(self._services, name, "", command).read(())
+        keys = [key for key in self._acknowledged if key in values]
+        if not keys:
+            raise BackendError(f"`read` in {name} printed no id that `write` has stored")
+        self.shown[name] = values[keys[0]]
+
+    def saves_to_volume(self, name: str) -> bool:
+        """Return whether a node says that it will save its data in a volume when it stops."""
+        node = self._nodes.get(name)
+        files = node.match.role.rot if node else None
+        if not (node and files and files.saves_to and name in self.shown):
+            return False
+        try:
+            output = self._run("saves_to", name, node.command(files.saves_to))
+        except BackendError:
+            return False
+        folder = PurePosixPath(output.strip().rpartition("\n")[2])
+        mounts = mounts_of(self._services.details[name])
+        around = [point for point in mounts if folder.is_relative_to(point)]
+        return bool(around and mounts[max(around, key=len)])
+
+    # -- the other commands ------------------------------------------------------------------------
+
+    def send_traffic(self) -> None:
+        """Run each `traffic` once."""
+        commands = self._runnable("traffic")
+        self._errors["traffic"] = self._on_each(partial(self._run, "traffic"), commands)
+
+    def try_cluster(self, cluster: SeenCluster) -> None:
+        """Try `healthy`, `state` and `leader`."""
+        names = [name for name in self._nodes if service_of(name) in cluster.services]
+        roles = [self._nodes[name].match.role for name in names]
+        for name, role in zip(names, roles, strict=True):
+            node = self._nodes[name]
+            match = node.match.with_variables(count=roles.count(role))
+            self._nodes[name] = KnownNode(match, node.error)
+
+        for key in ("healthy", "state", "leader"):
+            if not self._hints.commands[key]:
+                self._errors[key] |= _retry(partial(self._try_once, key, names))
+
+    def _try_once(self, key: str, names: Collection[str]) -> Errors:
+        commands = {name: text for name, text in self._runnable(key).items() if name in names}
+        errors = self._on_each(partial(self._run, key), commands)
+        if key != "leader" or len(errors) == len(commands):
+            return errors
+        if not errors and len(commands) > 1:  # all are equal, as are shards without replicas
+            self._leaderless.update(commands)
+        return {}
+
+    # -- running commands --------------------------------------------------------------------------
+
+    def _known_commands(self, key: str) -> dict[str, str]:
+        commands = {}
+        for name, node in self._nodes.items():
+            template = getattr(node.match.role, key)
+            if template and not (key == "leader" and name in self._leaderless):
+                commands[name] = node.command(template)
+        return commands
+
+    def _runnable(self, key: str) -> dict[str, str]:
+        if own := self._services.by_container(self._hints.commands[key]):
+            return {name: text for name, text in own.items() if text != BLANK_COMMAND}
+        known = self._known_commands(key)
+        return {name: text for name, text in known.items() if not self._nodes[name].error}
+
+    def _run(self, key: str, name: str, command: str) -> str:
+        return self._services.shells.run(name, UserCommand(key, command, OPERATION_TIMEOUT_S))
+
+    def _on_each(self, run: Callable[[str, str], object], commands: Mapping[str, str]) -> Errors:
+        errors = {}
+
+        def run_one(name: str) -> None:
+            try:
+                run(name, commands[name])
+            except (BackendError, TimeoutError) as error:
+                errors[name] = str(error)
+
+        LIVE.together([partial(run_one, name) for name in commands], at_once=MAX_COMMANDS_AT_ONCE)
+        return errors
+
+
+def _retry(attempt: Callable[[], Errors]) -> Errors:
+    """Repeat an attempt until nothing fails, or the time is up. Return the last errors."""
+    errors: Errors = {}
+
+    def run() -> Iterable[str]:
+        nonlocal errors
+        errors = attempt()
+        return errors
+
+    await_no_problems(run, LIVE, START_TIMEOUT_S, every_s=RETRY_INTERVAL_S)
+    return errors

@@ -1,0 +1,32 @@
+# Three Redis servers and three Sentinels, with the times of Sentinel's tutorial.
+x-node: &node
+  image: redis:7-alpine
+  working_dir: /data
+  entrypoint: redis-server --protected-mode no --appendonly yes
+  dns: 127.0.0.1
+x-sentinel: &sentinel
+  <<: *node
+  entrypoint: sh /start.sh
+  configs: [{source: start, target: /start.sh}]
+  depends_on: [redis-1, redis-2, redis-3]
+
+services:
+  redis-1: *node
+  redis-2: {<<: *node, command: --replicaof redis-1 6379}
+  redis-3: {<<: *node, command: --replicaof redis-1 6379}
+  sentinel-1: *sentinel
+  sentinel-2: *sentinel
+  sentinel-3: *sentinel
+
+configs:
+  start:
+    content: |
+      [ -e sentinel.conf ] || cat >sentinel.conf <<END
+      sentinel monitor shop $$(getent hosts redis-1 | cut -d' ' -f1) 6379 2
+      sentinel down-after-milliseconds shop 5000
+      sentinel failover-timeout shop 60000
+      END
+      exec redis-server sentinel.conf --sentinel
+
+networks:
+  default: {internal: true}

@@ -1,0 +1,94 @@
+"""A description in a file beside the tests."""
+
+import pytest
+
+from straybit.chaos.errors import TargetError
+from straybit.targets.compose.containers.application import Application
+from straybit.targets.compose.description.hints import Hints, hints_in
+
+pytestmark = [pytest.mark.docker, pytest.mark.timeout(300)]
+
+REDIS = """\
+services:
+  db:
+    image: redis:7-alpine
+    command: redis-server --dir /data {options}
+networks:
+  default: {{internal: true}}
+x-straybit:
+  healthy: {{db: "true"}}
+"""
+HEAD = "x-straybit-for: ../compose.yaml\n"
+
+
+@pytest.fixture
+def read(project, engine):
+    """Write a description, and return the hints of both files."""
+    project.compose_file.write_text(REDIS.format(options=""))
+    project.description.parent.mkdir()
+
+    def write_and_read(text, *other_files):
+        project.description.write_bytes(text.encode())
+        files = [*map(str, other_files), str(project.description)]
+        return hints_in(Application(engine, files).model, Hints())
+
+    return write_and_read
+
+
+def test_both_files_are_read(project, read):
+    """Variables come from the project's `.env`. The file may have been saved on Windows."""
+    (project.folder / ".env").write_text("TABLE=orders\n")
+    text = f"\ufeff{HEAD}x-straybit:\n  state:\n    db: show $TABLE $$HOME\n".replace("\n", "\r\n")
+    expected = Hints(healthy={"db": "true"}, state={"db": "show orders $HOME"})
+    assert read(text) == expected
+    assert read(text, project.compose_file) == expected
+
+
+@pytest.mark.parametrize(
+    ("text", "error"),
+    [
+        (HEAD + "x-straybit: {healthy: {db: other}}", "have `healthy` in x-straybit"),
+        (HEAD + "x-straybit: {s3: {db: {keys_from: dbb}}}", "no service 'dbb'"),
+        (HEAD + "services: {more: {image: redis}}", "belong in the compose file"),
+        ("x-straybit-for: compose.yaml", "'compose.yaml', which is not a file"),
+    ],
+)
+def test_a_mistake_is_named(read, text, error):
+    """Neither file takes precedence."""
+    with pytest.raises(TargetError, match=error):
+        read(text)
+
+
+def test_only_the_drafted_test_skips_itself_without_permission(project):
+    """This Redis writes its file only when it stops, and still gets a test of bit rot."""
+    project.start(REDIS.format(options=""))
+    assert "keys that begin with `straybit:`" in project.init()
+    with project.tests.open("a") as tests:
+        tests.write("def test_own_rot(cluster):\n    with cluster.trial(BitRot('db')): pass\n")
+
+    output = project.run("pytest chaos-tests -k rot", exit_codes=[1])
+    assert "1 skipped, 1 deselected, 1 error" in output
+    skip = next(line for line in output.splitlines() if line.startswith("SKIPPED"))
+    assert "`may_restore: [db]`" in skip
+    output = project.run("pytest chaos-tests -k bit_rot --straybit-forbid-skip", exit_codes=[1])
+    assert "1 failed" in output
+
+
+@pytest.mark.long
+def test_blanks_are_filled_in_and_give_more_tests(project):
+    """The password is in no variable, so `init` cannot log in."""
+    project.start(REDIS.format(options="--requirepass tulip-7Hq2"))
+    assert "COMMAND in `write` of db: `login` failed in db: NOAUTH" in project.init()
+    assert "tulip" not in project.description.read_text()
+    assert "BitRot" not in project.tests.read_text()
+    assert "has 2 mistakes" in project.run("pytest chaos-tests", exit_codes=[1])
+
+    client = "redis-cli -e -a tulip-7Hq2"
+    text = project.description.read_text()
+    text = text.replace("COMMAND", f"{client} sadd ids $$ID && {client} save", 1)
+    text = text.replace("COMMAND", f"{client} smembers ids")
+    project.description.write_text(text)
+    project.tests.unlink()
+    project.init()
+    assert project.description.read_text() == text
+    assert "BitRot(" in project.tests.read_text()

@@ -1,0 +1,70 @@
+"""The files that describe known stores."""
+
+import re
+import subprocess
+
+import pytest
+
+from straybit.targets.compose.description.hints import Hints
+from straybit.targets.compose.scaffold.knowledge import RoleMatch, known_stores, match_roles
+
+
+@pytest.mark.parametrize(
+    ("line", "store", "role", "port"),
+    [
+        ("redis-server *:6380", "redis", "servers", "6380"),
+        ("/usr/bin/valkey-server 0.0.0.0:7000 [cluster]", "redis", "shards", "7000"),
+        ("redis-sentinel *:26379 [sentinel]", "redis", "sentinels", "26379"),
+        ("/usr/lib/postgresql/15/bin/postgres -D /data", "postgres", "servers", None),
+        ("mongod --replSet rs0 --port 27018", "mongo", "members", "27018"),
+        ("/usr/local/bin/etcd", "etcd", "members", None),
+        ("minio server --console-address :9001 /data", "minio", "servers", "9000"),
+        ("/garage -c /etc/other.toml server", "garage", "nodes", None),
+        ("/usr/bin/weed -logtostderr=true volume -port=8081", "seaweedfs", "volumes", "8081"),
+    ],
+)
+def test_a_store_is_recognised_by_its_program(line, store, role, port):
+    """It need not be the container's first process."""
+    matches = match_roles(["/sbin/docker-init -- sh /start.sh", line])
+    found = [(one.store.group, one.role.name, one.variables.get("port")) for one in matches]
+    assert (store, role, port) in found
+
+
+@pytest.mark.parametrize(
+    "line",
+    [
+        "postgres_exporter",
+        "sh -c redis-server x",
+        "etcd grpc-proxy start",
+        "mongos",
+        "weed filer.sync",
+    ],
+)
+def test_a_similar_program_is_no_store(line):
+    """Nothing is written to it."""
+    assert list(match_roles([line])) == []
+
+
+@pytest.mark.parametrize("store", known_stores(), ids=lambda store: store.group)
+def test_every_command_is_a_valid_script(store):
+    """That includes the clients and the roles that no cluster of the tests has."""
+    variables = dict.fromkeys(["program", "service", "family", "member"], "x") | store.defaults
+    scripts = []
+    for role in store.roles:
+        templates = [getattr(role, key, "") for key in Hints().commands]
+        for client in store.clients:
+            for count in (1, 3):
+                match = RoleMatch(store, role, variables).with_variables(count=count, any_node={})
+                match = match.with_variables(client=match.render(client))
+                scripts += map(match.render, [store.login, role.login, *templates])
+    for script in set(scripts):
+        assert subprocess.run(["sh", "-n", "-c", script], check=False).returncode == 0, script
+
+
+@pytest.mark.parametrize("store", known_stores(), ids=lambda store: store.group)
+def test_every_check_has_a_pattern(store):
+    """None of them matches just any line."""
+    used = {store.message_check, store.write_check}
+    used.update(role.rot.check for role in store.roles if role.rot)
+    assert used - {""} <= store.checks.keys()
+    assert not any(re.search(pattern, "") for pattern in store.checks.values())
