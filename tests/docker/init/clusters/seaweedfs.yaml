@@ -15,7 +15,7 @@ services:
   filer: {<<: *node, command: "filer -ip=filer -master=master:9333"}
   s3:
     <<: *node
-    command: s3 -filer=filer:8888 -ip.bind=0.0.0.0
+    command: s3 -filer=filer:8888 -ip.bind=0.0.0.0 -iam=false # it then needs no keys
     ports: ["127.0.0.1::8333"]
     networks: [default, public]
 

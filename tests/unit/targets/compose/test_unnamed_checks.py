@@ -84,6 +84,12 @@ def test_a_named_check_needs_no_advice():
         assert bool(advice(history, ["bad crc", "error: link closed"], checks)) == (not checks)
 
 
+def test_an_upload_that_was_refused_needs_no_advice():
+    """The client has named the check."""
+    history = after_flip(notices=[Notice(by="content-checksum", service="b", at=12.5)])
+    assert advice(history, ["bad crc"]) == []
+
+
 @pytest.mark.parametrize(("pattern", "suffix"), [("PATTERN", ""), ("torn page", "-2")])
 def test_a_suggestion_replaces_only_a_placeholder(pattern, suffix):
     """A store may have a check for each kind of file."""

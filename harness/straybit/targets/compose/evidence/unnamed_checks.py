@@ -11,6 +11,7 @@ from straybit.chaos.checkers.attribution import receiver_of
 from straybit.chaos.checkers.findings import TrialFindings
 from straybit.chaos.history.records import TrialHistory
 from straybit.chaos.history.rot import RotReceipt
+from straybit.chaos.workload.endpoints import S3_CHECKS
 from straybit.quoting.complaints import SERVICE_LOGS
 from straybit.targets.compose.evidence.check_advice import (
     DISK_CHECK,
@@ -30,7 +31,7 @@ def suggest_checks(host: ComposeHost, history: TrialHistory) -> Iterator[str]:
     """Yield lines of advice about one receiver and one damaged node. Raises BackendError."""
     findings = TrialFindings(history)
     hints = host.services.hints
-    named = {*hints.checks, *hints.notices}
+    named = {*hints.checks, *hints.notices, *S3_CHECKS}
 
     arrivals: dict[str, list[float]] = {}
     for receipt in history.receipts:

@@ -92,7 +92,8 @@ class DescriptionDraft:
 
     def _add_commands(self, cluster: SeenCluster) -> None:
         seen = self._seen
-        for key, commands in seen.commands.items():
+        for key in self._entries:
+            commands = seen.commands.get(key, {})
             services = [service for service in cluster.services if service in commands]
             if key == "traffic":
                 services = services[:1]

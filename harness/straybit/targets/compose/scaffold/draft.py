@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import re
 from collections.abc import Collection, Sequence
 
@@ -59,9 +60,13 @@ def test_bit_rot_reaches_no_client{suffix}(cluster):
     if reason := cluster.missing_permission():
         pytest.skip(reason)
     node = {node}
-    with cluster.trial(BitRot(node{path})) as trial:
-        {expectation}
+    with cluster.trial({fault}) as trial:
+        {body}
 """
+_FLUSH_FIRST = """\
+# Move the data into the file before that step begins.
+        cluster.exec(node, {command})
+        {rest}"""
 _MESSAGE_TEST = """
 def test_a_flipped_bit_does_no_harm{suffix}(cluster):
     flip = {flip}
@@ -77,7 +82,7 @@ def test_a_changed_write_is_not_stored{suffix}(cluster):
 """
 _ORDER = (_MD5_TEST, _CRC_TEST, _KILL_TEST, _PARTITION_TEST, _ROT_TEST, _MESSAGE_TEST, _WRITE_TEST)
 """A cluster that fails one of the last two may stay damaged."""
-_FAULTS = ("BitFlip", "BitRot", "FaultyBalancer", "Isolate", "Kill")
+_FAULTS = ("BitFlip", "BitRot", "FaultyBalancer", "Isolate", "Kill", "Step")
 _NO_KNOWN_LINE = 'trial.watch(1)  # to require a line of `checks`: trial.expect_detected(by="NAME")'
 
 
@@ -114,8 +119,9 @@ class SuiteDraft:
         faults = ", ".join(name for name in _FAULTS if f"{name}(" in tests)
         return f"{_HEAD}\n{imports}from straybit import {faults}\n\n{tests}"
 
-    def _add(self, template: str, cluster: SeenCluster, **values: str) -> None:
-        self._tests[template].append((self._name_of(cluster), values))
+    def _add(self, template: str, cluster: SeenCluster, part: str = "", **values: str) -> None:
+        subject = f"{self._name_of(cluster)} {part}".strip()
+        self._tests[template].append((subject, values))
 
     def _omit(self, fault: str, cluster: SeenCluster, reason: str) -> None:
         self.omissions.append(f"No test of {fault} for {self._name_of(cluster)}: {reason}.")
@@ -177,17 +183,24 @@ class SuiteDraft:
             self._add_rot_among(holders, cluster)
 
     def _add_rot_among(self, holders: Sequence[str], cluster: SeenCluster) -> None:
+        service = service_of(holders[-1])
+        flush = self._seen.commands.get("flush", {}).get(service)
+        if flush and flush.error:
+            self._omit("bit rot", cluster, flush.error)
+            return
         # A follower may replace the damage with its leader's copy, without ever checking it.
         leaders = self._seen.nodes_of(self._with_command("leader", cluster))
-        node = _node_source(
-            holders[-1], takes_leader=bool(leaders) and set(leaders) <= set(holders)
-        )
-        role = cluster.roles.get(service_of(holders[-1]))
-        data = role.rot if role and role.rot else DataFiles()
-        path = f', path="{data.files}"' if data.files else ""
-        self._add(
-            _ROT_TEST, cluster, node=node, path=path, expectation=self._expectation(data.check)
-        )
+        has_leader = bool(leaders) and set(leaders) <= set(holders)
+        node = _node_source(holders[-1], takes_leader=has_leader and not flush)
+
+        role = cluster.roles.get(service)
+        for files in role.files if role and role.files else [DataFiles()]:
+            fault = f'BitRot(node, path="{files.path}")' if files.path else "BitRot(node)"
+            body = self._expectation(files.check)
+            if flush:
+                fault = f"Step({fault}, at_s=1)"
+                body = _FLUSH_FIRST.format(command=json.dumps(flush.text), rest=body)
+            self._add(_ROT_TEST, cluster, files.name, node=node, fault=fault, body=body)
 
     # -- messages ----------------------------------------------------------------------------------
 
@@ -257,7 +270,7 @@ def _node_source(node: str, *, takes_leader: bool) -> str:
 
 def _with_data(cluster: SeenCluster) -> Collection[str]:
     """Return the services whose role is to keep data, or all if that is not known."""
-    return [service for service, role in cluster.roles.items() if role.rot] or cluster.services
+    return [service for service, role in cluster.roles.items() if role.files] or cluster.services
 
 
 def _suffixes(subjects: Sequence[str]) -> list[str]:

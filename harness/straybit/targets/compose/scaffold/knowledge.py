@@ -24,16 +24,14 @@ _TEMPLATES.filters["quote"] = shlex.quote
 
 
 class DataFiles(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """Where a role keeps data.
+    """One kind of file, for a test of bit rot. `name` tells that from the tests of other kinds.
 
-    `files` is a `path` for `BitRot`. `check` is set if the node always logs damage to them.
-    `saves_to` is for a node that may write nothing until it stops: a command whose last line is
-    the folder, and which fails if the node saves nothing.
+    `path` is an argument of `BitRot`. `check` is set if the node always logs such damage.
     """
 
-    files: str = ""
+    name: str = ""
+    path: str = ""
     check: str = ""
-    saves_to: str = ""
 
 
 class StoreRole(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
@@ -41,6 +39,10 @@ class StoreRole(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
     A node has the first role whose `process` matches the start of a command line, without the
     program's folder, and whose `reply` is in the output of `login`. Named groups become variables.
+
+    A role that keeps data has `files`. If it may write them only when it stops, the command
+    `saves_to` prints their folder in its last line, and fails if the node saves nothing.
+    If even a stop may not write them, the command `flush` does.
     """
 
     name: str
@@ -54,7 +56,9 @@ class StoreRole(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     state: str = ""
     traffic: str = ""
     notes: dict[str, str] = {}
-    rot: DataFiles | None = None
+    files: tuple[DataFiles, ...] = ()
+    saves_to: str = ""
+    flush: str = ""
 
 
 class KnownStore(msgspec.Struct, frozen=True, forbid_unknown_fields=True):

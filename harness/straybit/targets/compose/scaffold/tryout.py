@@ -94,11 +94,10 @@ class CommandTryout:
     def saves_to_volume(self, name: str) -> bool:
         """Return whether a node says that it will save its data in a volume when it stops."""
         node = self._nodes.get(name)
-        files = node.match.role.rot if node else None
-        if not (node and files and files.saves_to and name in self.shown):
+        if not (node and node.match.role.saves_to and name in self.shown):
             return False
         try:
-            output = self._run("saves_to", name, node.command(files.saves_to))
+            output = self._run("saves_to", name, node.command(node.match.role.saves_to))
         except BackendError:
             return False
         folder = PurePosixPath(output.strip().rpartition("\n")[2])
@@ -114,7 +113,7 @@ class CommandTryout:
         self._errors["traffic"] = self._on_each(partial(self._run, "traffic"), commands)
 
     def try_cluster(self, cluster: SeenCluster) -> None:
-        """Try `healthy`, `state` and `leader`."""
+        """Try the commands that may depend on the size of a cluster, or on its health."""
         names = [name for name in self._nodes if service_of(name) in cluster.services]
         roles = [self._nodes[name].match.role for name in names]
         for name, role in zip(names, roles, strict=True):
@@ -122,8 +121,8 @@ class CommandTryout:
             match = node.match.with_variables(count=roles.count(role))
             self._nodes[name] = KnownNode(match, node.error)
 
-        for key in ("healthy", "state", "leader"):
-            if not self._hints.commands[key]:
+        for key in ("healthy", "state", "leader", "flush"):
+            if not self._hints.commands.get(key):
                 self._errors[key] |= _retry(partial(self._try_once, key, names))
 
     def _try_once(self, key: str, names: Collection[str]) -> Errors:
@@ -146,7 +145,7 @@ class CommandTryout:
         return commands
 
     def _runnable(self, key: str) -> dict[str, str]:
-        if own := self._services.by_container(self._hints.commands[key]):
+        if own := self._services.by_container(self._hints.commands.get(key, {})):
             return {name: text for name, text in own.items() if text != BLANK_COMMAND}
         known = self._known_commands(key)
         return {name: text for name, text in known.items() if not self._nodes[name].error}

@@ -204,4 +204,4 @@ class _Watch:
 
     def _is_object_server(self, name: str) -> bool:
         match = self._matches.get(service_of(name))
-        return bool(match and match.store.s3_keys is not None and match.role.rot)
+        return bool(match and match.store.s3_keys is not None and match.role.files)

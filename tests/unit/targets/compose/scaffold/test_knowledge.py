@@ -56,7 +56,9 @@ def test_every_command_is_a_valid_script(store):
             for count in (1, 3):
                 match = RoleMatch(store, role, variables).with_variables(count=count, any_node={})
                 match = match.with_variables(client=match.render(client))
-                scripts += map(match.render, [store.login, role.login, *templates])
+                scripts += map(
+                    match.render, [store.login, role.login, role.saves_to, role.flush, *templates]
+                )
     for script in set(scripts):
         assert subprocess.run(["sh", "-n", "-c", script], check=False).returncode == 0, script
 
@@ -65,6 +67,6 @@ def test_every_command_is_a_valid_script(store):
 def test_every_check_has_a_pattern(store):
     """None of them matches just any line."""
     used = {store.message_check, store.write_check}
-    used.update(role.rot.check for role in store.roles if role.rot)
+    used.update(files.check for role in store.roles for files in role.files)
     assert used - {""} <= store.checks.keys()
     assert not any(re.search(pattern, "") for pattern in store.checks.values())

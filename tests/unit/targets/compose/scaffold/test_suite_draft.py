@@ -169,7 +169,8 @@ def test_encrypted_gossip_gets_a_flip_behind_its_header():
     """Such peers are asked for their state, and not for writes."""
     seen = datagrams(0, 4, kind="datagram", field_class=FieldClass.PAYLOAD)
     drafts = Drafts({"b:a": "datagram"}, messages=seen, with_healthcheck=["a", "b"])
-    assert '"peers:peers", message="datagram", field="bytes", bit=160' in drafts.tests
+    assert 'BitFlip("peers:peers", message="datagram"' in drafts.tests
+    assert 'field="bytes", bit=160' in drafts.tests
     assert drafts.blanks == ["COMMAND in `state` of peers"]
 
 
