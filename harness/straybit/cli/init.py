@@ -103,8 +103,9 @@ def _draft_suite(folder: Path, file: Path) -> None:
         click.echo(f"Replace these words in {description_file}:")
         for blank in blanks:
             click.echo(f"  {gate.quote(blank)}")
-        click.echo(f"To get any tests that need them, then delete {TESTS} and run init again.")
-    click.echo(f"Run the suite:\n  pytest {shlex.quote(str(folder))}")
+        click.echo(f"More tests may fit after that. To get them, delete {TESTS}, and repeat init.")
+    click.echo("Then run the suite:" if blanks else "Run the suite:")
+    click.echo(f"  pytest {shlex.quote(str(folder))}")
 
 
 def _compose_file_of(file: Path) -> Path:

@@ -24,11 +24,19 @@ INTACT = "passed (MASKED|DETECTED)"
 DETECTED = "passed DETECTED"
 WRONG = "failed (SILENT|SPREAD) .*(wrong data|damaged bytes|changed on)"
 LOST = "failed (SILENT|NOTICED) .*missing on"
+UNREADABLE = "failed DEGRADED .*SlowDownRead"
 
 VERDICTS = {
     "redis": {KILL: INTACT, CUT: INTACT, ROT: WRONG, WRITE: WRONG},
     "etcd": {KILL: INTACT, CUT: INTACT, ROT: WRONG, WRITE: WRONG},
-    "minio": {MD5: DETECTED, KILL: INTACT, CUT: INTACT, ROT: INTACT, WRITE: INTACT},
+    # Whether a read fails depends on which shard is rotten, and on the server that is asked.
+    "minio": {
+        MD5: DETECTED,
+        KILL: INTACT,
+        CUT: INTACT,
+        ROT: f"{INTACT}|{UNREADABLE}",
+        WRITE: INTACT,
+    },
     # A primary that returns in the middle of a failover loses writes, too.
     "sentinel": {KILL: f"{INTACT}|{LOST}", CUT: LOST, ROT: WRONG, WRITE: WRONG},
     "valkey-cluster": {KILL: f"{INTACT}|{LOST}", CUT: LOST, ROT: WRONG, WRITE: WRONG},
@@ -45,7 +53,7 @@ VERDICTS = {
         WRITE: INTACT,
     },
 }
-QUICK = ("redis", "etcd", "minio")
+QUICK = ("redis", "etcd", "consul")
 """These are part of every CI run, and run already when `init` comes. straybit starts the others."""
 
 

@@ -71,6 +71,12 @@ def test_the_pattern_matches_its_line(history, name, line, pattern):
     assert re.search(pattern, line)
 
 
+def test_a_prompt_reaction_counts_in_any_words():
+    """This is how Serf rejects encrypted gossip."""
+    line = "[ERR] memberlist: Decrypt packet failed: No installed keys could decrypt the message"
+    assert advice(after_flip(), [line])[1] == f"  {line}"
+
+
 def test_a_restart_suggests_nothing():
     """Its complaints are not about damage, or come at every start."""
     assert advice(after_rot(), CHATTER) == []

@@ -23,7 +23,7 @@ from straybit.targets.compose.host import ComposeHost
 from straybit.targets.compose.network.traffic import without_port
 
 REACTION_S = 2.0
-"""For this long after a changed message, any complaint may be its rejection."""
+"""For this long after a changed message, any new line may be its rejection."""
 _PLACEHOLDER = "PATTERN"
 
 
@@ -53,12 +53,12 @@ def suggest_checks(host: ComposeHost, history: TrialHistory) -> Iterator[str]:
 
 
 def _for_messages(host: ComposeHost, node: str, times: list[float], *, is_calm: bool) -> list[str]:
-    """Other faults cause complaints too, so a mere complaint counts only if `is_calm`."""
+    """Other faults cause new lines too, so one that names no damage counts only if `is_calm`."""
     before, after = host.split_log(node, since=min(times))
     lines = []
     for at, line in after:
         is_prompt = is_calm and at <= max(times) + REACTION_S
-        if reports_damage(line) or (is_prompt and SERVICE_LOGS.detect(line)):
+        if reports_damage(line) or is_prompt:
             lines.append(line)
     return _suggest(host, MESSAGE_CHECK, f"{node} got the message", before, lines)
 

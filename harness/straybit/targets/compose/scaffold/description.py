@@ -25,7 +25,10 @@ _PURPOSES = {
         "Stores $$ID, and fails unless that was acknowledged. Make it match your application: if "
         "that waits for replicas or for the disk, and not for the client's default, so must this."
     ),
-    "read": "Prints all these ids, from the node's own copy if it can.",
+    "read": (
+        "Prints all these ids, from the node's own copy. If it asks a leader instead, the tests "
+        "cannot see damage on other nodes."
+    ),
     "leader": "Succeeds only in the leader.",
     "state": "Prints what the node holds, without times or counts.",
     "traffic": "Makes a node send messages, and leaves `state` the same.",
@@ -190,6 +193,8 @@ class DescriptionDraft:
         if key == "traffic" and self._needs_traffic:
             yield "# Runs on this machine: uses the application, and fails if a service is missing."
             yield f"traffic: {BLANK_COMMAND}"
+        if key == "leader" and not entries:
+            yield from self._optional_leader_lines()
         if not entries:
             return
         for comment in dict.fromkeys([_PURPOSES[key], *(entry.note for entry in entries.values())]):
@@ -204,6 +209,13 @@ class DescriptionDraft:
             else:
                 yield f"  {_scalar(name)}: |-"
                 yield from (f"    {line}" for line in lines)
+
+    def _optional_leader_lines(self) -> Iterator[str]:
+        for name, entry in self._by_group(self._entries["write"]).items():
+            if entry is _UNKNOWN:
+                yield "# Optional: a command that succeeds only in the leader, for tests to aim at."
+                yield f"# leader: {{{_scalar(name)}: {BLANK_COMMAND}}}"
+                return
 
     def _check_lines(self) -> Iterator[str]:
         if self.checks:
@@ -220,6 +232,7 @@ class DescriptionDraft:
         if self._seen.with_volumes and not self._seen.why_no_rot:
             yield "# Bit rot damages these services' volumes and rolls them back, which discards"
             yield "# whatever was written during the test. To allow that, remove the next `#`."
+            yield "# straybit needs no permission for volumes that it has created itself."
             yield f"# may_restore: {_sequence(self._seen.with_volumes)}"
 
 

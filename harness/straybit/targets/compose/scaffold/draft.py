@@ -67,6 +67,10 @@ _FLUSH_FIRST = """\
 # Move the data into the file before that step begins.
         cluster.exec(node, {command})
         {rest}"""
+_WITH_USERS_READ = """\
+# The node has restarted. If `read` asks a leader, make this node the leader here,
+        # with cluster.exec. Otherwise, a pass says nothing about its copy.
+        {rest}"""
 _MESSAGE_TEST = """
 def test_a_flipped_bit_does_no_harm{suffix}(cluster):
     flip = {flip}
@@ -83,6 +87,7 @@ def test_a_changed_write_is_not_stored{suffix}(cluster):
 _ORDER = (_MD5_TEST, _CRC_TEST, _KILL_TEST, _PARTITION_TEST, _ROT_TEST, _MESSAGE_TEST, _WRITE_TEST)
 """A cluster that fails one of the last two may stay damaged."""
 _FAULTS = ("BitFlip", "BitRot", "FaultyBalancer", "Isolate", "Kill", "Step")
+_NO_WORKLOAD = "it has neither `s3` nor a working `write` and `read`"
 _NO_KNOWN_LINE = 'trial.watch(1)  # to require a line of `checks`: trial.expect_detected(by="NAME")'
 
 
@@ -175,6 +180,8 @@ class SuiteDraft:
         without_volume = set(self._with_command("read", cluster)).difference(seen.with_volumes)
         if seen.why_no_rot:
             self._omit("bit rot", cluster, seen.why_no_rot)
+        elif not (seen.s3 or self._description.services_with("write")):
+            self._omit("bit rot", cluster, _NO_WORKLOAD)
         elif not holders:
             self._omit("bit rot", cluster, "no data of `s3` or `write` was found in a volume")
         elif without_volume:
@@ -197,6 +204,8 @@ class SuiteDraft:
         for files in role.files if role and role.files else [DataFiles()]:
             fault = f'BitRot(node, path="{files.path}")' if files.path else "BitRot(node)"
             body = self._expectation(files.check)
+            if service in self._seen.hints.read:
+                body = _WITH_USERS_READ.format(rest=body)
             if flush:
                 fault = f"Step({fault}, at_s=1)"
                 body = _FLUSH_FIRST.format(command=json.dumps(flush.text), rest=body)
@@ -256,7 +265,7 @@ class SuiteDraft:
         has_commands = readers and self._with_command("write", cluster)
         group = self._description.group_of(readers or cluster.services)
         if not (has_commands or self._seen.stores_objects(cluster)):
-            self._omit(fault, cluster, "it has neither `s3` nor a working `write` and `read`")
+            self._omit(fault, cluster, _NO_WORKLOAD)
         elif group is None:
             self._omit(fault, cluster, "no entry of `groups` has these services")
         else:

@@ -107,6 +107,7 @@ def test_an_unknown_store_gets_blanks_and_no_placeholder_for_a_check():
     drafts = Drafts({"a#1:a#2": "turns"})
     assert drafts.blanks == [f"COMMAND in `{key}` of peers" for key in ("healthy", "write", "read")]
     assert "only_checks: true" in drafts.description
+    assert "# leader: {peers: COMMAND}" in drafts.description
     assert 'node = "a#2"' in drafts.tests
     assert "write=True" not in drafts.tests
 
@@ -180,6 +181,15 @@ def test_bit_rot_goes_to_a_node_that_has_the_data():
     assert 'node = "a"\n    with cluster.trial(BitRot(node, path="base/*"))' in drafts.tests
     assert "pytest.skip(reason)" in drafts.tests
     assert "\n  # may_restore: [a, b, edge]\n" in drafts.description
+
+
+def test_a_store_that_may_not_have_written_its_file_is_flushed_first():
+    """The user's own `read` gets a warning, since it may ask another node."""
+    flush = {"flush": {"b": TriedCommand('say "sync"')}}
+    drafts = Drafts(PAIR, hints=DATA, commands=flush, with_volumes=["a", "b"], holders=["b"])
+    assert "Step(BitRot(node), at_s=1)" in drafts.tests
+    assert r'cluster.exec(node, "say \"sync\"")' in drafts.tests
+    assert "If `read` asks a leader" in drafts.tests
 
 
 def test_bit_rot_prefers_the_leader():
