@@ -107,8 +107,7 @@ class SuiteDraft:
             if len(seen.nodes_of(cluster.services)) > 1:
                 self._add_message(cluster)
                 self._add_write(cluster)
-        if not seen.clusters:
-            self._add_for_application()
+        self._add_for_others()
 
     def source(self) -> str:
         """Return the text of the test module, or an empty string if no test fits."""
@@ -144,15 +143,19 @@ class SuiteDraft:
 
     # -- nodes and disks ---------------------------------------------------------------------------
 
-    def _add_for_application(self) -> None:
+    def _add_for_others(self) -> None:
         """Add the tests for services that are neither peers nor known stores."""
         seen = self._seen
+        in_clusters = {service for cluster in seen.clusters for service in cluster.services}
+        if others := sorted(set(seen.with_volumes) - in_clusters):
+            self._add_rot(SeenCluster(tuple(others)))
+        if seen.clusters:
+            return
         if seen.calls:
-            self._add_outages(SeenCluster((seen.calls[-1][1],)), has_peers=False)
+            _, callee = seen.calls[-1]
+            self._add_outages(SeenCluster((callee,)), has_peers=False)
         else:
             self.omissions.append("No test of a kill or a partition: no services talked.")
-        if seen.with_volumes:
-            self._add_rot(SeenCluster(tuple(seen.with_volumes)))
 
     def _add_outages(self, cluster: SeenCluster, *, has_peers: bool = True) -> None:
         seen = self._seen

@@ -130,7 +130,7 @@ def find_balancer(
     for link, wire in sorted(links.items()):
         caller, callee = link_ends(link)
         is_one_way = caller in candidates and (callee, caller) not in calls
-        if is_one_way and wire == "http1" and images[caller] != images[callee]:
+        if is_one_way and wire == "http1" and images[caller] != images.get(callee):
             return caller
     return None
 

@@ -81,6 +81,7 @@ class _Watch:
         known = known_clusters(self._matches, links)
         for cluster in known:
             self._tryout.try_cluster(cluster)
+        why_no_rot = self._why_no_rot()
         return SeenApplication(
             hints=self._hints,
             services=list(self._services.application.model["services"]),
@@ -94,8 +95,8 @@ class _Watch:
             with_healthcheck=self._with_healthcheck(),
             unkillable=self._unkillable(),
             with_volumes=sorted(set(map(service_of, self._disks.nodes()))),
-            holders=self._find_holders(s3),
-            why_no_rot=self._why_no_rot(),
+            holders=[] if why_no_rot else self._find_holders(s3),
+            why_no_rot=why_no_rot,
         )
 
     def _announce_writes(self) -> None:
@@ -108,6 +109,8 @@ class _Watch:
                 self._say(f"  Trying its commands. They write {writes}; nothing removes that.")
         if self._hints.write:
             self._say("Storing a few ids with your own `write`.")
+        if self._hints.commands["traffic"]:
+            self._say("Running your own `traffic`, to see its messages.")
 
     def _watch_traffic(self) -> None:
         self._say(f"Watching for {WATCH_S:g} s, then sending `GET /` to each published port.")
@@ -196,6 +199,8 @@ class _Watch:
             ids.update(s3_tryout.upload_samples(self._host.s3_endpoints, service))
 
         holders = set(filter(self._tryout.saves_to_volume, with_volumes))
+        if ids:
+            self._say("Looking for the new data in the volumes.")
         for id in ids:
             holders.update(name for name, files in self._disks.files_with(id).items() if files)
         if s3 and not working:

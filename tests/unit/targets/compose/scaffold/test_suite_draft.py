@@ -192,6 +192,13 @@ def test_a_store_that_may_not_have_written_its_file_is_flushed_first():
     assert "If `read` asks a leader" in drafts.tests
 
 
+def test_a_single_server_beside_a_cluster_gets_bit_rot():
+    """It need not be a known store."""
+    links = {"edge:blobs": "http1", **PAIR}
+    drafts = Drafts(links, s3_ports={"edge": 80}, with_volumes=["blobs"], holders=["blobs"])
+    assert 'node = "blobs"\n    with cluster.trial(BitRot(node))' in drafts.tests
+
+
 def test_bit_rot_prefers_the_leader():
     """A standby of PostgreSQL would overwrite the page from its log, and pass without checksums."""
     drafts = postgres_pair(with_volumes=["a", "b"], holders=["a", "b"])
