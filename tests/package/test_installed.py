@@ -128,6 +128,12 @@ def test_the_files_for_the_image_are_there(installed, tmp_path, path):
     assert found.read_bytes() == (ROOT / path).read_bytes()
 
 
+def test_the_known_stores_are_there(installed, tmp_path):
+    """They are files of data inside the package."""
+    program = "import straybit.targets.compose.scaffold.knowledge as k; print(k.known_stores())"
+    assert "PostgreSQL" in call(installed / "python", "-c", program, folder=tmp_path)
+
+
 def test_the_types_are_found(installed):
     """Each installed package has a `py.typed` marker."""
     (site,) = (installed.parent / "lib").glob("python*/site-packages")

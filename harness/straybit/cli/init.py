@@ -31,13 +31,13 @@ SUFFIXES = (".py", ".ini", ".md")
 TESTS = "test_chaos.py"
 SETTINGS = "pytest.ini"
 DESCRIPTION = "straybit.yaml"
-_SETTINGS_TEXT = f"""\
+_SETTINGS_TEXT = """\
 [pytest]
 # -v also prints what detected each fault, and how soon; -ra says why a test was skipped.
 addopts = -v -ra
-straybit_target = {DESCRIPTION}
+straybit_target = {target}
 # Derive these from your clients' timeouts.
-straybit_budgets = detected=2s,recovered=30s
+straybit_budgets = detected=2s,recovered={recovered_s}s
 """
 
 
@@ -93,7 +93,7 @@ def _draft_suite(folder: Path, file: Path) -> None:
             raise ValueError("Nothing was written. Try again while the application is in use.")
 
     texts = {
-        SETTINGS: _SETTINGS_TEXT,
+        SETTINGS: _SETTINGS_TEXT.format(target=DESCRIPTION, recovered_s=draft.recovery_budget_s),
         DESCRIPTION: description.text(os.path.relpath(compose_file, folder.resolve())),
         TESTS: draft.source(),
     }

@@ -53,7 +53,7 @@ VERDICTS = {
         WRITE: INTACT,
     },
 }
-QUICK = ("redis", "etcd", "consul")
+QUICK = ("redis", "etcd", "garage")
 """These are part of every CI run, and run already when `init` comes. straybit starts the others."""
 
 

@@ -14,7 +14,7 @@ from straybit.targets.compose.network.survey import LinkSurvey
 from straybit.targets.compose.network.traffic import TEST, link_name
 from straybit.targets.compose.node_names import NodeNames
 from straybit.targets.compose.scaffold.description import DescriptionDraft
-from straybit.targets.compose.scaffold.knowledge import DataFiles
+from straybit.targets.compose.scaffold.knowledge import RECOVERY_BUDGET_S, DataFiles
 from straybit.targets.compose.scaffold.seen import ROUTINE_S, SeenApplication, SeenCluster
 from straybit_faults.flip import FieldAim, Flip
 from straybit_faults.wire import FieldClass
@@ -108,6 +108,12 @@ class SuiteDraft:
                 self._add_message(cluster)
                 self._add_write(cluster)
         self._add_for_others()
+
+    @property
+    def recovery_budget_s(self) -> int:
+        """The budget that the slowest of the stores needs."""
+        stores = [cluster.store for cluster in self._seen.clusters if cluster.store]
+        return max((store.recovery_budget_s for store in stores), default=RECOVERY_BUDGET_S)
 
     def source(self) -> str:
         """Return the text of the test module, or an empty string if no test fits."""

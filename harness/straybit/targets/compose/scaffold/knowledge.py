@@ -19,6 +19,8 @@ import msgspec
 
 from straybit.targets.compose.description.hints import S3Hint
 
+RECOVERY_BUDGET_S = 30
+
 _TEMPLATES = jinja2.Environment(undefined=jinja2.StrictUndefined)
 _TEMPLATES.filters["quote"] = shlex.quote
 
@@ -69,6 +71,7 @@ class KnownStore(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     `s3_keys` is set if the store speaks S3. The first entry whose variables exist is tried.
     `message_check` is the one of the `checks` that logs a wrong checksum in a routine message,
     and `write_check` the one that logs a changed write.
+    Raise `recovery_budget_s` if the default timers of the store need more.
     """
 
     name: str
@@ -83,6 +86,7 @@ class KnownStore(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     checks: dict[str, str] = {}
     message_check: str = ""
     write_check: str = ""
+    recovery_budget_s: int = RECOVERY_BUDGET_S
 
 
 class RoleMatch(msgspec.Struct, frozen=True):

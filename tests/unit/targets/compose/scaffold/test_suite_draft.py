@@ -42,6 +42,7 @@ class Drafts:
         description = DescriptionDraft(seen, taken=hints)
         suite = SuiteDraft(seen, description)
         self.tests = suite.source()
+        self.budget_s = suite.recovery_budget_s
         self.omissions = " ".join(suite.omissions)
         self.description = description.text("../compose.yaml")
         self.blanks = [blank.partition(":")[0] for blank in description.blanks()]
@@ -91,6 +92,12 @@ def test_a_line_that_fails_becomes_a_blank(key, call):
     assert drafts.blanks == [f"COMMAND in `{key}` of postgres"]
     assert f"# no such user\n    #   psql {key} $$ID\n    postgres: COMMAND" in drafts.description
     assert call not in drafts.tests
+
+
+def test_the_budget_allows_for_the_timers_of_the_store():
+    """Consul may take 30 s before it even tries to reconnect."""
+    assert postgres_pair().budget_s == 30
+    assert Drafts({}, programs={"a": "postgres", "b": "consul agent"}).budget_s == 90
 
 
 def test_servers_that_do_not_talk_are_not_replicas():
