@@ -25,17 +25,18 @@ DETECTED = "passed DETECTED"
 WRONG = "failed (SILENT|SPREAD) .*(wrong data|damaged bytes|changed on)"
 LOST = "failed (SILENT|NOTICED) .*missing on"
 UNREADABLE = "failed DEGRADED .*SlowDownRead"
+NOT_FOUND = "failed NOTICED .*as if it were not there"
 
 VERDICTS = {
     "redis": {KILL: INTACT, CUT: INTACT, ROT: WRONG, WRITE: WRONG},
     "etcd": {KILL: INTACT, CUT: INTACT, ROT: WRONG, WRITE: WRONG},
-    # Whether a read fails depends on which shard is rotten, and on the server that is asked.
+    # Whether a read fails depends on the shard or link that is hit, and on the server that is asked.
     "minio": {
         MD5: DETECTED,
         KILL: INTACT,
         CUT: INTACT,
         ROT: f"{INTACT}|{UNREADABLE}",
-        WRITE: INTACT,
+        WRITE: f"{INTACT}|{NOT_FOUND}",
     },
     # A primary that returns in the middle of a failover loses writes, too.
     "sentinel": {KILL: f"{INTACT}|{LOST}", CUT: LOST, ROT: WRONG, WRITE: WRONG},
