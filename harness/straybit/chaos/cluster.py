@@ -22,7 +22,7 @@ from straybit.chaos.slow_motion import slow_down_toxic
 from straybit.chaos.trial.budgets import budgets_with, find_budget, to_seconds
 from straybit.chaos.trial.trial import Trial
 from straybit.chaos.trial.trials import Trials
-from straybit.chaos.trial.workloads import Workloads
+from straybit.chaos.trial.workloads import MIXED, Workloads
 from straybit.chaos.unjudged import UnjudgedFaults
 from straybit.chaos.users_clients import users_store
 from straybit.chaos.workload.runner import MAX_WRITES
@@ -95,6 +95,7 @@ class Cluster:
         aftershock: bool = False,
         checksum: str | None = DEFAULT_CHECKSUM,
         trace: bool = False,
+        workload: str | None = None,
     ) -> Trial:
         """Return a trial of these faults, for use in a `with` block.
 
@@ -106,7 +107,9 @@ class Cluster:
         such as a restart.
         With `trace`, the messages between the nodes of a compose file are recorded,
         and a wrong value that a node sends on is wrong data, even if no `state` shows it.
+        With `workload="mixed"`, several clients also overwrite, read and delete a few hot keys.
         """
+        self._workloads.require(workload)
         plan = bind_plan(flips, self._site)
         if trace and self._site.tracer is None:
             raise UnsupportedError("trace=True is for the nodes of a compose file")
@@ -118,6 +121,7 @@ class Cluster:
             fault_log=self._fault_log,
             workloads=self._workloads,
             tracer=self._site.tracer if trace else None,
+            is_mixed=workload == MIXED,
         )
         self._judged_system.announce_limits(trial.flips, aftershock=aftershock)
         return trial

@@ -64,8 +64,8 @@ def as_released(history: records.TrialHistory) -> TrialHistory:
     """Return a history in format 1."""
     if isinstance(history, TrialHistory):
         return history
-    probes = [operation for operation in history.log if operation.origin is Origin.PROBE]
-    members = msgspec.structs.asdict(history) | {"schema": 1, "log": probes, "answers": []}
+    log = [one for one in history.log if one.origin in (Origin.PROBE, Origin.MIXED)]
+    members = msgspec.structs.asdict(history) | {"schema": 1, "log": log, "answers": []}
     data = list(map(_as_store_history, store_logs(history)))
     return TrialHistory(**members, operations=all_answers(history), data=data)
 

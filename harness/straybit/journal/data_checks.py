@@ -17,6 +17,14 @@ class WriteFate(StrEnum):
     """It was acknowledged, and then missing or changed."""
 
 
+class PromiseVerdict(StrEnum):
+    """What a trial says about a promise that only some stores make."""
+
+    HELD = "held"
+    BROKEN = "broken"
+    UNCHECKED = "not checked"
+
+
 class WriteRun(msgspec.Struct, frozen=True, kw_only=True):
     """A time in which writes began, with the worst fate among them."""
 

@@ -60,4 +60,6 @@ class CommandRun:
         while (exit_code := stream.exit_code()) is None:
             self.check()
             time.sleep(POLL_INTERVAL_S)
+        if exit_code:
+            self.output += stream.errors
         return exit_code

@@ -15,8 +15,9 @@ POLL_INTERVAL_S = 0.05
 """How long a read waits for output, so that its caller can give up in between."""
 MAX_READ_BYTES = 1 << 16
 
-_FRAME_HEADER = struct.Struct(">4xI")
+_FRAME_HEADER = struct.Struct(">B3xI")
 """The engine puts the number of the stream and a length before each piece of output."""
+_STANDARD_ERROR = 2
 
 
 class ExecStream:
@@ -33,7 +34,11 @@ class ExecStream:
         *,
         environment: Mapping[str, str],
         has_input: bool = False,
+        separates_errors: bool = False,
     ) -> None:
+        self._separates_errors = separates_errors
+        self.errors = b""
+        """With `separates_errors`, the end of the standard error, which `read` then leaves out."""
         self._engine = engine
         self._id = engine.ask(
             lambda api: api.exec_create(
@@ -83,18 +88,23 @@ class ExecStream:
     def _take_whole_frames(self) -> bytes:
         output = bytearray()
         while len(self._frames) >= _FRAME_HEADER.size:
-            (length,) = _FRAME_HEADER.unpack_from(self._frames)
+            number, length = _FRAME_HEADER.unpack_from(self._frames)
             end = _FRAME_HEADER.size + length
             if len(self._frames) < end:
                 break
-            output += self._frames[_FRAME_HEADER.size : end]
+            piece = self._frames[_FRAME_HEADER.size : end]
+            if self._separates_errors and number == _STANDARD_ERROR:
+                self.errors = (self.errors + piece)[-MAX_READ_BYTES:]
+            else:
+                output += piece
             del self._frames[:end]
         return bytes(output)
 
     def exit_code(self) -> int | None:
-        """Return the exit code, or None if the process is still running."""
+        """Return the exit code, or None if the process is still running, or has not started."""
         details = self._engine.ask(lambda api: api.exec_inspect(self._id), "it has no exit code")
-        return None if details["Running"] else int(details["ExitCode"] or 0)
+        exit_code: int | None = details["ExitCode"]
+        return None if details["Running"] else exit_code
 
     def close(self) -> None:
         """Disconnect. This ends the input of the process, but does not kill it."""

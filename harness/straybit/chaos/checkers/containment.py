@@ -24,6 +24,8 @@ def describe_escapes(record: records.Trial, findings: TrialFindings) -> Iterator
         is_local = nodes and all(is_receiver(findings.history, node) for node in nodes)
         if ledger.has_wrong_data and not is_local:
             yield f"the damage did not stay with its receiver: {findings.data_problems[0]}"
+    for harm in findings.hot_key_harm:
+        yield f"the damage reached a client: {harm}"
 
 
 def can_see_spread(findings: TrialFindings) -> bool:

@@ -10,6 +10,8 @@ from straybit.chaos.checkers.clients import ClientFindings, check_clients
 from straybit.chaos.checkers.damage import check_damage, receivers_of
 from straybit.chaos.checkers.delivery import Delivery, check_delivery
 from straybit.chaos.checkers.detection import DetectionFindings, check_detection
+from straybit.chaos.checkers.keys.harm import KeyFindings, check_keys
+from straybit.chaos.checkers.keys.logs import hot_key_logs
 from straybit.chaos.checkers.ledger import (
     LedgerFindings,
     check_ledger,
@@ -70,6 +72,11 @@ class TrialFindings:
         return list(map(check_ledger, self.stores))
 
     @cached_property
+    def hot_keys(self) -> list[KeyFindings]:
+        """What became of the keys of the mixed workload in each store."""
+        return list(map(check_keys, hot_key_logs(self.history)))
+
+    @cached_property
     def rots(self) -> list[RotFindings]:
         """What became of each damaged file."""
         return [RotFindings(rot, self.history) for rot in self.history.rot]
@@ -84,15 +91,29 @@ class TrialFindings:
 
     @property
     def has_lost_writes(self) -> bool:
-        """Whether an acknowledged write of the workload is missing or changed."""
-        return any(ledger.has_wrong_data for ledger in self.ledgers)
+        """Whether an acknowledged write of the workload is missing, changed or undone."""
+        return bool(self.ledger_harm or self.hot_key_harm)
+
+    @property
+    def ledger_harm(self) -> list[str]:
+        """Lines about the stores that lack or have changed a key that was written once."""
+        return self._describe([ledger for ledger in self.ledgers if ledger.has_wrong_data])
+
+    @property
+    def hot_key_harm(self) -> list[str]:
+        """A line for each kind of harm to the keys of the mixed workload."""
+        return [line for keys in self.hot_keys for line in keys.describe_harm(self.history.start)]
 
     @cached_property
     def data_problems(self) -> tuple[str, ...]:
         """Lines about the writes that are missing, changed or unreadable, worst first."""
+        unread = self._describe([ledger for ledger in self.ledgers if not ledger.has_wrong_data])
+        unread += [keys.describe_unread() for keys in self.hot_keys if keys.unread]
+        return (*self.ledger_harm, *self.hot_key_harm, *unread)
+
+    def _describe(self, ledgers: list[LedgerFindings]) -> list[str]:
         fault_at = fault_began_at(self.history)
-        ledgers = sorted(self.ledgers, key=lambda ledger: not ledger.has_wrong_data)
-        return tuple(line for ledger in ledgers for line in describe_problems(ledger, fault_at))
+        return [line for ledger in ledgers for line in describe_problems(ledger, fault_at)]
 
     @property
     def rot_harm(self) -> list[str]:

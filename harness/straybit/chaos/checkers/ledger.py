@@ -13,6 +13,8 @@ from collections.abc import Collection, Iterable, Sequence
 
 import msgspec
 
+from straybit.chaos.checkers.duplicates import describe_duplicates
+from straybit.chaos.checkers.keys.harm import describe_hot_keys
 from straybit.chaos.checkers.readings import Reading, StoreLog, count_copies, find_owed
 from straybit.chaos.durations import format_duration
 from straybit.chaos.history.operations import Operation, StoreLayout, TrialStage
@@ -174,7 +176,14 @@ def describe_data(history: TrialHistory) -> str:
     """Say what was checked, such as `212 acknowledged writes are intact, read through 3 nodes`."""
     if not history.stores:
         return f"no data was checked: {history.why_no_data or 'add `write` and `read`'}"
-    ledgers = [check_ledger(store) for store in store_logs(history) if store.audit]
+    stores = store_logs(history)
+    lines = [_describe_ledgers(history, [check_ledger(store) for store in stores if store.audit])]
+    lines += filter(None, map(describe_duplicates, stores))
+    lines += describe_hot_keys(history)
+    return "; ".join(dict.fromkeys(lines))
+
+
+def _describe_ledgers(history: TrialHistory, ledgers: Sequence[LedgerFindings]) -> str:
     fault_at = fault_began_at(history)
     lines = [line for ledger in ledgers for line in describe_problems(ledger, fault_at)]
     count = sum(ledger.acknowledged for ledger in ledgers)

@@ -75,6 +75,12 @@ class StoreLog:
         requests = (put.request for put in self.puts.values())
         return {request.key: request.value for request in requests if isinstance(request, Put)}
 
+    @property
+    def listings(self) -> list[Operation]:
+        """The reads that tell how often they showed each key."""
+        readings = (reads for by_number in self._reads.values() for reads in by_number.values())
+        return [read for reads in readings for read in reads if read.repeats is not None]
+
     def may_have_expired(self, key: str, at: float) -> bool:
         """Return whether the store need not have a key at that time."""
         keeps_s = self.layout.keeps_data_s

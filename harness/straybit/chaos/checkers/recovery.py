@@ -18,7 +18,7 @@ import msgspec
 from straybit.chaos.checkers.readings import StoreLog
 from straybit.chaos.checkers.symptoms import has_only_workload_noticed
 from straybit.chaos.durations import format_duration
-from straybit.chaos.history.operations import TrialStage
+from straybit.chaos.history.operations import Origin, TrialStage
 from straybit.chaos.history.records import (
     FaultPeriod,
     ProbeResult,
@@ -182,6 +182,8 @@ def without_data(
 ) -> RecoveryBounds:
     """Raise the lower bound to the last reading of the workload's data, which was incomplete."""
     times = [read.began for store in stores for read in store.audit.values()]
+    if history.hot_keys:
+        times += [read.began for read in history.log if read.origin is Origin.MIXED]
     if history.recovery is None or not times:
         return bounds
     waited_s = max(times) - history.recovery.began

@@ -19,7 +19,7 @@ from operator import attrgetter
 
 import msgspec
 
-from straybit.chaos.history.operations import Operation, Put, Status
+from straybit.chaos.history.operations import Operation, Put, PutIf, Status
 
 
 class ReadVerdict(StrEnum):
@@ -44,6 +44,16 @@ class Version(msgspec.Struct, frozen=True):
 _UNWRITTEN = Version(None, began=0, acknowledged=0)
 
 
+def may_have_effect(write: Operation) -> bool:
+    """Return whether a write was acknowledged, or has an unknown result."""
+    return write.status in (Status.OK, Status.UNKNOWN)
+
+
+def value_written(write: Operation) -> str | None:
+    """Return the value of a put, or None for a delete."""
+    return write.request.value if isinstance(write.request, Put | PutIf) else None
+
+
 class Register:
     """One key, which does not exist before its first write."""
 
@@ -60,10 +70,9 @@ class Register:
         """Return the key that these puts and deletes have written."""
         versions = []
         for write in writes:
-            if write.status is not Status.REFUSED:
-                value = write.request.value if isinstance(write.request, Put) else None
+            if may_have_effect(write):
                 acknowledged = write.completed if write.is_ok else math.inf
-                versions.append(Version(value, write.invoked, acknowledged))
+                versions.append(Version(value_written(write), write.invoked, acknowledged))
         return cls(versions)
 
     def judge(self, value: Hashable, *, began: float, ended: float = math.inf) -> ReadVerdict:

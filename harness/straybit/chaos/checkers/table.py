@@ -34,11 +34,6 @@ def _wrong_answers(findings: TrialFindings) -> Iterator[str]:
         yield f"{stored.request} {stored.damage}"
 
 
-def _lost_writes(findings: TrialFindings) -> Iterator[str]:
-    if findings.has_lost_writes:
-        yield findings.data_problems[0]
-
-
 def _crashes_and_hangs(findings: TrialFindings) -> Iterator[str]:
     if findings.crashed or findings.unresponsive:
         yield _describe_failed_services(findings)
@@ -90,7 +85,8 @@ HARM_CHECKERS: Mapping[str, Checker] = {
     "rot": lambda findings: findings.rot_harm,
     "trace": lambda findings: map(str, findings.history.sent_on),
     "answers": _wrong_answers,
-    "ledger": _lost_writes,
+    "ledger": lambda findings: findings.ledger_harm[:1],
+    "hot-keys": lambda findings: findings.hot_key_harm,
     "liveness": _crashes_and_hangs,
 }
 CHECKERS: Mapping[str, Checker] = {

@@ -30,6 +30,8 @@ class Origin(StrEnum):
     """Who has sent a request."""
 
     WORKLOAD = "workload"
+    MIXED = "mixed"
+    """The clients of the mixed workload, which overwrite and delete a few hot keys."""
     PROBE = "probe"
     TRAFFIC = "traffic"
     """The uploads that carry a trial's flips."""
@@ -41,14 +43,26 @@ class Status(StrEnum):
 
     OK = "ok"
     REFUSED = "refused"
+    UNMET = "unmet"
+    """A PutIf had no effect, because the store found that its condition did not hold."""
     UNKNOWN = "unknown"
 
 
-class Put(msgspec.Struct, frozen=True, tag="put"):
+class Put(msgspec.Struct, frozen=True, tag="put", omit_defaults=True):
     """Store a value, given by its digest; None for a file. An empty key creates a bucket."""
 
     key: str
     value: str | None = None
+    how: str = ""
+    """The name of any other way than a plain upload, such as `COPY`."""
+
+
+class PutIf(msgspec.Struct, frozen=True, tag="put-if"):
+    """Store a value only if the key has the `expected` one; with None, only if it is absent."""
+
+    key: str
+    value: str
+    expected: str | None
 
 
 class Get(msgspec.Struct, frozen=True, tag="get"):
@@ -69,7 +83,7 @@ class List(msgspec.Struct, frozen=True, tag="list", omit_defaults=True):
     only: tuple[str, ...] | None = None
 
 
-Request = Put | Get | Delete | List
+Request = Put | PutIf | Get | Delete | List
 
 
 class HttpReply(msgspec.Struct, frozen=True, omit_defaults=True):
@@ -85,6 +99,7 @@ class Operation(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
 
     `began` and `ended` are on the system's clock. Since a virtual clock gives many events the same
     time, `invoked` and `completed` also number them. `completed` is 0 while a request is open.
+    The mixed workload logs its own values by their names, such as `v7`, and its Lists whole.
     """
 
     node: str
@@ -96,6 +111,8 @@ class Operation(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
     """The digest of what a Get returned, or None if there was no such key."""
     listed: dict[str, str | None] | None = None
     """The same for a List, but only for the keys that differ from the node's previous one."""
+    repeats: dict[str, int] | None = None
+    """How often a List showed a key, if more often than ever before; None if it cannot tell."""
     error: str = ""
     invoked: int = 0
     completed: int = 0
@@ -157,6 +174,26 @@ class StoreLayout(msgspec.Struct, kw_only=True):
     why_stopped: str = ""
     """Why the steady writes ended early, at the time `stopped_at`."""
     stopped_at: float = 0.0
+
+
+class HotKeyLayout(msgspec.Struct, kw_only=True):
+    """How the mixed workload used some nodes that share their keys."""
+
+    name: str = ""
+    writers: tuple[str, ...] = ()
+    readers: tuple[str, ...] = ()
+    """The nodes that showed all writes before the fault."""
+    server_count: int = 1
+    """How many reads in a row meet every server behind a node."""
+    keeps_data_s: float | None = None
+    left_out: dict[str, str] = {}
+    """The reason for each kind of operation that did not work alone, and for each node."""
+    last_audit: int | None = None
+    """The event after which nothing was written, and all keys were read through every node."""
+    overdue_from: int | None = None
+    """The event from which the reads of that audit came after the budget for catching up."""
+    left_down: tuple[str, ...] = ()
+    why_stopped: str = ""
 
 
 def digest_of(value: bytes) -> str:

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import msgspec
 
-from straybit.chaos.history.operations import Operation, StoreLayout, TrialStage
+from straybit.chaos.history.operations import HotKeyLayout, Operation, StoreLayout, TrialStage
 from straybit.chaos.history.rot import RotHistory
 from straybit.compat.clusters import HistoryAttributes
 from straybit.target import Answer, Exit, Notice, Step
@@ -278,6 +278,8 @@ class TrialHistory(msgspec.Struct, HistoryAttributes, kw_only=True):
     """What a user's own traffic has reported. It tells only its verdicts, and not its requests."""
     stores: list[StoreLayout] = []
     """The stores of the workload."""
+    hot_keys: list[HotKeyLayout] = []
+    """The stores of the mixed workload."""
     why_no_data: str = ""
     """Why there was no workload, although the system has a store."""
     rot: list[RotHistory] = []

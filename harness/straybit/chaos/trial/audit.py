@@ -4,10 +4,12 @@ from __future__ import annotations
 
 import math
 from collections import Counter
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
+from dataclasses import dataclass
 from functools import partial
 
 from straybit.chaos.checkers.availability import find_symptoms, required_writers
+from straybit.chaos.checkers.keys.harm import check_keys
 from straybit.chaos.checkers.ledger import LedgerFindings, check_ledger, fault_began_at, store_logs
 from straybit.chaos.checkers.load import patience_s
 from straybit.chaos.checkers.objects import ObjectFindings
@@ -16,6 +18,7 @@ from straybit.chaos.history.operations import Operation, StoreLayout, TrialStage
 from straybit.chaos.history.records import AUDIT_PROBE, WORKLOAD_PROBE, ProbeResult, ProbeRound
 from straybit.chaos.instruments import HealthProbe
 from straybit.chaos.trial.observer import Observer
+from straybit.chaos.workload.mixed.session import MixedSession
 from straybit.chaos.workload.recorder import next_event
 from straybit.chaos.workload.runner import Workload
 from straybit.chaos.workload.session import StoreSession
@@ -24,6 +27,9 @@ from straybit.chaos.workload.stores import OPERATION_TIMEOUT_S
 AUDIT_INTERVAL_S = 0.3
 MIN_CATCH_UP_S = 2.0
 """The time for the last writes to arrive, even if the recovery has used up its budget."""
+MIN_LATE_PASSES = 3
+"""How many passes over the hot keys show that a value has come, gone, and come again."""
+MAX_LATE_PASSES = 30
 
 
 def symptom_probes(observer: Observer) -> list[HealthProbe]:
@@ -147,7 +153,6 @@ def audit_data(observer: Observer, *, since: float, budget_s: float) -> None:
     if (workload := observer.workload) is None:
         return
     history = observer.history
-    clock = observer.subject.clock
     has_recovered = not history.probes[-1].problems
     down = observer.subject.stopped() | observer.cut_off()
     if has_recovered and not down:
@@ -155,7 +160,37 @@ def audit_data(observer: Observer, *, since: float, budget_s: float) -> None:
     workload.stop()
     if workload.must_wait():
         return
-    stopped_at = clock.now()
+    stopped_at = observer.subject.clock.now()
+
+    def is_late(began: float) -> bool:
+        observer.fetch_load()
+        has_had_budget = not has_recovered or began >= since + patience_s(history, budget_s)
+        return has_had_budget and began >= stopped_at + patience_s(history, MIN_CATCH_UP_S)
+
+    audit = _Audit(since, down, has_recovered, is_late)
+    rounds = _audit_writes(observer, workload, audit)
+    for session in workload.mixed:
+        rounds += _audit_hot_keys(session, audit)
+        observer.fetch_log()
+    if observer.stage is TrialStage.RECOVERY and has_recovered:
+        history.probes += rounds
+
+
+@dataclass(frozen=True)
+class _Audit:
+    """`is_late` says whether a read that begins at some time comes after the budget."""
+
+    since: float
+    down: set[str]
+    has_recovered: bool
+    is_late: Callable[[float], bool]
+
+
+def _audit_writes(observer: Observer, workload: Workload, audit: _Audit) -> list[ProbeRound]:
+    """Read the keys that were written once. Return the rounds, if the nodes have caught up."""
+    history = observer.history
+    clock = observer.subject.clock
+    down = audit.down
     rounds = []
     while True:
         began = clock.now()
@@ -167,24 +202,48 @@ def audit_data(observer: Observer, *, since: float, budget_s: float) -> None:
         ledgers = list(map(check_ledger, store_logs(history)))
         overdue = []
         for layout, ledger in zip(history.stores, ledgers, strict=True):
-            overdue += _overdue(layout, ledger, down, since)
+            overdue += _overdue(layout, ledger, down, audit.since)
         rounds.append(_audit_round(began, ended, overdue))
 
         is_missing = any(ledger.lost for ledger in ledgers)
         # No later read can undo a change, but a missing write may still be on its way.
         if any(ledger.changed for ledger in ledgers) and not is_missing:
-            return
+            return []
         may_drop = not down and any(ledger.has_fewer_copies for ledger in ledgers)
-        if not is_missing and not (has_recovered and (overdue or may_drop)):
+        if not is_missing and not (audit.has_recovered and (overdue or may_drop)):
             break
-        observer.fetch_load()
-        has_had_budget = not has_recovered or began >= since + patience_s(history, budget_s)
-        if has_had_budget and began >= stopped_at + patience_s(history, MIN_CATCH_UP_S):
+        if audit.is_late(began):
             break
         clock.pause(AUDIT_INTERVAL_S)
     # If something is still overdue, the ledger says whether that is a loss.
-    if observer.stage is TrialStage.RECOVERY and has_recovered and not overdue:
-        history.probes += rounds
+    return [] if overdue else rounds
+
+
+def _audit_hot_keys(session: MixedSession, audit: _Audit) -> list[ProbeRound]:
+    """Read until every key has settled, or has shown harm. Return the rounds of any lag."""
+    clock = session.clock
+    session.begin_audit(left_down=audit.down)
+    findings = check_keys(session.so_far())
+    rounds: list[ProbeRound] = []
+    late_passes = 0
+    while findings.pending and late_passes < MAX_LATE_PASSES:
+        began = clock.now()
+        if not late_passes and audit.is_late(began):
+            session.layout.overdue_from = next_event()
+        was_answered = session.read_back(findings.pending)
+        findings = check_keys(session.so_far())
+
+        lag = [f"{node} had not caught up" for node in findings.lagging(audit.since)]
+        if lag or (rounds and rounds[-1].problems):
+            rounds.append(_audit_round(began, clock.now(), lag))
+        if session.layout.overdue_from is not None:
+            late_passes += 1
+            if not was_answered or (findings.harm and late_passes >= MIN_LATE_PASSES):
+                break
+        elif findings.is_waiting:
+            clock.pause(AUDIT_INTERVAL_S)
+    session.list_everything()
+    return [] if rounds and rounds[-1].problems else rounds
 
 
 def _overdue(store: StoreLayout, ledger: LedgerFindings, down: set[str], since: float) -> list[str]:

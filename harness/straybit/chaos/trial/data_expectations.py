@@ -5,6 +5,8 @@ from __future__ import annotations
 from collections.abc import Callable
 
 from straybit.chaos.checkers.availability import check_availability, spared_nodes
+from straybit.chaos.checkers.duplicates import describe_duplicates, why_uncounted
+from straybit.chaos.checkers.keys import promises
 from straybit.chaos.checkers.ledger import fault_began_at, stale_reads, store_logs, telling_reads
 from straybit.chaos.checkers.load import excuse_absence, excuse_delay, patience_s
 from straybit.chaos.checkers.readings import StoreLog
@@ -12,6 +14,7 @@ from straybit.chaos.durations import format_duration
 from straybit.chaos.errors import InvalidTrial, Retry, TrialFailed, UnsupportedError
 from straybit.chaos.history.records import TrialHistory
 from straybit.chaos.trial.observer import Observer
+from straybit.journal.data_checks import PromiseVerdict
 
 
 def require_workload(history: TrialHistory, method: str) -> None:
@@ -92,8 +95,49 @@ def _stores_with_spared_nodes(history: TrialHistory) -> list[StoreLog]:
     return stores
 
 
+def require_mixed(history: TrialHistory, method: str) -> None:
+    """Raise UnsupportedError if the trial has no mixed workload."""
+    if not history.hot_keys:
+        raise UnsupportedError(f'{method} needs cluster.trial(..., workload="mixed")')
+
+
+def require_kept(promise: promises.PromiseFindings) -> None:
+    """Raise TrialFailed if a promise was broken, and InvalidTrial if it was not checked."""
+    if promise.verdict is PromiseVerdict.BROKEN:
+        raise TrialFailed(f"The promise of {promise.name} was broken {promise.reason}")
+    if promise.verdict is PromiseVerdict.UNCHECKED:
+        raise InvalidTrial(f"INVALID: no verdict on {promise.name}: {promise.reason}")
+
+
+def check_fresh_listings(history: TrialHistory) -> None:
+    """Raise TrialFailed for a stale listing, and InvalidTrial if too few could have been one."""
+    require_kept(promises.check_fresh_listings(history))
+
+
+def check_linearizable(history: TrialHistory) -> None:
+    """Raise TrialFailed if no order explains some key, and InvalidTrial if that is not known."""
+    require_kept(promises.check_linearizability(history))
+
+
+def check_no_duplicates(history: TrialHistory) -> None:
+    """Raise TrialFailed if a read has repeated a write, and InvalidTrial if none could tell."""
+    stores = [store for store in store_logs(history) if store.listings]
+    if not stores:
+        raise UnsupportedError(
+            "expect_no_duplicates needs `write` and `read` in x-straybit, "
+            "or clients whose read returns a list of pairs"
+        )
+    if lines := list(filter(None, map(describe_duplicates, stores))):
+        raise TrialFailed("\n".join(lines))
+    if reason := next(filter(None, (why_uncounted(store, history) for store in stores)), ""):
+        raise InvalidTrial(f"INVALID: no verdict on duplicates: {reason}")
+
+
 def check_fresh_reads(history: TrialHistory) -> None:
     """Raise TrialFailed for a stale read, and InvalidTrial if no read could have been one."""
+    if history.hot_keys:
+        require_kept(promises.check_fresh_reads(history))
+        return
     fault_at = fault_began_at(history)
     for store in store_logs(history):
         if stale := stale_reads(store):

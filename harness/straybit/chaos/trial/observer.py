@@ -102,6 +102,7 @@ class Observer:
         self.history.why_no_data = start.why_none
         if start.workload is not None:
             self.history.stores = [session.layout for session in start.workload.sessions]
+            self.history.hot_keys = [session.layout for session in start.workload.mixed]
             self.fetch_log()
         if start.is_doubt:
             self.history.unsteady += (start.why_none,)
@@ -211,6 +212,8 @@ class Observer:
             log += system.uploads.log.operations()
         for session in self.workload.sessions if self.workload else ():
             log += session.operations()
+        for mixed in self.workload.mixed if self.workload else ():
+            log += mixed.log.operations()
         self.history.log = sorted(log, key=attrgetter("invoked"))
 
     def fetch_probe_requests(self) -> None:

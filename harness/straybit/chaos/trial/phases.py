@@ -54,6 +54,7 @@ class _Options(msgspec.Struct, frozen=True, kw_only=True):
     aftershock: bool
     start: float | None
     raises: bool
+    is_mixed: bool
 
 
 class Phases:
@@ -81,6 +82,7 @@ class Phases:
         workloads: Workloads | None = None,
         tracer: Tracer | None = None,
         plan: Sequence[BoundStep] | None = None,
+        is_mixed: bool = False,
     ) -> None:
         self._subject = Subject(system)
         self._system = self._subject.system
@@ -99,7 +101,9 @@ class Phases:
         self._log = fault_log or FaultLog(self._clock)
         self._workloads = workloads
         self._tracer = tracer
-        self._options = _Options(drive=drive, aftershock=aftershock, start=start, raises=raises)
+        self._options = _Options(
+            drive=drive, aftershock=aftershock, start=start, raises=raises, is_mixed=is_mixed
+        )
 
         self.id = id
         slow_motion = self._system.slow_motion
@@ -258,7 +262,8 @@ class Phases:
         timeout_s = self._timeout_s("recovered") * self._subject.traits.time_scale
         begin_workload: Callable[[], WorkloadStart] = WorkloadStart
         if self._workloads is not None:
-            begin_workload = self._cleanup.enter_context(self._workloads.reserved())
+            reservation = self._workloads.reserved(is_mixed=self._options.is_mixed)
+            begin_workload = self._cleanup.enter_context(reservation)
         problems = await_no_problems(lambda: system.prepare(self.flips), self._clock, timeout_s)
         workload_start = WorkloadStart(why_none=problems[0]) if problems else begin_workload()
 

@@ -32,12 +32,17 @@ from straybit.chaos.errors import (
     UnsupportedError,
     traceback_from,
 )
+from straybit.chaos.history.records import TrialHistory
 from straybit.chaos.history.rot import RotReceipt
 from straybit.chaos.trial.budgets import to_seconds
 from straybit.chaos.trial.data_expectations import (
     await_available,
     check_available,
+    check_fresh_listings,
     check_fresh_reads,
+    check_linearizable,
+    check_no_duplicates,
+    require_mixed,
     require_workload,
 )
 from straybit.chaos.trial.phases import POLL_INTERVAL_S, Phases
@@ -75,6 +80,7 @@ class Trial(Phases):
     With `raises=False`, harm does not raise an exception.
     With `asserts_recovery=False`, a late recovery on a busy machine does not void the trial.
     A cluster passes a `plan`, a `tracer`, and the `fault_log` and `workloads` of its test.
+    With `is_mixed`, those include the mixed workload.
     `ended_by` is the type of the exception that ended the `with` block.
     Raises ValueError if there are no flips or two are the same,
     and FlipIdError for an impossible flip.
@@ -92,7 +98,7 @@ class Trial(Phases):
     unjudged: records.Trial | None = None
     """The evidence of a test's trial that an exception ended, as an INVALID record."""
     _expected: frozenset[Outcome] = frozenset()
-    _expects_fresh_reads = False
+    _history_checks: tuple[Callable[[TrialHistory], None], ...] = ()
     _was_available = False
     _early_harm_line = ""
 
@@ -197,6 +203,8 @@ class Trial(Phases):
         self._check_or_defer(self._resume(watch_s=watch_s))
         if self.recovery_limit_s is not None:
             self._check_recovered(self.recovery_limit_s)
+        for check in self._history_checks:
+            check(self.history)
 
     def finish(self, *, sticky: bool | None = None) -> records.Trial:
         """See Phases; the record also has the expected outcome."""
@@ -395,13 +403,46 @@ class Trial(Phases):
     def expect_fresh_reads(self) -> None:
         """Check that no read missed a write that was acknowledged before the read began.
 
+        With the mixed workload, that includes overwrites and deletes.
         Inside the `with` block, this is checked at its end.
-        Raises TrialFailed, or InvalidTrial if no read during the fault could have missed one.
+        Raises TrialFailed, or InvalidTrial if too few reads during the fault could have missed one.
         """
         self._require_workload("expect_fresh_reads")
-        self._expects_fresh_reads = True
+        self._expect_of_history(check_fresh_reads)
+
+    def expect_fresh_listings(self) -> None:
+        """Check the same as `expect_fresh_reads` for each key in the listings of S3.
+
+        This needs `workload="mixed"`.
+        """
+        self._require_workload("expect_fresh_listings")
+        require_mixed(self.history, "expect_fresh_listings")
+        self._expect_of_history(check_fresh_listings)
+
+    def expect_linearizable(self) -> None:
+        """Check that each key behaved as if every operation took effect at one moment while it ran.
+
+        This needs `workload="mixed"`. Conditional writes count, and listings do not.
+        Inside the `with` block, this is checked at its end.
+        Raises TrialFailed, or InvalidTrial after too few operations or too long a search.
+        """
+        self._require_workload("expect_linearizable")
+        require_mixed(self.history, "expect_linearizable")
+        self._expect_of_history(check_linearizable)
+
+    def expect_no_duplicates(self) -> None:
+        """Check that `read` never showed a write more often than it does without a fault.
+
+        Inside the `with` block, this is checked at its end.
+        Raises TrialFailed, or InvalidTrial if no write met the fault.
+        """
+        self._require_workload("expect_no_duplicates")
+        self._expect_of_history(check_no_duplicates)
+
+    def _expect_of_history(self, check: Callable[[TrialHistory], None]) -> None:
         if self.record is not None:
-            check_fresh_reads(self.history)
+            check(self.history)
+        self._history_checks += (check,)
 
     def _require_workload(self, method: str) -> None:
         if self._observer.history.unsteady or self.record is not None:
@@ -413,8 +454,8 @@ class Trial(Phases):
         history = self.history
         if self._was_available and history.available_within_s and history.reverted:
             check_available(history, history.available_within_s, until=history.reverted)
-        if self._expects_fresh_reads:
-            check_fresh_reads(history)
+        for check in self._history_checks:
+            check(history)
 
     def expect_contained(self) -> None:
         """Check that only the receiver ever held a wrong value, and that no client received one.

@@ -6,13 +6,16 @@ import threading
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass
+from functools import partial
 
 from straybit.chaos.checkers.ledger import check_ledger
+from straybit.chaos.errors import UnsupportedError
 from straybit.chaos.faults.fault import FaultLog
 from straybit.chaos.workload.runner import MAX_WRITES, Workload
 from straybit.chaos.workload.session import WorkloadClock
 from straybit.chaos.workload.stores import DataStore
 
+MIXED = "mixed"
 SEED_TIMEOUT_S = 15.0
 """How long a system without a fault may take to store the first data, and again to copy it."""
 
@@ -47,19 +50,29 @@ class Workloads:
         self._reservation = threading.Lock()
         log.without_workload = self._paused
 
+    def require(self, name: str | None) -> None:
+        """Raise UnsupportedError unless a trial can have the workload of this name."""
+        if name not in (None, MIXED):
+            raise UnsupportedError(f'there is no workload {name!r}; pass "{MIXED}", or nothing')
+        if name and self.max_writes and not any(store.connect for store in self.stores()):
+            raise UnsupportedError(
+                "the mixed workload needs `s3`, or `put` and `get`, in x-straybit, "
+                "or the fixture straybit_clients"
+            )
+
     @contextmanager
-    def reserved(self) -> Iterator[Callable[[], WorkloadStart]]:
+    def reserved(self, *, is_mixed: bool = False) -> Iterator[Callable[[], WorkloadStart]]:
         """End the current workload for a new trial, and yield what begins the trial's own."""
         if not self._reservation.acquire(blocking=False):
             yield lambda: WorkloadStart(why_none="that is left to the surrounding trial")
             return
         try:
             self.check_and_end()
-            yield self.begin
+            yield partial(self.begin, is_mixed=is_mixed)
         finally:
             self._reservation.release()
 
-    def begin(self) -> WorkloadStart:
+    def begin(self, *, is_mixed: bool = False) -> WorkloadStart:
         """Replace the current workload by one that has stored some data."""
         self.check_and_end()
         if not self.max_writes:
@@ -74,6 +87,8 @@ class Workloads:
             session.leave_out(self._log.cut_off())
         if problems := workload.seed(SEED_TIMEOUT_S * self._slow_motion if must_work else 1.0):
             return WorkloadStart(why_none=problems[0], is_doubt=must_work)
+        if is_mixed:
+            workload.add_mixed(cut_off=self._log.cut_off())
         return self._start(workload)
 
     def resume(self) -> WorkloadStart:

@@ -5,19 +5,16 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Sequence
 from functools import partial
 
+from straybit.chaos.workload.mixed.s3_client import ETags, S3KeyClient
 from straybit.chaos.workload.payloads import payload
 from straybit.chaos.workload.quota import Quota
 from straybit.chaos.workload.recorder import Recorder
 from straybit.chaos.workload.s3_clients import S3, Reply, S3Request
-from straybit.chaos.workload.stores import DataStore
+from straybit.chaos.workload.stores import DataStore, read_each
 from straybit.chaos.workload.values import value_of
 
 PADDING_BYTES = (44, 44, 8_000)
 """What follows the value in successive objects. Many stores keep small ones in their metadata."""
-
-
-MAX_FAILURES_IN_A_ROW = 3
-"""After this many objects that cannot be read, a reading gives up on its node."""
 
 
 class ObjectClient:
@@ -51,26 +48,15 @@ class ObjectClient:
 
     def read(self, recorder: Recorder, keys: Sequence[str], *, is_all: bool) -> dict[str, bytes]:
         """See NodeAccess. Nothing is listed, since each key has its own request."""
-        last_failure = Reply(ok=True)
-        failures = 0
-        for key in keys:
-            reply = self._read_everywhere(recorder, key)
-            if reply.ok or reply.status == 404:
-                failures = 0
-                continue
-            last_failure = reply
-            failures += 1
-            if failures == MAX_FAILURES_IN_A_ROW:
-                break
-        require_success(last_failure)
+        read_each(keys, partial(self._read_everywhere, recorder))
         return {}
 
-    def _read_everywhere(self, recorder: Recorder, key: str) -> Reply:
+    def _read_everywhere(self, recorder: Recorder, key: str) -> None:
         for _ in range(self._server_count):
             reply = recorder.send(self._s3, S3Request("GET", self._bucket, key))
-            if not reply.ok:
-                break
-        return reply
+            if reply.status == 404:
+                return
+            require_success(reply)
 
 
 def object_store(
@@ -91,13 +77,19 @@ def object_store(
             for node in nodes
         }
 
+    etags = ETags()
+
+    def connect_mixed(node: str, timeout_s: float) -> S3KeyClient:
+        return S3KeyClient(connect(node, "md5").address, bucket, timeout_s=timeout_s, etags=etags)
+
     return DataStore(
         "S3",
         clients_with("md5", quota),
         clients_with=clients_with,  # for flips, whose damage a second attempt could replace
         quota=quota or Quota(bucket),
         reads_singly=True,
-        has_rotation=server_count > 1,
+        server_count=server_count,
+        connect=connect_mixed,
         has_own_probe=True,
     )
 

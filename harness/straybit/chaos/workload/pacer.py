@@ -104,6 +104,20 @@ class Pacer:
 
         self._open_workers(1, "straybit-pace").submit(repeat)
 
+    def repeat(self, work: Callable[[], float]) -> None:
+        """Call `work` again and again. It returns how long to wait before the next call."""
+
+        def loop() -> None:
+            pause_s = 0.0
+            while not self._stop.wait(pause_s):
+                pause_s = max(0.0, work())
+
+        self._open_workers(1, "straybit-client").submit(loop)
+
+    def after_work(self, callback: Callable[[], object]) -> None:
+        """Let `close` make a call, once all work that is added later has ended."""
+        self._pools.callback(callback)
+
     def close(self) -> None:
         """Begin no more operations, and wait for those in progress."""
         self._stop.set()

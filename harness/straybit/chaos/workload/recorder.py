@@ -6,7 +6,7 @@ import itertools
 import math
 import threading
 from collections import defaultdict
-from collections.abc import Callable, Collection, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import KW_ONLY, dataclass, replace
 from functools import partial
@@ -41,6 +41,28 @@ def next_event() -> int:
     return next(_EVENTS)
 
 
+class RefusedError(OSError):
+    """A request has failed, and certainly had no effect."""
+
+
+class UnmetError(RefusedError):
+    """The store says that the condition of a write does not hold."""
+
+
+_STATUS_BY_ERROR: Mapping[type[Exception], Status] = {
+    RefusedError: Status.REFUSED,
+    UnmetError: Status.UNMET,
+}
+
+
+class CountedValues(dict[str, bytes]):
+    """The result of a read that can show a key several times, with the `counts` by key."""
+
+    def __init__(self, values: Mapping[str, bytes], counts: Mapping[str, int]) -> None:
+        super().__init__(values)
+        self.counts = counts
+
+
 class OperationLog:
     """Operations, including those that are still open. Thread-safe.
 
@@ -51,6 +73,8 @@ class OperationLog:
         self._limit = limit
         self._operations: dict[int, Operation] = {}
         self._listings: dict[tuple[Origin, str], dict[str, bytes | None]] = defaultdict(dict)
+        self._written: set[str] = set()
+        self._most_repeats: dict[tuple[str, str], int] = {}
         self._lock = threading.RLock()
 
     def operations(self, *, after: int = 0) -> list[Operation]:
@@ -71,10 +95,24 @@ class OperationLog:
     ) -> Operation:
         """Add an operation that has ended. Of a List's `values`, keep those that have changed."""
         with self._lock:
-            listed = None if values is None else self._changes(operation, values)
+            listed = operation.listed if values is None else self._changes(operation, values)
             return self.add(
                 msgspec.structs.replace(operation, listed=listed, completed=next_event())
             )
+
+    def new_repeats(self, node: str, counts: Mapping[str, int]) -> dict[str, int]:
+        """Return the counts of this log's keys that are above 1, and above the node's so far."""
+        with self._lock:
+            repeats = {}
+            for key in self._written.intersection(counts):
+                if counts[key] > self._most_repeats.get((node, key), 1):
+                    repeats[key] = self._most_repeats[node, key] = counts[key]
+            return dict(sorted(repeats.items()))
+
+    def count_repeats_of(self, key: str) -> None:
+        """Include a key in `new_repeats`."""
+        with self._lock:
+            self._written.add(key)
 
     def _changes(
         self, listing: Operation, values: Mapping[str, bytes | None]
@@ -112,10 +150,33 @@ class Recorder:
 
     def write(self, key: str, value: bytes, write: Callable[[str, bytes], None]) -> None:
         """Call a client's `write`, and raise its errors."""
-        operation = self._invoke(Put(key, digest_of(value)))
+        self.log.count_repeats_of(key)
+        self.call(Put(key, digest_of(value)), partial(write, key, value))
+
+    def call(self, request: Request, send: Callable[[], object]) -> None:
+        """Log the write that `send` sends, and raise its errors."""
+        operation = self._invoke(request)
         with self._logging_errors(operation):
-            write(key, value)
+            send()
         self.log.complete(self._ended(operation, Status.OK))
+
+    def get(self, key: str, get: Callable[[], str | None]) -> str | None:
+        """Log a read of one key, and raise its errors. `get` returns what is to be logged."""
+        operation = self._invoke(Get(key))
+        with self._logging_errors(operation):
+            result = get()
+        self.log.complete(msgspec.structs.replace(self._ended(operation, Status.OK), result=result))
+        return result
+
+    def list_whole(
+        self, keys: Iterable[str], send: Callable[[], dict[str, str | None]]
+    ) -> Mapping[str, str | None]:
+        """Log a listing of a few keys with all that it shows, and raise its errors."""
+        operation = self._invoke(List(tuple(keys)))
+        with self._logging_errors(operation):
+            listed = send()
+        self.log.complete(msgspec.structs.replace(self._ended(operation, Status.OK), listed=listed))
+        return listed
 
     def read(
         self,
@@ -127,6 +188,9 @@ class Recorder:
         operation = self._invoke(request)
         with self._logging_errors(operation):
             values = read(keys)
+        if isinstance(values, CountedValues):
+            repeats = self.log.new_repeats(self.node, values.counts)
+            operation = msgspec.structs.replace(operation, repeats=repeats)
         self.log.complete(self._ended(operation, Status.OK), {key: values.get(key) for key in keys})
         return values
 
@@ -175,11 +239,12 @@ class Recorder:
 
     @contextmanager
     def _logging_errors(self, operation: Operation) -> Iterator[None]:
-        """No error of a client proves that its request had no effect: it may have sent it first."""
+        """An ordinary error does not prove that a request had no effect: it may have been sent."""
         try:
             yield
         except Exception as error:
-            self.log.complete(self._ended(operation, Status.UNKNOWN, describe_error(error)))
+            status = _STATUS_BY_ERROR.get(type(error), Status.UNKNOWN)
+            self.log.complete(self._ended(operation, status, describe_error(error)))
             raise
 
 

@@ -8,6 +8,9 @@ from contextlib import closing
 from functools import partial
 from typing import TypeVar
 
+from straybit.chaos.workload.mixed.preparation import open_sessions
+from straybit.chaos.workload.mixed.session import MixedSession
+from straybit.chaos.workload.mixed.traffic import start_clients
 from straybit.chaos.workload.pacer import Pacer
 from straybit.chaos.workload.session import StoreSession, WorkloadClock
 from straybit.chaos.workload.stores import DataStore
@@ -40,10 +43,13 @@ class Workload:
         max_writes: int = MAX_WRITES,
     ) -> None:
         self._max_writes = max_writes
-        self.sessions = [StoreSession(store, clock) for store in stores]
+        self._stores = stores
+        self.sessions = [StoreSession(store, clock) for store in stores if not store.is_only_mixed]
+        self.mixed: list[MixedSession] = []
         self.must_wait = must_wait
         self._has_fault = has_fault
         self._clock = clock
+        self._slow_motion = slow_motion
         self._interval_s = WRITE_INTERVAL_S * slow_motion
         self._pacer: Pacer | None = None
         self._last_fault_at = -math.inf
@@ -65,6 +71,13 @@ class Workload:
             for session in self.sessions:
                 session.adopt_oldest_writes()
         return problems
+
+    def add_mixed(self, *, cut_off: Collection[str]) -> None:
+        """Add the mixed workload, after `seed`. Raises TargetError if a store cannot take it."""
+        layouts = {session.store: session.layout for session in self.sessions}
+        for store in self._stores:
+            if store.connect is not None:
+                self.mixed += open_sessions(store, layouts.get(store), self._clock, cut_off=cut_off)
 
     def mark_new_writes(self) -> str:
         """Return a text with which every value begins from now on, and no earlier one."""
@@ -108,6 +121,15 @@ class Workload:
             self._pacer = Pacer(self._clock)
             for session in self.sessions:
                 self._pace(session, self._pacer)
+            for mixed in self.mixed:
+                start_clients(
+                    mixed,
+                    self._pacer,
+                    must_wait=self.must_wait,
+                    has_fault=self._has_fault,
+                    slowdown=self._slow_motion * len(self.mixed),
+                    max_writes=self._max_writes,
+                )
 
     def stop(self) -> None:
         """Begin no more operations, and wait for those in progress; safe to call twice."""

@@ -224,6 +224,17 @@ class S3Request(msgspec.Struct, frozen=True):
         return quote(f"/{self.bucket}/{self.key}" if self.key else f"/{self.bucket}")
 
 
+@dataclass(frozen=True, repr=False)
+class S3Address:
+    """How to reach an endpoint. `S3` describes the members."""
+
+    endpoint: str
+    keys: tuple[str, str] | None
+    region: str | None
+    answer: Callable[[AWSPreparedRequest], AWSResponse] | None
+    verifies: bool
+
+
 class S3:
     """One boto3 client in one mode against one endpoint; thread-safe.
 
@@ -252,9 +263,10 @@ class S3:
         """Wraps each request. It must call its second argument, and return the result."""
         if keys is not None and not all(keys):
             keys = PLACEHOLDER_KEYS
+        self.address = S3Address(endpoint, keys, region, answer, verifies)
         self._client = _boto3_client(endpoint, mode, deadline_s, keys, region, verifies=verifies)
         if not verifies:
-            self._client.meta.events.register("before-send.s3", _ignore_unverified_warning)
+            self._client.meta.events.register("before-send.s3", ignore_unverified_warning)
         if answer is not None:
             stand_in: Callable[..., Any] = lambda request, **_: answer(request)  # noqa: E731 - typed as the stubs want it
             self._client.meta.events.register("before-send.s3", stand_in)
@@ -372,7 +384,7 @@ class S3:
         return Reply(ok=True, status=200, etag=etag, body=response.get("read", b""))
 
 
-def _ignore_unverified_warning(**_: object) -> None:
+def ignore_unverified_warning(**_: object) -> None:
     """Silence urllib3 before each request, because pytest resets the filters for each test."""
     warnings.filterwarnings("ignore", "Unverified HTTPS request is being made to host")
 

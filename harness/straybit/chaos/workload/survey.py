@@ -23,7 +23,7 @@ SURVEY_TIMEOUT_S = 15.0
 def survey(store: DataStore, clock: WorkloadClock) -> str:
     """Set the `replicas`, `shards` and `holders` of a store. Return what is wrong, or ""."""
     problem = _survey(StoreSession(store, clock))
-    return problem and f"{store.name}: without any fault, {problem}"
+    return problem and store.explain(problem)
 
 
 def _survey(session: StoreSession) -> str:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from collections import Counter
 from collections.abc import Collection, Iterator
 
 MARKER = "sbdata"
@@ -11,16 +12,24 @@ VALUE_LENGTH = 20
 _KEY_MARKER = "sbkey"
 """Keys have their own marker, so that a fault can aim at values alone."""
 
+_HOT_MARKER = "sbhot"
+"""The beginning of the keys and values of the mixed workload."""
+
 _COUNTING_DIGITS = 5
 """The values of one run differ only in this many digits at their end."""
 
 _VALUE = re.compile(MARKER + "([0-9a-f]{14})")
-_KEY_OR_VALUE = re.compile(f"(?:{MARKER}|{_KEY_MARKER})([0-9a-f]{{14}})")
+_KEY_OR_VALUE = re.compile(f"(?:{MARKER}|{_KEY_MARKER}|{_HOT_MARKER})([0-9a-f]{{14}})")
 
 
 def make_key(run: int, number: int) -> str:
     """Return the key of a write. `run` has 32 bits, and `number` has 24."""
     return f"{_KEY_MARKER}{run:08x}{number:06x}"
+
+
+def make_hot_key(run: int, number: int) -> str:
+    """Return a key of the mixed workload. Ten in a row differ only in their last digit."""
+    return f"{_HOT_MARKER}{run:08x}{number:06d}"
 
 
 def searchable_run(run: int) -> int:
@@ -41,9 +50,9 @@ def value_of(key: str) -> bytes:
     return (MARKER + key.removeprefix(_KEY_MARKER)).encode()
 
 
-def find_values(text: str) -> dict[str, bytes]:
-    """Return all values in a text of any format, by key."""
-    return {_KEY_MARKER + match[1]: match[0].encode() for match in _VALUE.finditer(text)}
+def count_values(text: str) -> Counter[str]:
+    """Return how often a text of any format shows the value of each key."""
+    return Counter(_KEY_MARKER + match[1] for match in _VALUE.finditer(text))
 
 
 def find_changed_values(text: str, keys: Collection[str]) -> dict[str, bytes]:

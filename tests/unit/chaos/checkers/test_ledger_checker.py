@@ -9,8 +9,8 @@ from straybit.chaos.checkers.findings import TrialFindings
 from straybit.chaos.checkers.ledger import describe_data
 from straybit.chaos.history.records import FaultPeriod
 from straybit.chaos.workload.values import (
+    count_values,
     find_changed_values,
-    find_values,
     make_key,
     value_of,
     without_workload,
@@ -130,7 +130,7 @@ def test_ids_are_found_in_any_format_and_left_out_of_the_state():
     values = {key: value_of(key) for key in (make_key(7, 1), make_key(7, 2))}
     first, second = (value.decode() for value in values.values())
     line = f'{{"price": 1, "ids": ["{first}","{second}"]}}'
-    assert find_values(line) == values
+    assert count_values(line) == dict.fromkeys(values, 1)
     assert without_workload(f"price 1\nids/{first}\n{line}") == f"price 1\n{line}"
 
 

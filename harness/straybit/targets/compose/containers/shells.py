@@ -60,7 +60,7 @@ class UserCommand:
     text: str | Sequence[str] = field(repr=False)
     timeout_s: float = COMMAND_TIMEOUT_S
     hides_warnings: bool = False
-    """Whether to drop its standard error if it succeeds. That needs a shell."""
+    """Whether to drop its standard error if it succeeds."""
 
     @property
     def words(self) -> Sequence[str]:
@@ -238,7 +238,13 @@ class ContainerShells:
             if self._containers.ended(name) is None:
                 self._reaper.kill(container_id, tag)
 
-        stream = ExecStream(self._engine, container_id, words, environment={TAG_VARIABLE: tag})
+        stream = ExecStream(
+            self._engine,
+            container_id,
+            words,
+            environment={TAG_VARIABLE: tag},
+            separates_errors=command.hides_warnings,
+        )
         with closing(stream), clean_up_on_error(kill):
             return run.read_until_exit(stream)
 

@@ -69,6 +69,7 @@ class Hints(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     `exclude` has the tables that are not compared, with the wildcards of a shell.
     `write` has commands that store the id `$ID`, and succeed if that was acknowledged.
     `read` has commands that print every stored id.
+    `put`, `get` and `delete` have commands that store `$VALUE` under `$KEY`, print it, remove it.
     `leader` has commands that succeed only in the leader.
     `may_restore` names services whose volumes may be damaged, and rolled back afterwards.
     `keeps_data_for` is the age, such as `40s`, from which the ids of `write` may expire.
@@ -94,6 +95,9 @@ class Hints(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     may_restore: tuple[str, ...] = ()
     keeps_data_for: str | float | None = None
     only_checks: bool = False
+    put: dict[str, str] = {}
+    get: dict[str, str] = {}
+    delete: dict[str, str] = {}
 
     def __post_init__(self) -> None:
         if self.keeps_data_s is not None and self.keeps_data_s < MIN_LIFETIME_S:
@@ -111,6 +115,9 @@ class Hints(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
             "healthy": self.healthy,
             "write": self.write,
             "read": self.read,
+            "put": self.put,
+            "get": self.get,
+            "delete": self.delete,
             "leader": self.leader,
             "state": self.state,
             "reset": self.reset,
@@ -143,6 +150,9 @@ _EXAMPLES = {
     "may_restore": "[db]",
     "keeps_data_for": "40s",
     "only_checks": "true",
+    "put": "{nodes: COMMAND $$KEY $$VALUE}",
+    "get": "{nodes: COMMAND $$KEY}",
+    "delete": "{nodes: COMMAND $$KEY}",
 }
 """The form of each key's value, for error messages."""
 
@@ -175,6 +185,9 @@ def hints_in(model: Model, overrides: Hints) -> Hints:
         exclude=exclude,
         write=_by_service(in_file.write, groups),
         read=_by_service(in_file.read, groups),
+        put=_by_service(in_file.put, groups),
+        get=_by_service(in_file.get, groups),
+        delete=_by_service(in_file.delete, groups),
         leader=_by_service(in_file.leader, groups),
         keeps_data_for=in_file.keeps_data_for,
         only_checks=in_file.only_checks,
@@ -268,20 +281,29 @@ def _validate(hints: Hints, model: Model) -> None:
         if re.search(pattern, ""):
             raise TargetError(f"checks: the pattern of {check}, {pattern!r}, matches any line.")
 
-    if bool(hints.write) != bool(hints.read):
-        missing = "read" if hints.write else "write"
-        raise TargetError(
-            f"`write` and `read` need each other. Add `{missing}: {_EXAMPLES[missing]}`."
-        )
+    _require_pairs(hints)
 
     names = [*hints.reset, *hints.state, *hints.notices, *hints.may_restart]
     names += [*hints.s3, *hints.healthy, *hints.tls, *hints.sqlite, *hints.exclude]
     names += [*hints.write, *hints.read, *hints.leader, *hints.may_restore]
+    names += [*hints.put, *hints.get, *hints.delete]
     if not isinstance(hints.traffic, str):
         names += hints.traffic
     _require_known(names, [*model["services"], *hints.groups])
     key_holders = [hint.keys_from for hint in hints.s3.values() if hint.keys_from]
     _require_known(key_holders, list(model["services"]))
+
+
+def _require_pairs(hints: Hints) -> None:
+    commands = hints.commands
+    for first, second in (("write", "read"), ("put", "get")):
+        if bool(commands[first]) != bool(commands[second]):
+            missing = second if commands[first] else first
+            raise TargetError(
+                f"`{first}` and `{second}` need each other. Add `{missing}: {_EXAMPLES[missing]}`."
+            )
+    if hints.delete and hints.delete.keys() != hints.put.keys():
+        raise TargetError("`delete` must name the same services as `put`.")
 
 
 def _require_known(names: Iterable[str], known: Sequence[str]) -> None:

@@ -11,7 +11,7 @@ from straybit.chaos.workload.session import StoreSession
 from straybit.chaos.workload.stores import DataStore
 from straybit.chaos.workload.survey import survey
 from straybit.targets.announce import announce
-from straybit.targets.compose.evidence.data_commands import command_store
+from straybit.targets.compose.evidence.data_commands import command_store, key_store
 from straybit.targets.compose.host import ComposeHost
 
 NEEDS_RESET = (
@@ -53,15 +53,12 @@ class ComposeData:
                 self.stores.append(store)
             else:
                 announce(f"S3 is not checked for lost objects: {NEEDS_RESET}")
-        if commands := command_store(self._host):
-            commands.keeps_data_s = self._host.services.hints.keeps_data_s
-            if problem := survey(commands, LIVE):
-                raise TargetError(
-                    f"{problem}. `write` must store `$$ID`, with two dollar signs in a compose "
-                    "file, and fail unless that was acknowledged. `read` must print every id."
-                )
-            self.admit(commands)
-            self.stores.append(commands)
+        for store in filter(None, [command_store(self._host), key_store(self._host)]):
+            # Reading each key takes long, so that is left to the first trial that needs it.
+            if not store.is_only_mixed and (problem := survey(store, LIVE)):
+                raise TargetError(problem)
+            self.admit(store)
+            self.stores.append(store)
 
     def admit(self, store: DataStore) -> None:
         """Check a store to which the workload has just written."""

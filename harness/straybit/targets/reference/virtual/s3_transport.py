@@ -55,16 +55,17 @@ def send_request(tasks: Tasks, timeout_s: float, prepared: AWSPreparedRequest) -
     )
 
     async def call() -> HttpReply:
-        connection = await asyncio.open_connection(url.hostname, url.port)
+        try:
+            connection = await asyncio.open_connection(url.hostname, url.port)
+        except OSError as error:
+            raise EndpointConnectionError(endpoint_url=prepared.url, error=error) from None
         return await talk(connection, request, MAX_REPLY_BYTES)
 
     try:
         reply = tasks.run(call(), within_s=timeout_s)
     except TimeoutError:
         raise ReadTimeoutError(endpoint_url=prepared.url) from None
-    except OSError as error:
-        raise EndpointConnectionError(endpoint_url=prepared.url, error=error) from None
-    except HttpError:
+    except (OSError, HttpError):
         raise ConnectionClosedError(endpoint_url=prepared.url) from None
     headers = dict(reply.headers)
     raw = HTTPResponse(

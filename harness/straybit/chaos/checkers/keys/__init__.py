@@ -1,0 +1,1 @@
+"""The checkers of the mixed workload. Each key is judged by itself."""

@@ -1,0 +1,228 @@
+"""Harm to the keys of the mixed workload, which no store may do.
+
+Theory of operation.
+
+A value that nobody wrote is harm whenever it is read. All else is judged by the audit,
+which begins after the last write, and reads each key until it has *settled*:
+every node has returned the same value several times in a row, and no write had replaced it.
+A node whose answer has changed must repeat the new one more often, since it may be flickering.
+
+Nodes have a budget to catch up. After it, a replaced value is harm, and so is a value that goes
+and comes again. A single change is not: a write that timed out may take effect at any time.
+"""
+
+from __future__ import annotations
+
+import itertools
+import math
+from collections import Counter, defaultdict
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, field
+from enum import StrEnum
+
+from straybit.chaos.checkers.keys.logs import HotKeyLog, KeyLog, hot_key_logs
+from straybit.chaos.checkers.keys.violations import (
+    Violation,
+    explain_in_order,
+    explain_read,
+    is_about_delete,
+    shortest,
+)
+from straybit.chaos.history.operations import Delete, HotKeyLayout, Operation, Status, TrialStage
+from straybit.chaos.history.records import TrialHistory
+
+MIN_READS = 3
+MIN_READS_IN_ALL = 9
+"""How often a key is read through each node, and through all of them together."""
+READS_AFTER_CHANGE = 15
+"""A balancer that picks one of three replicas at random avoids one this often in 0.2% of cases."""
+READS_AFTER_RELAPSE = 60
+
+
+class Harm(StrEnum):
+    """What can happen to a key, worst first."""
+
+    INVENTED = "had a value that nobody wrote"
+    LOST = "lost an acknowledged write"
+    RESURRECTED = "came back after a delete"
+    UNSETTLED = "never settled on one value"
+
+
+@dataclass
+class KeyFindings:
+    """What the audit so far says about the keys of one store."""
+
+    store: HotKeyLog
+    harm: dict[Harm, list[Violation]] = field(default_factory=dict)
+    """One violation for each harmed key."""
+    intact: int = 0
+    expired: int = 0
+    unread: list[str] = field(default_factory=list)
+    """The keys that no node has shown often enough."""
+    errors: dict[str, str] = field(default_factory=dict)
+    """The last error of each node that has not shown every key."""
+    stale: list[Violation] = field(default_factory=list)
+    """The last answers of nodes, if they had been replaced."""
+    pending: dict[str, list[str]] = field(default_factory=dict)
+    """The keys that each node has yet to show."""
+    is_waiting: bool = False
+    """Whether some key needs time, and not just more reads."""
+
+    def lagging(self, since: float) -> list[str]:
+        """Return the nodes whose last answer lacks a write from before some time."""
+        pairs = (stale.operations[:2] for stale in self.stale)
+        return sorted({read.node for read, missed in pairs if missed.ended < since})
+
+    def examples(self) -> dict[Harm, Violation]:
+        """Return the shortest violation of each kind, worst first."""
+        return {harm: shortest(self.harm[harm]) for harm in Harm if harm in self.harm}
+
+    def describe_harm(self, zero: float) -> list[str]:
+        """Return a line for each kind of harm, with times that count from `zero`."""
+        return [
+            f"{len(self.harm[harm]):,} of {len(self.store.keys):,} hot keys {harm}: "
+            f"{example.sentence(zero)} (key {example.key})"
+            for harm, example in self.examples().items()
+        ]
+
+    def describe_unread(self) -> str:
+        """Return a line about the keys that could not be read."""
+        error = next(iter(self.errors.values()), "the answers kept changing")
+        return (
+            f"{len(self.unread):,} of {len(self.store.keys):,} hot keys could not be read "
+            f"({error}); the first is {self.unread[0]}"
+        )
+
+    def describe_gaps(self) -> Iterator[str]:
+        """Yield a line for each part that was not checked."""
+        layout = self.store.layout
+        for node, error in () if self.unread else self.errors.items():
+            yield f"some hot keys were not read through {node}: {error}"
+        if self.expired:
+            yield f"{self.expired:,} hot keys had expired, and were not checked"
+        if layout.left_out:
+            reasons = (f"{name} ({reason})" for name, reason in layout.left_out.items())
+            yield f"left out: {', '.join(reasons)}"
+        if layout.why_stopped:
+            yield layout.why_stopped
+
+
+def describe_hot_keys(history: TrialHistory) -> list[str]:
+    """Return lines about what the mixed workload has checked, and what it has not."""
+    stores = list(map(check_keys, hot_key_logs(history)))
+    lines = [line for keys in stores for line in keys.describe_harm(history.start)]
+    lines += [keys.describe_unread() for keys in stores if keys.unread]
+    if stores and not lines:
+        lines.append(_describe_intact(stores))
+    return lines + [line for keys in stores for line in keys.describe_gaps()]
+
+
+def _describe_intact(stores: Sequence[KeyFindings]) -> str:
+    intact = sum(keys.intact for keys in stores)
+    if not intact:
+        return "no hot key was read back"
+    operations = itertools.chain(*(keys.store.operations for keys in stores))
+    statuses = Counter(one.status for one in operations if one.stage is not TrialStage.RECOVERY)
+    return (
+        f"{intact:,} hot keys are intact after {statuses.total():,} operations, "
+        f"of which {statuses[Status.REFUSED] + statuses[Status.UNKNOWN]:,} failed"
+    )
+
+
+def reads_in_a_row(layout: HotKeyLayout) -> int:
+    """Return how often each pass of the audit reads a key through each node."""
+    return max(MIN_READS, layout.server_count, math.ceil(MIN_READS_IN_ALL / len(layout.readers)))
+
+
+def check_keys(store: HotKeyLog) -> KeyFindings:
+    """Judge each key of a store, in linear time."""
+    findings = KeyFindings(store)
+    for log in store.keys.values():
+        if invented := next((read for read in log.gets if not log.was_written(read)), None):
+            findings.harm.setdefault(Harm.INVENTED, []).append(explain_read(log, invented))
+        elif log.writes and store.layout.last_audit is not None:
+            _KeyAudit(log, store.layout).add_to(findings)
+    return findings
+
+
+class _KeyAudit:
+    """The reads of one key after its last write."""
+
+    def __init__(self, log: KeyLog, layout: HotKeyLayout) -> None:
+        self._log = log
+        self._layout = layout
+        self._nodes = [node for node in layout.readers if node not in layout.left_down]
+        reads = [read for read in log.gets if read.stage is TrialStage.RECOVERY]
+        self._late = [read for read in reads if read.invoked > (layout.overdue_from or math.inf)]
+        # A read that fails does not withdraw an earlier answer, even one of an earlier audit.
+        self._last = {read.node: read for read in reads if read.node in self._nodes}
+        self._answers: dict[str, list[str | None]] = defaultdict(list)
+        for read in reads:
+            if read.invoked > (layout.last_audit or 0):
+                self._answers[read.node].append(read.result)
+
+    def add_to(self, findings: KeyFindings) -> None:
+        log = self._log
+        stale = [read for read in self._last.values() if not log.is_fresh(read)]
+        findings.stale += [explain_read(log, read) for read in stale]
+        if harm := self._find_harm(stale):
+            findings.harm.setdefault(harm[0], []).append(harm[1])
+            return
+        if log.has_expired and not self._last:
+            findings.expired += 1
+            return
+
+        do_agree = len({read.result for read in self._last.values()}) <= 1 and not stale
+        pending = [node for node in self._nodes if not (do_agree and self._has_settled(node))]
+        if len(pending) < len(self._nodes):
+            findings.intact += 1
+        elif log.has_expired:
+            findings.expired += 1
+        elif self._nodes:
+            findings.unread.append(log.key)
+        if not log.has_expired:
+            self._add_pending(findings, pending)
+            findings.is_waiting |= not do_agree
+
+    def _add_pending(self, findings: KeyFindings, nodes: Sequence[str]) -> None:
+        for node in nodes:
+            findings.pending.setdefault(node, []).append(self._log.key)
+        for read in self._log.unanswered:
+            if read.node in nodes and read.stage is TrialStage.RECOVERY:
+                findings.errors[read.node] = read.error
+                findings.is_waiting = True
+
+    def _has_settled(self, node: str) -> bool:
+        runs = [len(list(run)) for _, run in itertools.groupby(self._answers[node])]
+        if len(runs) <= 1:
+            return sum(runs) >= reads_in_a_row(self._layout)
+        return runs[-1] >= (READS_AFTER_CHANGE if len(runs) == 2 else READS_AFTER_RELAPSE)
+
+    def _find_harm(self, last_stale: Sequence[Operation]) -> tuple[Harm, Violation] | None:
+        log = self._log
+        if self._layout.overdue_from is None and not log.has_expired:
+            return None
+        stale = itertools.chain(itertools.filterfalse(log.is_fresh, self._late), last_stale)
+        if read := next(stale, None):
+            violation = explain_read(log, read)
+            return Harm.RESURRECTED if is_about_delete(violation) else Harm.LOST, violation
+        if reads := self._find_return():
+            return Harm.UNSETTLED, explain_in_order(log, "", reads)
+        return None
+
+    def _find_return(self) -> tuple[Operation, ...]:
+        """Return three late reads in a row, of which only the outer ones agree."""
+        may_vanish_again = any(
+            isinstance(write.request, Delete) and write.status is Status.UNKNOWN
+            for write in self._log.writes
+        )
+        for value in dict.fromkeys(read.result for read in self._late):
+            if value is None and may_vanish_again:
+                continue
+            same = [read for read in self._late if read.result == value]
+            first, last = same[0], same[-1]
+            for other in self._late:
+                is_between = first.completed < other.invoked and other.completed < last.invoked
+                if is_between and other.result != value:
+                    return first, other, last
+        return ()

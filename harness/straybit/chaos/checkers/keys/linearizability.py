@@ -1,0 +1,187 @@
+"""Search for an order of one key's operations in which each of them has the result that it had.
+
+Theory of operation.
+
+The search goes through the beginnings and ends in time, and keeps every *world* that is still
+possible: the key's value, the running operations that have taken effect, and the writes without
+an answer that have. At an operation's end, each world is advanced in every way until that one has
+taken effect (Lowe, "Testing for linearizability", 2017). If no world is left, no order exists.
+
+Three rules keep the worlds few, and lose no order:
+
+- A read, or a condition that failed, takes effect as soon as the value suits it.
+- A write without an answer is *spare*: it can take effect at any later time, or never.
+  So a world that has used only some of another's spare writes makes that other one needless.
+- Values that nothing has found or expected are all the same. Of equal spare writes, the first
+  unused one stands for all.
+
+Porcupine is the oracle for this module; see tests/quality/test_porcupine.py.
+"""
+
+from __future__ import annotations
+
+from collections import deque
+from collections.abc import Iterator, Sequence
+from enum import Enum, auto
+from typing import NamedTuple
+
+from straybit.chaos.checkers.register import value_written
+from straybit.chaos.history.operations import Get, Operation, PutIf, Status
+
+MAX_STEPS = 100_000
+MAX_STEPS_PER_OPERATION = 50
+"""The search for one key ends after both of these together."""
+
+
+class SearchLimitError(Exception):
+    """The search has ended without an answer."""
+
+
+class _Special(Enum):
+    ANY = auto()
+    """What an unconditional write expects."""
+    UNSEEN = auto()
+    """Any value that nothing has found or expected."""
+
+
+_Value = str | _Special | None
+
+
+class _Write(NamedTuple):
+    expected: _Value
+    value: _Value
+
+
+class _Check(NamedTuple):
+    """The key has this value, or, with `is_equal=False`, any other."""
+
+    value: _Value
+    is_equal: bool
+
+
+class _World(NamedTuple):
+    """`done` and `used` are sets of bits, for the running operations and the spare writes."""
+
+    value: _Value
+    done: int
+    used: int
+
+
+def find_impasse(operations: Sequence[Operation]) -> Operation | None:
+    """Return the first operation to end that no order explains, or None if there is an order.
+
+    The operations are the writes and Gets of one key. Raises SearchLimitError.
+    """
+    effects = _effects_of(operations)
+    events = []
+    for index in effects:
+        operation = operations[index]
+        events.append((operation.invoked, False, index))
+        if operation.status is not Status.UNKNOWN:
+            events.append((operation.completed, True, index))
+
+    search = _Search(MAX_STEPS + MAX_STEPS_PER_OPERATION * len(operations))
+    bits = {}
+    for _, is_end, index in sorted(events):
+        effect = effects[index]
+        if isinstance(effect, _Write) and operations[index].status is Status.UNKNOWN:
+            search.add_spare(effect)
+        elif not is_end:
+            bits[index] = search.begin(effect)
+        elif not search.end(bits.pop(index)):
+            return operations[index]
+    return None
+
+
+def _effects_of(operations: Sequence[Operation]) -> dict[int, _Write | _Check]:
+    """Return what each operation does, by position, unless it can explain or prove nothing."""
+    seen = {None, *(operation.result for operation in operations)}
+    seen.update(one.request.expected for one in operations if isinstance(one.request, PutIf))
+    effects: dict[int, _Write | _Check] = {}
+    for index, operation in enumerate(operations):
+        request = operation.request
+        expected = request.expected if isinstance(request, PutIf) else _Special.ANY
+        if isinstance(request, Get):
+            if operation.is_ok:
+                effects[index] = _Check(operation.result, is_equal=True)
+        elif operation.status is Status.UNMET:
+            effects[index] = _Check(expected, is_equal=False)
+        elif operation.status is not Status.REFUSED:
+            value = value_written(operation)
+            effects[index] = _Write(expected, value if value in seen else _Special.UNSEEN)
+    return effects
+
+
+class _Search:
+    def __init__(self, max_steps: int) -> None:
+        self._steps_left = max_steps
+        self._worlds = [_World(None, 0, 0)]
+        self._writes: dict[int, _Write] = {}
+        self._checks: dict[int, _Check] = {}
+        self._running = 0
+        self._spares: dict[_Write, int] = {}
+        self._spare_count = 0
+
+    def add_spare(self, write: _Write) -> None:
+        self._spares[write] = self._spares.get(write, 0) | 1 << self._spare_count
+        self._spare_count += 1
+
+    def begin(self, effect: _Write | _Check) -> int:
+        """Return the bit that stands for an operation until its end."""
+        bit = _lowest_bit(~self._running)
+        self._running |= bit
+        if isinstance(effect, _Write):
+            self._writes[bit] = effect
+        else:
+            self._checks[bit] = effect
+        return bit
+
+    def end(self, bit: int) -> bool:
+        """Keep the worlds in which an operation has taken effect. Return whether there are any."""
+        least_used: dict[tuple[_Value, int], list[int]] = {}
+        queue = deque(self._worlds)
+        while queue:
+            value, done, used = queue.popleft()
+            done |= self._checks_passed_by(value)
+            rivals = least_used.setdefault((value, done), [])
+            self._count_steps(1 + len(rivals))
+            if any(rival & used == rival for rival in rivals):
+                continue
+            rivals[:] = [*(rival for rival in rivals if rival & used != used), used]
+            if not done & bit:
+                queue.extend(self._after_one_write(_World(value, done, used)))
+
+        self._worlds = []
+        for (value, done), alternatives in least_used.items():
+            if done & bit:
+                self._worlds += [_World(value, done ^ bit, used) for used in alternatives]
+        self._running ^= bit
+        self._writes.pop(bit, None)
+        self._checks.pop(bit, None)
+        return bool(self._worlds)
+
+    def _checks_passed_by(self, value: _Value) -> int:
+        passed = 0
+        for bit, check in self._checks.items():
+            if (check.value == value) is check.is_equal:
+                passed |= bit
+        return passed
+
+    def _after_one_write(self, world: _World) -> Iterator[_World]:
+        value, done, used = world
+        self._count_steps(len(self._spares))
+        for bit, write in self._writes.items():
+            if not done & bit and write.expected in (_Special.ANY, value):
+                yield _World(write.value, done | bit, used)
+        for write, bits in self._spares.items():
+            if bits & ~used and write.expected in (_Special.ANY, value):
+                yield _World(write.value, done, used | _lowest_bit(bits & ~used))
+
+    def _count_steps(self, count: int) -> None:
+        self._steps_left -= count
+        if self._steps_left < 0:
+            raise SearchLimitError
+
+
+def _lowest_bit(bits: int) -> int:
+    return bits & -bits

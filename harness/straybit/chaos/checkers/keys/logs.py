@@ -1,0 +1,84 @@
+"""The operations of the mixed workload, by store and by key."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Iterable
+from functools import cached_property
+
+from straybit.chaos.checkers.register import ReadVerdict, Register
+from straybit.chaos.history.operations import Get, HotKeyLayout, List, Operation, Origin, PutIf
+from straybit.chaos.history.records import TrialHistory
+
+
+class KeyLog:
+    """All writes of one key, and the reads and listings that were answered."""
+
+    def __init__(self, key: str, *, expires_at: float = math.inf) -> None:
+        self.key = key
+        self.writes: list[Operation] = []
+        self.gets: list[Operation] = []
+        self.listings: list[Operation] = []
+        self.unanswered: list[Operation] = []
+        self.has_expired = False
+        """Whether some read came too late to count."""
+        self._expires_at = expires_at
+
+    def add(self, operation: Operation) -> None:
+        """Add the operation that began next."""
+        request = operation.request
+        if not isinstance(request, Get | List):
+            self.writes.append(operation)
+        elif operation.ended >= self._expires_at:
+            self.has_expired = True
+        elif isinstance(request, Get):
+            (self.gets if operation.is_ok else self.unanswered).append(operation)
+        elif operation.is_ok:
+            self.listings.append(operation)
+
+    def value_seen(self, operation: Operation) -> str | None:
+        """Return what a read, a listing or a successful PutIf has found in this key."""
+        if isinstance(operation.request, PutIf):
+            return operation.request.expected
+        return operation.result if operation.listed is None else operation.listed.get(self.key)
+
+    def is_fresh(self, read: Operation) -> bool:
+        """Return whether a read has found a value that no write had replaced by its beginning."""
+        return self._allows(read, began=read.invoked)
+
+    def was_written(self, read: Operation) -> bool:
+        """Return whether a read has found nothing, or a value that the key may once have had."""
+        return self._allows(read, began=0)
+
+    def _allows(self, read: Operation, *, began: int) -> bool:
+        verdict = self._register.judge(self.value_seen(read), began=began, ended=read.completed)
+        return verdict is ReadVerdict.RIGHT
+
+    @cached_property
+    def _register(self) -> Register:
+        return Register.of(self.writes)
+
+
+class HotKeyLog:
+    """The keys of one store. A listing is one read of each key, and not a snapshot."""
+
+    def __init__(self, layout: HotKeyLayout, log: Iterable[Operation]) -> None:
+        self.layout = layout
+        self.keys: dict[str, KeyLog] = {}
+        self.operations = [
+            operation
+            for operation in log
+            if operation.origin is Origin.MIXED and operation.store == layout.name
+        ]
+        keeps_s = layout.keeps_data_s or math.inf
+        for operation in self.operations:
+            request = operation.request
+            for key in (request.only or ()) if isinstance(request, List) else (request.key,):
+                if key not in self.keys:
+                    self.keys[key] = KeyLog(key, expires_at=operation.began + keeps_s)
+                self.keys[key].add(operation)
+
+
+def hot_key_logs(history: TrialHistory) -> list[HotKeyLog]:
+    """Return the operations of the mixed workload on each store."""
+    return [HotKeyLog(layout, history.log) for layout in history.hot_keys]

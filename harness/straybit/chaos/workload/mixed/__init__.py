@@ -1,0 +1,1 @@
+"""The mixed workload: several clients overwrite, read and delete a few hot keys."""

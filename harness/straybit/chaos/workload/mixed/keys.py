@@ -1,0 +1,135 @@
+"""The keys of the mixed workload, their values, and which of them are in use.
+
+The next write of a key would hide the loss of the last one. So a key is *hot* for a few writes,
+and then keeps its value for the audit. A *cold* key is written while there is no fault,
+and once more during one, so that a node can miss its only overwrite or its delete.
+"""
+
+from __future__ import annotations
+
+import itertools
+import random
+import threading
+from collections.abc import Callable
+
+from straybit.chaos.history.operations import digest_of
+from straybit.chaos.workload.payloads import payload
+from straybit.chaos.workload.values import make_hot_key
+from straybit.quoting import gate
+
+HOT_KEYS = 3
+COLD_KEYS = 8
+MAX_WRITES = 20
+"""A hot key gets up to this many writes."""
+MAX_HOT_S = 2.0
+"""How long a key stays hot once it has a value, so that a slow store also leaves many."""
+KEYS_PER_LISTING = 10
+MAX_QUOTED_BYTES = 60
+
+
+class HotKey:
+    """A key with its values. Each is unique, and so is the size of each padded one."""
+
+    def __init__(self, run: int, number: int) -> None:
+        self.number = number
+        self.name = make_hot_key(run, number)
+        self.may_be_deleted = number % 2 == 1
+        """A delete that timed out would explain any loss, so only every second key gets those."""
+        self.last_value: str | None = None
+        """The name of the value that was last acknowledged or read."""
+        self._numbers = itertools.count(1)
+        self._sizes: dict[str, int] = {}
+        self._names: dict[str | int, str] = {}
+
+    def new_value(self, size: int = 0) -> tuple[str, bytes]:
+        """Return the name and the bytes of a value of about this size; with 0, a short text."""
+        number = next(self._numbers)
+        name = f"v{number}"
+        self._sizes[name] = size + number if size else 0
+        body = self.body_of(name)
+        self._names[digest_of(body)] = self._names[len(body)] = name
+        return name, body
+
+    def body_of(self, name: str) -> bytes:
+        """Return the bytes of a value."""
+        text = self.name + name
+        return text.encode() + payload(0, text, max(0, self._sizes[name] - len(text)))
+
+    def has_value(self, name: str | None) -> bool:
+        """Return whether `new_value` has returned this name."""
+        return name in self._sizes
+
+    def name_of(self, body: bytes | None) -> str | None:
+        """Return the name of a value, or a description of any other bytes."""
+        if body is None:
+            return None
+        digest = digest_of(body)
+        if name := self._names.get(digest):
+            return name
+        if len(body) <= MAX_QUOTED_BYTES:
+            return gate.mask(repr(body.decode(errors="replace")))
+        return f"{len(body):,} bytes with the digest {digest}"
+
+    def name_of_size(self, size: int) -> str:
+        """Return the same for the size in a listing."""
+        return self._names.get(size, f"{size:,} bytes")
+
+
+class KeyPool:
+    """Chooses the key for each operation. Thread-safe."""
+
+    def __init__(self, run: int, now: Callable[[], float]) -> None:
+        self.all: list[HotKey] = []
+        self.cold: list[HotKey] = []
+        self.last_written: HotKey | None = None
+        self._run = run
+        self._now = now
+        self._writes_left: dict[HotKey, int] = {}
+        self._hot_since: dict[HotKey, float] = {}
+        self._lock = threading.RLock()
+
+    def new_key(self) -> HotKey:
+        """Return a key that nobody has used."""
+        with self._lock:
+            self.all.append(HotKey(self._run, len(self.all)))
+            return self.all[-1]
+
+    def for_write(self, dice: random.Random) -> HotKey:
+        """Return a hot key, and count the write."""
+        with self._lock:
+            key = self._any_hot(dice)
+            self._writes_left[key] -= 1
+            is_old = key.last_value and self._now() > self._hot_since[key] + MAX_HOT_S
+            if is_old or not self._writes_left[key]:
+                del self._writes_left[key], self._hot_since[key]
+            return key
+
+    def for_read(self, dice: random.Random) -> HotKey:
+        """Return a hot key or, as often, the last one written, which is the likeliest to lag."""
+        with self._lock:
+            hot = self._any_hot(dice)
+        return dice.choice([hot, self.last_written or hot])
+
+    def take_cold(self) -> HotKey | None:
+        """Return a cold key for its last write, if any is left."""
+        with self._lock:
+            return self.cold.pop(0) if self.cold else None
+
+    def neighbours(self, key: HotKey) -> list[HotKey]:
+        """Return the keys whose names differ from this one's only in their last character."""
+        first = key.number - key.number % KEYS_PER_LISTING
+        return self.all[first : first + KEYS_PER_LISTING]
+
+    def retire_all(self) -> None:
+        """Write none of the keys so far again."""
+        with self._lock:
+            self.cold.clear()
+            self._writes_left.clear()
+            self._hot_since.clear()
+
+    def _any_hot(self, dice: random.Random) -> HotKey:
+        while len(self._writes_left) < HOT_KEYS:
+            key = self.new_key()
+            self._writes_left[key] = dice.randint(2, MAX_WRITES)
+            self._hot_since[key] = self._now()
+        return dice.choice(list(self._writes_left))

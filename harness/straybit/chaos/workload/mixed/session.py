@@ -1,0 +1,92 @@
+"""The keys, the log and the audit of one trial's mixed workload on one store."""
+
+from __future__ import annotations
+
+import random
+from collections.abc import Callable, Collection, Mapping, Sequence
+from contextlib import closing, suppress
+
+from straybit.chaos.checkers.keys.harm import reads_in_a_row
+from straybit.chaos.checkers.keys.logs import HotKeyLog
+from straybit.chaos.history.operations import HotKeyLayout, Origin, TrialStage
+from straybit.chaos.workload.mixed.clients import Kind
+from straybit.chaos.workload.mixed.keys import KEYS_PER_LISTING, KeyPool
+from straybit.chaos.workload.mixed.requests import KeyRequests
+from straybit.chaos.workload.recorder import OperationLog, Recorder, next_event
+from straybit.chaos.workload.session import WorkloadClock
+from straybit.chaos.workload.stores import OPERATION_TIMEOUT_S, DataStore, read_each
+
+
+class MixedSession:
+    """The mixed workload on nodes that share their keys."""
+
+    def __init__(self, store: DataStore, layout: HotKeyLayout, clock: WorkloadClock) -> None:
+        run = store.new_run()
+        self.store = store
+        self.layout = layout
+        self.clock = clock
+        self.log = OperationLog()
+        self.keys = KeyPool(run, clock.now)
+        self.dice = random.Random(run)
+        self.kinds: Collection[Kind] = ()
+        """The kinds of operation that have worked alone."""
+        self.usual_read_s = 0.0
+        self.write_count = 0
+
+    def so_far(self) -> HotKeyLog:
+        """Return the log so far, as checkers read it."""
+        return HotKeyLog(self.layout, self.log.operations())
+
+    def connect(
+        self, node: str, stage: TrialStage, timeout_s: float = OPERATION_TIMEOUT_S
+    ) -> KeyRequests:
+        """Return a new client, which the caller must close."""
+        assert self.store.connect is not None, "only such stores get a session"
+        recorder = Recorder(
+            self.log, self.clock.now, Origin.MIXED, node=node, store=self.layout.name, stage=stage
+        )
+        return KeyRequests(self.store.connect(node, timeout_s), recorder)
+
+    def begin_audit(self, *, left_down: Collection[str]) -> None:
+        """Retire all keys. No write may be in progress."""
+        self.keys.retire_all()
+        layout = self.layout
+        layout.left_down = tuple(node for node in layout.readers if node in left_down)
+        layout.last_audit = next_event()
+        layout.overdue_from = None
+
+    def read_back(self, pending: Mapping[str, Sequence[str]]) -> bool:
+        """Read some keys through each node. Return whether any read was answered."""
+        since = next_event()
+        by_name = {key.name: key for key in self.keys.all}
+        # In the same order, a few keys that cannot be read would always hide those behind them.
+        shuffled = {node: self.dice.sample(names, len(names)) for node, names in pending.items()}
+
+        def read(requests: KeyRequests, name: str) -> None:
+            for _ in range(reads_in_a_row(self.layout)):
+                requests.get(by_name[name])
+
+        self._through_each(shuffled, read)
+        return any(read.is_ok for read in self.log.operations(after=since))
+
+    def list_everything(self) -> None:
+        """List all keys through every node, if the store has listings."""
+        if Kind.LIST not in self.kinds:
+            return
+        pages = {key.name: self.keys.neighbours(key) for key in self.keys.all[::KEYS_PER_LISTING]}
+        nodes = [node for node in self.layout.readers if node not in self.layout.left_down]
+        self._through_each(
+            dict.fromkeys(nodes, tuple(pages)), lambda requests, name: requests.list(pages[name])
+        )
+
+    def _through_each(
+        self, names: Mapping[str, Sequence[str]], read: Callable[[KeyRequests, str], object]
+    ) -> None:
+        def through(node: str) -> None:
+            requests = self.connect(node, TrialStage.RECOVERY)
+            with closing(requests), suppress(Exception):  # the log has it
+                read_each(names[node], lambda name: read(requests, name))
+
+        at_once = 1 if self.store.has_rotation else len(names) or 1
+        with closing(self.clock.workers(at_once, "straybit-workload")) as workers:
+            workers.each(through, names)

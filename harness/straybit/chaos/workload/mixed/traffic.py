@@ -1,0 +1,152 @@
+"""The clients of the mixed workload: what each of them sends next, and when."""
+
+from __future__ import annotations
+
+import itertools
+import math
+import random
+from collections.abc import Callable, Iterator
+from contextlib import suppress
+from dataclasses import dataclass
+from functools import partial
+
+from straybit.chaos.history.operations import TrialStage
+from straybit.chaos.workload.mixed.clients import Kind
+from straybit.chaos.workload.mixed.keys import COLD_KEYS, HotKey
+from straybit.chaos.workload.mixed.requests import SMALL_BYTES, KeyRequests
+from straybit.chaos.workload.mixed.s3_client import PART_BYTES
+from straybit.chaos.workload.mixed.session import MixedSession
+from straybit.chaos.workload.pacer import Pacer
+from straybit.chaos.workload.recorder import UnmetError
+from straybit.chaos.workload.stores import OPERATION_TIMEOUT_S
+
+READ_WEIGHTS = {Kind.GET: 24, Kind.LIST: 8}
+WRITE_WEIGHTS = {
+    Kind.PUT: 16,
+    Kind.DELETE: 20,
+    Kind.IF_MATCH: 14,
+    Kind.IF_NONE_MATCH: 8,
+    Kind.COPY: 4,
+    Kind.MULTIPART: 4,
+}
+SIZE_WEIGHTS = {SMALL_BYTES: 12, 4_000: 7, 200_000: 1}
+"""Stores keep small objects in their metadata: Garage up to 3 kB, and MinIO up to 128 kB."""
+TWO_PARTS_SHARE = 0.03
+COLD_SHARE = 0.2
+"""The share of writes that go to cold keys, while there is a use for that."""
+
+WRITE_TIMEOUTS_S = (3.0, OPERATION_TIMEOUT_S)
+"""Each node gets a client with each. One that gives up interrupts its write, which is a fault."""
+READ_TIMEOUT_S = 1.0
+"""That of the clients that only read. The others all hang in writes if their node is cut off."""
+MIN_TIMEOUT_IN_READS = 8
+MIN_NODES = 3
+"""Fewer nodes get as many clients as this number would."""
+MAX_OPERATIONS_PER_S = 150
+
+
+def start_clients(
+    session: MixedSession,
+    pacer: Pacer,
+    *,
+    must_wait: Callable[[], bool],
+    has_fault: Callable[[], bool],
+    slowdown: float,
+    max_writes: int,
+) -> None:
+    """Run clients until `pacer` is closed.
+
+    Together they send no more operations than one client could read, since a command takes
+    a whole processor. Their pauses are random, so operations overlap all the same.
+    """
+    clients = list(_connect_clients(session, has_fault))
+    mean_pause_s = len(clients) * slowdown * max(session.usual_read_s, 1 / MAX_OPERATIONS_PER_S)
+
+    def take_turn(client: _Client) -> float:
+        due = session.clock.now() + client.dice.uniform(0, 2 * mean_pause_s)
+        if session.write_count >= max_writes:
+            session.layout.why_stopped = (
+                f"the mixed workload stopped at its limit of {max_writes:,} writes"
+            )
+        elif not must_wait():
+            client.send_next()
+        return due - session.clock.now()
+
+    for client in clients:
+        pacer.after_work(client.requests.close)
+        pacer.repeat(partial(take_turn, client))
+
+
+def _connect_clients(session: MixedSession, has_fault: Callable[[], bool]) -> Iterator[_Client]:
+    layout = session.layout
+
+    def connect(node: str, timeout_s: float, weights: dict[Kind, int]) -> _Client:
+        timeout_s = max(timeout_s, MIN_TIMEOUT_IN_READS * session.usual_read_s)
+        requests = session.connect(node, TrialStage.FAULT, min(timeout_s, OPERATION_TIMEOUT_S))
+        usable = {kind: weight for kind, weight in weights.items() if kind in session.kinds}
+        return _Client(session, requests, usable, random.Random(session.dice.random()), has_fault)
+
+    for node, timeout_s in itertools.product(_enough_of(layout.writers), WRITE_TIMEOUTS_S):
+        reads = READ_WEIGHTS if node in layout.readers else {}
+        yield connect(node, timeout_s, WRITE_WEIGHTS | reads)
+    for node in _enough_of(layout.readers):
+        yield connect(node, READ_TIMEOUT_S, READ_WEIGHTS)
+
+
+def _enough_of(nodes: tuple[str, ...]) -> tuple[str, ...]:
+    return nodes * math.ceil(MIN_NODES / len(nodes))
+
+
+@dataclass
+class _Client:
+    session: MixedSession
+    requests: KeyRequests
+    weights: dict[Kind, int]
+    dice: random.Random
+    has_fault: Callable[[], bool]
+    can_write: bool = False
+    """Whether its last write was answered. If not, it sends only puts, which excuse no loss."""
+
+    def send_next(self) -> None:
+        (kind,) = self.dice.choices(list(self.weights), list(self.weights.values()))
+        keys = self.session.keys
+        with suppress(Exception):  # the log has it
+            if kind is Kind.GET:
+                self.requests.get(keys.for_read(self.dice))
+            elif kind is Kind.LIST:
+                self.requests.list(keys.neighbours(keys.for_read(self.dice)))
+            elif not self.can_write:
+                self._write(Kind.PUT, keys.for_write(self.dice))
+            elif self.dice.random() >= COLD_SHARE or not self._write_cold_key():
+                self._write(kind, keys.for_write(self.dice))
+
+    def _write_cold_key(self) -> bool:
+        """Use up a cold key during a fault, or else add one. Return whether there was a write."""
+        keys = self.session.keys
+        if self.has_fault():
+            if key := keys.take_cold():
+                self._write(Kind.DELETE if Kind.DELETE in self.weights else Kind.PUT, key)
+            return key is not None
+        if len(keys.cold) >= COLD_KEYS:
+            return False
+        key = keys.new_key()
+        self._write(Kind.PUT, key)
+        keys.cold.append(key)
+        return True
+
+    def _write(self, kind: Kind, key: HotKey) -> None:
+        """Send a plain put if the key does not suit this kind."""
+        expected = key.last_value if kind is Kind.IF_MATCH else None
+        lacks_condition = kind is Kind.IF_MATCH and expected is None
+        if lacks_condition or (kind is Kind.DELETE and not key.may_be_deleted):
+            kind = Kind.PUT
+        (size,) = self.dice.choices(list(SIZE_WEIGHTS), list(SIZE_WEIGHTS.values()))
+        if kind is Kind.MULTIPART and self.dice.random() < TWO_PARTS_SHARE:
+            size += PART_BYTES
+
+        self.session.write_count += 1
+        self.can_write = False
+        with suppress(UnmetError):
+            self.requests.write(kind, key, size=size, expected=expected)
+            self.session.keys.last_written = key
+        self.can_write = True

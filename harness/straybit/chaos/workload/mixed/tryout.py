@@ -1,0 +1,123 @@
+"""Try each kind of operation alone. One that a store ignores would drown all other findings."""
+
+from __future__ import annotations
+
+import statistics
+from collections.abc import Callable, Collection
+from contextlib import closing, suppress
+from dataclasses import dataclass
+
+from straybit.chaos.errors import TargetError
+from straybit.chaos.history.operations import Get, TrialStage
+from straybit.chaos.workload.mixed.clients import Kind
+from straybit.chaos.workload.mixed.keys import HotKey
+from straybit.chaos.workload.mixed.requests import KeyRequests
+from straybit.chaos.workload.mixed.session import MixedSession
+from straybit.chaos.workload.recorder import UnmetError, describe_error
+
+ATTEMPTS = 3
+"""A kind that works in one of these stays in, however it has failed in the others."""
+EFFECT_TIMEOUT_S = 5.0
+"""How long the effect of one operation may take to show."""
+POLL_INTERVAL_S = 0.1
+
+
+@dataclass(frozen=True)
+class TryoutResult:
+    """The `kinds` that work through `writer`, and the reason for each that is `left_out`."""
+
+    writer: str
+    kinds: tuple[Kind, ...]
+    left_out: dict[str, str]
+    usual_read_s: float
+
+
+def try_each_kind(session: MixedSession, *, cut_off: Collection[str]) -> TryoutResult:
+    """Raises TargetError unless keys can be read and overwritten."""
+    writer = _find_writer(session, cut_off)
+    reader = min(session.layout.readers, key=lambda node: (node in cut_off, node != writer))
+    with (
+        closing(session.connect(writer, TrialStage.BASELINE)) as writing,
+        closing(session.connect(reader, TrialStage.BASELINE)) as reading,
+    ):
+        tryout = _Tryout(session, writing, reading)
+        problems = {}
+        for kind in filter(writing.client.kinds.__contains__, Kind):
+            problems[kind] = tryout.problem_with(kind)
+            if problems[kind] and kind in _ESSENTIAL:
+                problem = f"{_ESSENTIAL[kind]} does not work: {problems[kind]}"
+                raise TargetError(session.store.explain(problem))
+
+    gets = [one for one in session.log.operations() if isinstance(one.request, Get) and one.is_ok]
+    return TryoutResult(
+        writer=writer,
+        kinds=tuple(kind for kind, problem in problems.items() if not problem),
+        left_out={str(kind): problem for kind, problem in problems.items() if problem},
+        usual_read_s=statistics.median(get.ended - get.began for get in gets),
+    )
+
+
+_ESSENTIAL = {Kind.GET: "reading an absent key", Kind.PUT: "overwriting a key"}
+
+
+def _find_writer(session: MixedSession, cut_off: Collection[str]) -> str:
+    problem = "all nodes are down"
+    for node in [node for node in session.layout.writers if node not in cut_off] * ATTEMPTS:
+        with closing(session.connect(node, TrialStage.BASELINE)) as requests:
+            try:
+                requests.write(Kind.PUT, session.keys.new_key())
+            except Exception as error:
+                problem = f"no write is acknowledged: {describe_error(error)}"
+            else:
+                return node
+    raise TargetError(session.store.explain(problem))
+
+
+class _Tryout:
+    def __init__(self, session: MixedSession, writing: KeyRequests, reading: KeyRequests) -> None:
+        self._session = session
+        self._writing = writing
+        self._reading = reading
+
+    def problem_with(self, kind: Kind) -> str:
+        """Return why a kind of operation never works, or an empty string."""
+        problem = ""
+        for _ in range(ATTEMPTS):
+            try:
+                self._try(kind, self._session.keys.new_key())
+            except Exception as error:
+                problem = describe_error(error)
+            else:
+                return ""
+        return problem
+
+    def _try(self, kind: Kind, key: HotKey) -> None:
+        if kind is Kind.GET:
+            if value := self._reading.get(key):
+                raise OSError(f"it found {value}")
+            return
+        first = self._write(Kind.IF_NONE_MATCH if kind is Kind.IF_NONE_MATCH else Kind.PUT, key)
+        if kind is Kind.LIST:
+            self._await(first, lambda: self._reading.list([key]).get(key.name))
+        elif kind is Kind.IF_NONE_MATCH:
+            self._require_unmet(kind, key, None)
+        elif kind is Kind.IF_MATCH:
+            self._write(kind, key, first)
+            self._require_unmet(kind, key, first)
+        else:
+            self._write(kind, key)
+
+    def _write(self, kind: Kind, key: HotKey, expected: str | None = None) -> str | None:
+        value = self._writing.write(kind, key, expected=expected)
+        self._await(value, lambda: self._reading.get(key))
+        return value
+
+    def _require_unmet(self, kind: Kind, key: HotKey, expected: str | None) -> None:
+        with suppress(UnmetError):
+            self._writing.write(kind, key, expected=expected)
+            raise OSError("the store ignores it")
+
+    def _await(self, value: str | None, read: Callable[[], str | None]) -> None:
+        clock = self._session.clock
+        if not clock.wait_until(lambda: read() == value, EFFECT_TIMEOUT_S, every_s=POLL_INTERVAL_S):
+            raise OSError(f"a read found {read() or 'nothing'} instead of {value or 'nothing'}")
