@@ -2,7 +2,18 @@
 
 from report_samples import july_trial, started
 
-from straybit.journal.data_checks import DataCheck, WriteFate, WriteLane, WriteRun
+from straybit.journal.data_checks import (
+    DataCheck,
+    HotKeyCheck,
+    KeyFault,
+    KeyOperation,
+    KeyViolation,
+    PromiseCheck,
+    PromiseVerdict,
+    WriteFate,
+    WriteLane,
+    WriteRun,
+)
 from straybit.journal.records import PytestResult, ServiceLine, SourceExcerpt, TimelineSpan
 from straybit.report.suite.story import ReportedTest
 from straybit.report.suite.writer import SuiteJournal
@@ -40,6 +51,40 @@ RED_SUITE = [
     sample_test("test_unsure", "error"),
     sample_test("test_other", "skipped"),
 ]
+
+
+def stale_read(node="n1"):
+    """Two writes a millisecond apart, of which the first has no result, and a read 30 s later."""
+    steps = [
+        ("PUT of v1", "had an unknown result", 1.0, 3.0, 1, None),
+        ("PUT of v2", "succeeded", 1.001, 1.002, 2, 3),
+        ("GET", "found nothing", 31.0, 31.0, 5, 6),
+    ]
+    operations = tuple(
+        KeyOperation(
+            node=node,
+            request=request,
+            result=result,
+            when=f"at {ended_s:.1f} s",
+            is_write=request != "GET",
+            began_s=began_s,
+            ended_s=ended_s,
+            invoked=invoked,
+            completed=completed,
+        )
+        for request, result, began_s, ended_s, invoked, completed in steps
+    )
+    violation = KeyViolation(
+        key="sbhot0123abcd000001",
+        sentence=f"GET through {node} at 31.0 s found nothing",
+        promises=("fresh reads",),
+        operations=operations,
+        faults=(KeyFault(what=f"pause of {node}", began_s=0.5, ended_s=10),),
+    )
+    reason = f"for 1 of 9 keys: {violation.sentence} (key {violation.key})"
+    promise = PromiseCheck(name="fresh reads", verdict=PromiseVerdict.BROKEN, reason=reason)
+    hot_keys = HotKeyCheck(at_s=-0.5, intact=9, promises=(promise,), violations=(violation,))
+    return DataCheck(summary="9 hot keys are intact", hot_keys=hot_keys)
 
 
 def write_suite(folder, tests):

@@ -43,6 +43,70 @@ class WriteLane(msgspec.Struct, frozen=True, kw_only=True):
     runs: tuple[WriteRun, ...]
 
 
+class PromiseCheck(msgspec.Struct, frozen=True, kw_only=True):
+    """The verdict on one promise. `reason` continues it, as in `held` `in 212 reads`."""
+
+    name: str
+    verdict: PromiseVerdict
+    reason: str
+
+    def __str__(self) -> str:
+        separator = ": " if self.verdict is PromiseVerdict.UNCHECKED else " "
+        return f"{self.name}: {self.verdict}{separator}{self.reason}"
+
+
+class KeyOperation(msgspec.Struct, frozen=True, kw_only=True):
+    """An operation of a violation. `request`, `result` and `when` are words of its sentence.
+
+    `invoked` and `completed` order beginnings and ends, even if their times are equal.
+    A write with an unknown result is never completed, although its client gave up at `ended_s`.
+    """
+
+    node: str
+    request: str
+    result: str
+    when: str
+    is_write: bool
+    began_s: float
+    ended_s: float
+    invoked: int
+    completed: int | None
+
+
+class KeyFault(msgspec.Struct, frozen=True, kw_only=True):
+    """A fault near a violation."""
+
+    what: str
+    began_s: float
+    ended_s: float | None
+
+
+class KeyViolation(msgspec.Struct, frozen=True, kw_only=True):
+    """The example of some `harm`, of broken `promises`, or of both.
+
+    All of its times count from the start of its trial, and are shown with these `decimals`.
+    """
+
+    key: str
+    sentence: str
+    operations: tuple[KeyOperation, ...]
+    decimals: int = 1
+    harm: str = ""
+    promises: tuple[str, ...] = ()
+    faults: tuple[KeyFault, ...] = ()
+
+
+class HotKeyCheck(msgspec.Struct, frozen=True, kw_only=True):
+    """What the mixed workload found in the trial that began at `at_s`. The counts are of keys."""
+
+    at_s: float = 0.0
+    intact: int = 0
+    harmed: int = 0
+    unread: int = 0
+    promises: tuple[PromiseCheck, ...] = ()
+    violations: tuple[KeyViolation, ...] = ()
+
+
 class DataCheck(msgspec.Struct, frozen=True, kw_only=True):
     """`summary` says what was checked. `intact` writes were read back after the recovery.
 
@@ -55,8 +119,11 @@ class DataCheck(msgspec.Struct, frozen=True, kw_only=True):
     lanes: tuple[WriteLane, ...] = ()
     repeated: int = 0
     was_outage: bool = False
+    hot_keys: HotKeyCheck | None = None
 
     @property
     def was_read(self) -> bool:
         """Whether any write was found to be intact or lost."""
+        if self.hot_keys and (self.hot_keys.intact or self.hot_keys.harmed):
+            return True
         return bool(self.intact) or any(lane.lost for lane in self.lanes)

@@ -10,7 +10,10 @@ from contextlib import contextmanager
 from weakref import WeakKeyDictionary
 
 from straybit.chaos.cluster import Cluster, faults_of
+from straybit.chaos.history.records import TrialHistory
+from straybit.chaos.trial.trials import Trials
 from straybit.journal.records import ServiceLine
+from straybit.outcome import Outcome
 from straybit.pytest_plugin.reports import ClusterTest
 from straybit.report.suite.lanes import check_data
 from straybit.report.suite.logs import LogFiles, choose_lines
@@ -34,7 +37,8 @@ def watch_test(test: ClusterTest, cluster: Cluster) -> Iterator[None]:
     files = None if test.folder is None else LogFiles(test.folder / "logs")
     yield
     spans = list_spans(test.trials, faults_of(cluster))
-    if not spans and not test.has_failed:
+    is_mixed = any(history.hot_keys for history in test.trials.histories)
+    if not (spans or test.has_failed or is_mixed):
         return
     lines: list[ServiceLine] = []
     try:
@@ -50,7 +54,19 @@ def watch_test(test: ClusterTest, cluster: Cluster) -> Iterator[None]:
     zero = min((span.at_s for span in spans), default=began)
     histories = [history for history in test.trials.histories if history.ended or history.stores]
     counted = _COUNTED.setdefault(backend, set())
-    test.data = tuple(check_data(history, zero=zero, counted=counted) for history in histories)
+    test.data = tuple(
+        check_data(history, zero=zero, counted=counted, outcome=_outcome_of(history, test.trials))
+        for history in histories
+    )
+
+
+def _outcome_of(history: TrialHistory, trials: Trials) -> Outcome | None:
+    if history.ended is None:  # any record is from before a `trial.watch` that raised
+        return None
+    for trial in trials.made:
+        if trial.record is not None and trial.history is history:
+            return trial.record.outcome
+    return None
 
 
 def _container_lines(host: ComposeHost, since: float) -> Iterator[ServiceLine]:

@@ -9,6 +9,9 @@ _NOTES = {
     re.compile(r"sb(?:data|key)[0-9a-f]{8}"): (
         "(sbdata... is a value that straybit wrote, and sbkey... with the same digits is its key.)"
     ),
+    re.compile(r"sbhot[0-9a-f]{8}"): (
+        "(sbhot... is a key of the mixed workload, and v7 is the seventh value sent to it.)"
+    ),
     re.compile(r"(?<![\w/])[1-3]/[^\s/]+/(?:up|down)/"): (
         "(A flip id reads FORMAT/CALLER:CALLEE/DIRECTION/WHAT TO CHANGE; up is towards the callee.)"
     ),

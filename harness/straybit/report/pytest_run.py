@@ -15,10 +15,12 @@ import pytest
 
 from straybit.disk import replace_file
 from straybit.journal import records
+from straybit.journal.data_checks import PromiseVerdict
 from straybit.outcome import Outcome
 from straybit.quoting import gate
 from straybit.report import facts
-from straybit.report.ids import explain_ids
+from straybit.report.ids import explain_ids, notes_on_ids
+from straybit.report.suite.promises import describe_promises, list_promises, without_repeats
 from straybit.report.suite.story import ReportedTest
 
 LOGS = "logs"
@@ -33,7 +35,7 @@ _RUN_ID = re.compile("[0-9a-f]{16}")
 
 
 def describe_test(test: ReportedTest, *, verbose: bool, problem: str = "") -> Iterator[str]:
-    """Yield the name of a test with its recovery times and the data that it checked.
+    """Yield the name of a test with its recovery times, the data that it checked, and promises.
 
     If `verbose` is true, also describe all trials and alarms, and suggest checks after a pass.
     `problem` says why the test has failed or has no verdict, and comes first.
@@ -41,6 +43,8 @@ def describe_test(test: ReportedTest, *, verbose: bool, problem: str = "") -> It
     lines: list[str] = []
     if verbose:
         is_harmless = not problem and not any(check.was_outage for check in test.data)
+        verdicts = {promise.verdict for _, promise in list_promises(test.data)}
+        is_harmless &= PromiseVerdict.BROKEN not in verdicts
         for trial in test.trials:
             lines.append(_describe_trial(trial, is_harmless=is_harmless))
             if test.about.get("defended") == facts.OWN_DEFENCES:
@@ -51,6 +55,10 @@ def describe_test(test: ReportedTest, *, verbose: bool, problem: str = "") -> It
     for check in test.data:
         if not any(f" {line}".endswith(f" {check.summary}") for line in lines):
             lines.append(check.summary)
+    promises = describe_promises(test.data)
+    lines += promises
+    if not problem:  # a failure has its own notes
+        lines += notes_on_ids("\n".join(promises))
     if verbose and not problem:
         for advice in dict.fromkeys(history.suggested_checks for history in test.histories):
             lines += advice
@@ -58,7 +66,7 @@ def describe_test(test: ReportedTest, *, verbose: bool, problem: str = "") -> It
         lines.insert(0, problem)
     if lines:
         yield gate.quote(test.test)
-        yield from (f"  {gate.quote(line)}" for line in lines)
+        yield from (f"  {gate.quote(line)}" for line in without_repeats(lines, test.data))
 
 
 def _describe_availability(test: ReportedTest) -> Iterator[str]:

@@ -4,13 +4,14 @@ legible on a phone, accessible, and inert whatever a journal says (`make browser
 
 import shutil
 from functools import cache
+from itertools import pairwise
 
 import msgspec
 import pytest
 from campaign_samples import PLAN, played
 from check_samples import repetition, reply, shot
 from report_samples import july_trial, started, write_demo, write_journal
-from suite_samples import RED_SUITE, sample_test, write_suite
+from suite_samples import RED_SUITE, sample_test, stale_read, write_suite
 
 from straybit.apps.follow.hops import Hop, HopVerdict, MarkedText, Route
 from straybit.apps.follow.report.page import route_html
@@ -95,7 +96,9 @@ def reports(tmp_path_factory):
     write_map(draw_map(PLAN, played(PLAN, {"gossip-1.version": "SPREAD"}), backend="sim"), folder)
     write_files(checked(), folder / "check", started("check"))
     write_suite(folder / "suite", RED_SUITE)
-    write_suite(folder / "hostile-suite", [sample_test(HOSTILE, "failed", text=HOSTILE)])
+    write_suite(folder / "mixed", [sample_test("test_a", "failed", data=(stale_read(),))])
+    hostile = sample_test(HOSTILE, "failed", text=HOSTILE, data=(stale_read(HOSTILE),))
+    write_suite(folder / "hostile-suite", [hostile])
     return folder
 
 
@@ -157,6 +160,7 @@ def show(browser, reports):
         ("map.html", "light", "dark"),
         ("check/report.html", "dark", "light"),
         ("suite/report.html", "light", "dark"),
+        ("mixed/report.html", "dark", "light"),
     ],
 )
 def test_a_report_is_accessible_and_fits(show, name, wide, phone):
@@ -259,6 +263,20 @@ def test_a_late_story_of_a_long_suite_opens(show, reports, scripts):
     page.locator("#test-31 > summary").press("Enter")
     assert "<script>window.pwned" in page.locator("#test-31 .message").text_content()
     assert (page.errors, page.locator("img").count()) == ([], 0)
+
+
+@pytest.mark.parametrize("size", [WIDE, PHONE])
+def test_a_violation_shows_order_and_overlap_at_any_scale(show, size):
+    """A millisecond is visible beside 30 s, and a write with an unknown result outlasts all."""
+    page = show("mixed/report.html", size, scripts=False)
+    fault, unknown, write, read = page.locator(".violation .bar").evaluate_all(
+        "bars => bars.map(bar => bar.getBoundingClientRect().toJSON())"
+    )
+    edges = [fault["left"], unknown["left"], write["left"], write["right"]]
+    edges += [fault["right"], read["left"], read["right"], unknown["right"]]
+    assert all(after - before >= 10 for before, after in pairwise(edges))
+    assert fault["bottom"] < unknown["top"]
+    assert page.locator(".violation .end").all_inner_texts() == ["at 1.0 s", "at 31.0 s"]
 
 
 def test_paper_has_what_is_folded(show):

@@ -15,6 +15,7 @@ from straybit.journal import suite
 from straybit.report import facts, values
 from straybit.report.page import choose_ticks
 from straybit.report.picture import ends_of
+from straybit.report.suite.promises import describe_promises, without_repeats
 from straybit.report.suite.view import SuiteRow, SuiteView, tone_of
 from straybit.report.template import template
 
@@ -93,6 +94,8 @@ def _case_of(row: SuiteRow) -> _Case:
     *parents, name = file.removesuffix(".py").replace("/", "."), *names
     output = [f"{view.fault}: {view.catch}" for view in row.catches]
     output += [f"recovery {view.took}, {view.budget}" for view in row.recoveries]
+    data = [check.summary for check in row.test.data if check.hot_keys]
+    output += without_repeats(data + describe_promises(row.test.data), row.test.data)
     output += [f"earlier attempt, {attempt}" for attempt in row.attempts]
     return _Case(
         classname=".".join(parents),

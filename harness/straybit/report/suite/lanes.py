@@ -10,6 +10,8 @@ from straybit.chaos.checkers.availability import has_every_write_failed
 from straybit.chaos.checkers.ledger import check_ledger, describe_data, store_logs
 from straybit.chaos.history.records import TrialHistory
 from straybit.journal.data_checks import DataCheck, WriteFate, WriteLane, WriteRun
+from straybit.outcome import Outcome
+from straybit.report.suite.hot_keys import check_hot_keys
 
 MAX_SLOTS = 200
 """The number of parts into which a long trial is divided."""
@@ -18,10 +20,17 @@ MIN_SLOT_S = 0.25
 _RANKS = {fate: rank for rank, fate in enumerate(WriteFate)}
 
 
-def check_data(history: TrialHistory, *, zero: float, counted: set[int] | None = None) -> DataCheck:
+def check_data(
+    history: TrialHistory,
+    *,
+    zero: float,
+    counted: set[int] | None = None,
+    outcome: Outcome | None = None,
+) -> DataCheck:
     """Return what the workload did, with times that count from `zero`.
 
     `counted` has the events of the intact writes of earlier checks, and gets those of this one.
+    Without the `outcome` of the trial, no promise has a verdict.
     """
     by_node: dict[str, list[tuple[float, WriteFate]]] = defaultdict(list)
     intact: set[int] = set()
@@ -47,6 +56,7 @@ def check_data(history: TrialHistory, *, zero: float, counted: set[int] | None =
         lanes=lanes,
         repeated=repeated,
         was_outage=any(has_every_write_failed(history, store) for store in stores),
+        hot_keys=check_hot_keys(history, outcome, zero=zero) if history.hot_keys else None,
     )
 
 
@@ -109,6 +119,9 @@ class WriteCounts:
     lost: int
     failed: int
     unchecked: int
+    intact_keys: int
+    harmed_keys: int
+    unread_keys: int
 
     @classmethod
     def of(cls, checks: Sequence[DataCheck], *, each_once: bool = False) -> WriteCounts:
@@ -116,18 +129,37 @@ class WriteCounts:
         lanes = [lane for check in checks for lane in check.lanes]
         checked = [check for check in checks if check.was_read]
         repeated = sum(check.repeated for check in checks) if each_once else 0
+        mixed = [check.hot_keys for check in checks if check.hot_keys]
         return cls(
             intact=sum(check.intact for check in checks) - repeated,
             lost=sum(lane.lost for lane in lanes),
             failed=sum(lane.failed for lane in lanes),
             unchecked=len(checks) - len(checked),
+            intact_keys=sum(keys.intact for keys in mixed),
+            harmed_keys=sum(keys.harmed for keys in mixed),
+            unread_keys=sum(keys.unread for keys in mixed),
         )
 
     def __str__(self) -> str:
-        if not self.intact and not self.lost:
+        parts = []
+        if hot_keys := self._describe_hot_keys():
+            parts.append(hot_keys)
+        if self.intact or self.lost:
+            writes = "acknowledged writes to other keys" if hot_keys else "acknowledged writes"
+            parts.append(f"{self.intact:,} {writes} intact, {self.lost:,} lost")
+        if not parts:
             return "no data was checked"
-        text = f"{self.intact:,} acknowledged writes intact, {self.lost:,} lost"
+        text = "; ".join(parts)
         if self.unchecked:
             faults = "1 fault" if self.unchecked == 1 else f"{self.unchecked} faults"
             text += f"; no data was checked after {faults}"
         return text
+
+    def _describe_hot_keys(self) -> str:
+        total = self.intact_keys + self.harmed_keys + self.unread_keys
+        if not total:
+            return ""
+        unread = f", {self.unread_keys:,} unreadable" if self.unread_keys else ""
+        if self.harmed_keys:
+            return f"{self.harmed_keys:,} of {total:,} hot keys harmed{unread}"
+        return f"{self.intact_keys:,} hot keys intact{unread}"

@@ -14,6 +14,7 @@ from enum import StrEnum
 from functools import cached_property
 
 from straybit.journal import suite
+from straybit.journal.data_checks import KeyViolation, PromiseVerdict
 from straybit.journal.records import (
     Local,
     PytestResult,
@@ -26,14 +27,20 @@ from straybit.journal.records import (
 from straybit.journal.result import RunResult
 from straybit.outcome import DANGEROUS, Outcome
 from straybit.report.facts import OWN_DEFENCES, seconds
+from straybit.report.ids import notes_on_ids
 from straybit.report.picture import REACTIONS, ends_of
+from straybit.report.suite.key_chart import KeyChart, chart_of
 from straybit.report.suite.lanes import WriteCounts, join_lanes
+from straybit.report.suite.promises import list_promises, mixed_trials
 from straybit.report.suite.wording import (
     describe_budget,
     describe_defences,
     describe_faults,
     name_checks,
 )
+
+MAX_DRAWN_VIOLATIONS = 10
+"""How many violations the page draws for one test."""
 
 
 class Tone(StrEnum):
@@ -104,7 +111,7 @@ class SpanView:
             return seconds(self.span.took_s) if self.span.took_s else "at once"
         if self.span.kind is SpanKind.FAULT:
             return "to the end"
-        if self.span.kind is SpanKind.RECOVERY and any(lane.lost for lane in self.row.lanes):
+        if self.span.kind is SpanKind.RECOVERY and self.row.has_lost_data:
             return "lost data"
         return "unfinished" if self.span.kind is SpanKind.REPAIR else "never"
 
@@ -179,6 +186,8 @@ class TrialView:
     def outcome(self) -> str:
         """Its outcome in words, and whether harm was expected."""
         outcome = self.trial.outcome
+        if outcome is Outcome.MASKED and PromiseVerdict.BROKEN in self.row.verdicts.values():
+            return "no lasting damage"
         if outcome is Outcome.MASKED and not self.row.is_harmless:
             return "no wrong data"
         words = "silent damage" if outcome is Outcome.SILENT else outcome.words
@@ -208,6 +217,35 @@ class TrialView:
                 yield f"a client of {server}" if is_link else name, "got a wrong value", harm
 
 
+@dataclass(frozen=True)
+class ViolationView:
+    """A violation in the trial that began at `trial_at_s` on the timeline of `row`."""
+
+    violation: KeyViolation
+    prefix: str
+    trial_at_s: float
+    row: SuiteRow
+
+    @property
+    def title(self) -> str:
+        """What happened to its key."""
+        parts = [self.violation.harm]
+        if self.violation.promises:
+            parts.append(f"broke {' and '.join(self.violation.promises)}")
+        return ", and ".join(filter(None, parts))
+
+    @property
+    def tone(self) -> Tone:
+        """Red if the test has failed with it."""
+        is_quoted = any(self.violation.sentence in result.message for result in self.row.problems)
+        return self.row.tone if is_quoted else Tone.PLAIN
+
+    @property
+    def chart(self) -> KeyChart:
+        """The places of its faults and operations."""
+        return chart_of(self.violation)
+
+
 class SuiteRow:
     """One test. `anchor` is its id on the page."""
 
@@ -222,6 +260,7 @@ class SuiteRow:
         """Its defences, if other tests had different ones."""
         self.spans = [SpanView(span, self) for span in test.spans]
         self.lanes = join_lanes(test.data)
+        self.promises = list_promises(test.data)
         self.trials = [
             TrialView(result.trials[index], number, self)
             for number, index in enumerate(test.trials)
@@ -263,6 +302,45 @@ class SuiteRow:
         reasons = {view.trial.why for view in self.trials}
         summaries = dict.fromkeys(check.summary for check in self.test.data)
         return [summary for summary in summaries if summary not in reasons]
+
+    @property
+    def has_lost_data(self) -> bool:
+        """Whether a write was lost, or a hot key harmed."""
+        counts = WriteCounts.of(self.test.data)
+        return bool(counts.lost or counts.harmed_keys)
+
+    @cached_property
+    def violations(self) -> list[ViolationView]:
+        """The examples to draw: those of its failure, then harm, then broken promises."""
+        views = [
+            ViolationView(violation, prefix, trial.at_s, self)
+            for prefix, trial in mixed_trials(self.test.data)
+            for violation in trial.violations
+        ]
+        views.sort(key=lambda view: (view.tone is Tone.PLAIN, not view.violation.harm))
+        return views[:MAX_DRAWN_VIOLATIONS]
+
+    @property
+    def key_notes(self) -> list[str]:
+        """What the names in its violations mean."""
+        return notes_on_ids(" ".join(view.violation.key for view in self.violations))
+
+    def refer_to_violations(self, text: str) -> str:
+        """Replace the sentence of each violation that is drawn by its number."""
+        for number, view in enumerate(self.violations, 1):
+            quote = f"{view.violation.sentence} (key {view.violation.key})"
+            text = text.replace(quote, f"see violation {number}")
+        return text
+
+    @cached_property
+    def verdicts(self) -> dict[str, PromiseVerdict]:
+        """The worst verdict on each promise in any of its trials."""
+        worst: dict[str, PromiseVerdict] = {}
+        for _, promise in self.promises:
+            has_held = worst.get(promise.name) in (None, PromiseVerdict.HELD)
+            if has_held or promise.verdict is PromiseVerdict.BROKEN:
+                worst[promise.name] = promise.verdict
+        return worst
 
     @property
     def needs_attention(self) -> bool:
@@ -360,6 +438,24 @@ class SuiteView:
         """The writes of all tests, unless none of them says what it has checked."""
         checks = [check for test in self.result.tests for check in test.data]
         return WriteCounts.of(checks, each_once=True) if checks else None
+
+    @property
+    def promises(self) -> list[str]:
+        """A phrase for each promise, such as `fresh reads broken in 1 test, held in 2 tests`."""
+        counts = Counter(pair for row in self.rows for pair in row.verdicts.items())
+        phrases = []
+        for name in dict.fromkeys(name for name, _ in counts):
+            parts = [
+                f"{verdict} in {_count_tests(counts[name, verdict])}"
+                for verdict in (
+                    PromiseVerdict.BROKEN,
+                    PromiseVerdict.HELD,
+                    PromiseVerdict.UNCHECKED,
+                )
+                if counts[name, verdict]
+            ]
+            phrases.append(f"{name} {', '.join(parts)}")
+        return phrases
 
     @property
     def statuses(self) -> Counter[str]:

@@ -1,0 +1,50 @@
+"""The lines about the promises of a test, in which no violation is told twice. No I/O."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Sequence
+
+from straybit.journal.data_checks import DataCheck, HotKeyCheck, PromiseCheck, PromiseVerdict
+
+AS_ABOVE = "as above"
+
+
+def mixed_trials(checks: Iterable[DataCheck]) -> Iterator[tuple[str, HotKeyCheck]]:
+    """Yield what each mixed trial found, after a prefix that tells several of them apart."""
+    trials = [check.hot_keys for check in checks if check.hot_keys]
+    for number, trial in enumerate(trials, 1):
+        yield f"mixed trial {number}, " if len(trials) > 1 else "", trial
+
+
+def list_promises(checks: Iterable[DataCheck]) -> list[tuple[str, PromiseCheck]]:
+    """Return each promise of each mixed trial, after the trial's prefix."""
+    return [
+        (prefix, promise) for prefix, trial in mixed_trials(checks) for promise in trial.promises
+    ]
+
+
+def describe_promises(checks: Iterable[DataCheck]) -> list[str]:
+    """Return a line for each promise of each mixed trial."""
+    return [f"{prefix}{promise}" for prefix, promise in list_promises(checks)]
+
+
+def without_repeats(lines: Iterable[str], checks: Sequence[DataCheck]) -> Iterator[str]:
+    """Yield the lines, with `as above` for each violation that an earlier line has told."""
+    short_forms = {}
+    for _, trial in mixed_trials(checks):
+        for violation in trial.violations:
+            key = f" (key {violation.key})"
+            short_forms[violation.sentence + key] = AS_ABOVE + key
+        for promise in trial.promises:
+            if promise.verdict is PromiseVerdict.BROKEN:  # perhaps without an example
+                short_forms[promise.reason] = AS_ABOVE
+
+    told: set[str] = set()
+    for line in lines:
+        shortened = line
+        for text, short_form in short_forms.items():
+            if text in told:
+                shortened = shortened.replace(text, short_form)
+            elif text in line:
+                told.add(text)
+        yield shortened
