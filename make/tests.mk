@@ -25,7 +25,7 @@ LOWEST_TESTS ?= tests/integration/chaos/workload/test_s3_clients.py tests/unit/c
 JUDGES := tests/unit/test_outcome.py tests/unit/report/test_result.py tests/unit/test_stats.py tests/unit/search/scenarios/test_june_judge.py tests/unit/search/scenarios/test_july_judge.py
 
 ### More tests
-.PHONY: package answers test-lowest test-lowest-alone test-proofs mutants mutants-sample controls conformance commands clients applications systems browser s3-clients proxy-long storage-long fuzz
+.PHONY: package answers test-lowest test-lowest-alone test-proofs mutants mutants-sample controls oracle conformance commands clients applications systems browser s3-clients proxy-long storage-long fuzz
 package: $(VENV)/.dev ## build the source archive and the wheel, install them elsewhere, and try them
 	$(PYTEST) tests/package $(PYTEST_ARGS)
 
@@ -53,6 +53,9 @@ mutants-sample: $(VENV)/.dev ## plant twelve defects in modules whose tests take
 
 controls: $(VENV)/.dev ## run 10,000 simulated and 500 real trials that change nothing while nodes fail, and check that there is no alarm
 	STRAYBIT_SIMULATED_TRIALS=10000 STRAYBIT_TRIALS=500 $(BIN)/pytest --timeout 7200 -m 'not docker' tests/cluster/test_controls.py $(PYTEST_ARGS)
+
+oracle: $(VENV)/.dev $(PORCUPINE) ## compare the checker of linearizability with Porcupine on 30,000 histories
+	STRAYBIT_PORCUPINE=$(PORCUPINE) $(PYTEST) -rP tests/oracle $(PYTEST_ARGS)
 
 conformance: $(VENV)/.dev $(TOXIPROXY) ## compare the proxy with the real Toxiproxy, and test it with the clients for Node and Go
 	@command -v npm >/dev/null || { echo "the client for Node is fetched with npm, and there is none on the path: install Node.js" >&2; exit 2; }

@@ -1,4 +1,4 @@
-"""`write`, `read` and `leader` beside the other commands of x-straybit."""
+"""The commands about data, beside the other commands of x-straybit."""
 
 import json
 import os
@@ -27,18 +27,20 @@ COMMANDS = {
 def start(docker_engine, tmp_path):
     """Start two replicas that each keep their own ids in a file."""
 
-    def start(on_start="touch /tmp/ids", **commands):
+    def start(on_start="touch /tmp/ids", scale=2, **commands):
         node = {
             "image": "python:3.12-slim",
             "command": ["sh", "-c", f"{on_start}; exec sleep infinity"],
             "init": True,
-            "scale": 2,
+            "scale": scale,
         }
         model = {
             "name": f"straybit-data-{os.getpid()}",
             "services": {"node": node},
             "networks": {"default": {"internal": True}},
-            "x-straybit": {key: {"node": text} for key, text in (COMMANDS | commands).items()},
+            "x-straybit": {
+                key: {"node": text} for key, text in (COMMANDS | commands).items() if text
+            },
         }
         file = tmp_path / "compose.yaml"
         file.write_text(json.dumps(model))
@@ -103,3 +105,32 @@ def test_commands_that_cannot_work_are_refused_at_the_start(start, commands, mes
     """No test runs with them."""
     with pytest.raises(TargetError, match=message):
         start(**commands)
+
+
+KEY_COMMANDS = {
+    "put": "echo $$VALUE >/tmp/$$VALUE.new && mv /tmp/$$VALUE.new /tmp/$$KEY",
+    "get": "echo a warning >&2; cat /tmp/$$KEY || true",
+    "delete": "rm -f /tmp/$$KEY",
+}
+
+
+def test_put_and_get_alone_take_both_workloads(start):
+    """Renamed files are linearizable, and a restart that erases them is a loss."""
+    cluster = start(
+        on_start="touch /tmp/ids; rm -f /tmp/sbhot*", scale=1, write="", read="", **KEY_COMMANDS
+    )
+    with cluster.trial(workload="mixed") as trial:
+        trial.watch(3)
+    trial.expect_linearizable()
+
+    with pytest.raises(TrialFailed, match="hot keys lost an acknowledged write: GET through node"):
+        cluster.trial(Kill("node"), workload="mixed").play()
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("get", ["cat /tmp/$$KEY", "cat /tmp/$$KEY || echo nil"])
+def test_a_get_that_mishandles_an_absent_key_is_an_error(start, get):
+    """The message says what it must do."""
+    cluster = start(scale=1, **KEY_COMMANDS | {"get": get})
+    with pytest.raises(TargetError, match=r"reading an absent key .* without any output"):
+        cluster.trial(workload="mixed").play()

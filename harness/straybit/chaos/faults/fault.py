@@ -121,6 +121,7 @@ class FaultLog:
             is_disruptive=fault.is_disruptive,
             is_outage=fault.is_outage,
             only_delays=fault.only_delays,
+            comes_last=fault.comes_last,
         )
         with self.without_workload() if fault.selects_messages else nullcontext():
             fault.apply()

@@ -39,6 +39,7 @@ class FaultPeriod(msgspec.Struct, kw_only=True):
     is_disruptive: bool = False
     is_outage: bool = False
     only_delays: bool = False
+    comes_last: bool = False
     receipts: tuple[Receipt | str, ...] = ()
     why_missed: str = ""
     """Why there is no receipt."""

@@ -104,11 +104,11 @@ class Pacer:
 
         self._open_workers(1, "straybit-pace").submit(repeat)
 
-    def repeat(self, work: Callable[[], float]) -> None:
+    def repeat(self, work: Callable[[], float], *, after_s: float) -> None:
         """Call `work` again and again. It returns how long to wait before the next call."""
 
         def loop() -> None:
-            pause_s = 0.0
+            pause_s = after_s
             while not self._stop.wait(pause_s):
                 pause_s = max(0.0, work())
 

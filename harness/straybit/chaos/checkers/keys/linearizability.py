@@ -12,14 +12,15 @@ Three rules keep the worlds few, and lose no order:
 - A read, or a condition that failed, takes effect as soon as the value suits it.
 - A write without an answer is *spare*: it can take effect at any later time, or never.
   So a world that has used only some of another's spare writes makes that other one needless.
-- Values that nothing has found or expected are all the same. Of equal spare writes, the first
-  unused one stands for all.
+- Values that nothing has found or expected are all the same. Of equal writes, only one is tried:
+  the running one that ends first, and the spare one that began first.
 
-Porcupine is the oracle for this module; see tests/quality/test_porcupine.py.
+Porcupine is the oracle for this module; see tests/oracle.
 """
 
 from __future__ import annotations
 
+import bisect
 from collections import deque
 from collections.abc import Iterator, Sequence
 from enum import Enum, auto
@@ -87,7 +88,7 @@ def find_impasse(operations: Sequence[Operation]) -> Operation | None:
         if isinstance(effect, _Write) and operations[index].status is Status.UNKNOWN:
             search.add_spare(effect)
         elif not is_end:
-            bits[index] = search.begin(effect)
+            bits[index] = search.begin(effect, ends=operations[index].completed)
         elif not search.end(bits.pop(index)):
             return operations[index]
     return None
@@ -116,7 +117,8 @@ class _Search:
     def __init__(self, max_steps: int) -> None:
         self._steps_left = max_steps
         self._worlds = [_World(None, 0, 0)]
-        self._writes: dict[int, _Write] = {}
+        self._writes: list[tuple[int, int, _Write]] = []
+        """The end, the bit and the effect of each running write, in order."""
         self._checks: dict[int, _Check] = {}
         self._running = 0
         self._spares: dict[_Write, int] = {}
@@ -126,12 +128,12 @@ class _Search:
         self._spares[write] = self._spares.get(write, 0) | 1 << self._spare_count
         self._spare_count += 1
 
-    def begin(self, effect: _Write | _Check) -> int:
+    def begin(self, effect: _Write | _Check, *, ends: int) -> int:
         """Return the bit that stands for an operation until its end."""
         bit = _lowest_bit(~self._running)
         self._running |= bit
         if isinstance(effect, _Write):
-            self._writes[bit] = effect
+            bisect.insort(self._writes, (ends, bit, effect))
         else:
             self._checks[bit] = effect
         return bit
@@ -156,7 +158,7 @@ class _Search:
             if done & bit:
                 self._worlds += [_World(value, done ^ bit, used) for used in alternatives]
         self._running ^= bit
-        self._writes.pop(bit, None)
+        self._writes = [running for running in self._writes if running[1] != bit]
         self._checks.pop(bit, None)
         return bool(self._worlds)
 
@@ -170,8 +172,10 @@ class _Search:
     def _after_one_write(self, world: _World) -> Iterator[_World]:
         value, done, used = world
         self._count_steps(len(self._spares))
-        for bit, write in self._writes.items():
-            if not done & bit and write.expected in (_Special.ANY, value):
+        tried = set()
+        for _, bit, write in self._writes:
+            if not done & bit and write not in tried and write.expected in (_Special.ANY, value):
+                tried.add(write)
                 yield _World(write.value, done | bit, used)
         for write, bits in self._spares.items():
             if bits & ~used and write.expected in (_Special.ANY, value):

@@ -175,14 +175,15 @@ _Span = tuple[float, float]
 def _telling_spans(store: HotKeyLog, history: TrialHistory) -> list[_Span]:
     """Return the times of the faults.
 
-    If a fault let no read succeed, or is over at once, its effects can only show after it.
+    If a fault made every read fail, or cannot be held, its effects can only show after it.
     """
-    gets = [one for one in store.operations if one.is_ok and isinstance(one.request, Get)]
+    gets = [one for one in store.operations if isinstance(one.request, Get)]
     spans = []
     for period in history.periods:
         ended = math.inf if period.ended is None else period.ended
-        was_read = any(period.applied <= get.began and get.ended <= ended for get in gets)
-        spans.append((period.applied, ended if was_read else math.inf))
+        results = {get.is_ok for get in gets if period.applied <= get.began and get.ended <= ended}
+        shows_later = results == {False} or period.comes_last
+        spans.append((period.applied, math.inf if shows_later else ended))
     return spans or [(history.start, math.inf)]
 
 

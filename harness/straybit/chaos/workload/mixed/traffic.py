@@ -42,6 +42,8 @@ READ_TIMEOUT_S = 1.0
 MIN_TIMEOUT_IN_READS = 8
 MIN_NODES = 3
 """Fewer nodes get as many clients as this number would."""
+MIN_BALANCERS = 9
+"""The same if each has several servers. One that is cut off then makes all clients hang in turn."""
 MAX_OPERATIONS_PER_S = 150
 
 
@@ -74,11 +76,15 @@ def start_clients(
 
     for client in clients:
         pacer.after_work(client.requests.close)
-        pacer.repeat(partial(take_turn, client))
+        pacer.repeat(partial(take_turn, client), after_s=client.dice.uniform(0, mean_pause_s))
 
 
 def _connect_clients(session: MixedSession, has_fault: Callable[[], bool]) -> Iterator[_Client]:
     layout = session.layout
+
+    def enough_of(nodes: tuple[str, ...]) -> tuple[str, ...]:
+        wanted = MIN_BALANCERS if session.store.has_rotation else MIN_NODES
+        return nodes * math.ceil(wanted / len(nodes))
 
     def connect(node: str, timeout_s: float, weights: dict[Kind, int]) -> _Client:
         timeout_s = max(timeout_s, MIN_TIMEOUT_IN_READS * session.usual_read_s)
@@ -86,15 +92,11 @@ def _connect_clients(session: MixedSession, has_fault: Callable[[], bool]) -> It
         usable = {kind: weight for kind, weight in weights.items() if kind in session.kinds}
         return _Client(session, requests, usable, random.Random(session.dice.random()), has_fault)
 
-    for node, timeout_s in itertools.product(_enough_of(layout.writers), WRITE_TIMEOUTS_S):
+    for node, timeout_s in itertools.product(enough_of(layout.writers), WRITE_TIMEOUTS_S):
         reads = READ_WEIGHTS if node in layout.readers else {}
         yield connect(node, timeout_s, WRITE_WEIGHTS | reads)
-    for node in _enough_of(layout.readers):
+    for node in enough_of(layout.readers):
         yield connect(node, READ_TIMEOUT_S, READ_WEIGHTS)
-
-
-def _enough_of(nodes: tuple[str, ...]) -> tuple[str, ...]:
-    return nodes * math.ceil(MIN_NODES / len(nodes))
 
 
 @dataclass

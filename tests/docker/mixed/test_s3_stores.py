@@ -1,0 +1,50 @@
+"""The known anomalies of Garage and MinIO. docs/results/promises.md describes them."""
+
+import re
+
+import pytest
+
+from straybit import Kill
+from straybit.chaos.checkers.keys.promises import check_promises
+from straybit.chaos.checkers.ledger import describe_data
+
+pytestmark = [pytest.mark.docker, pytest.mark.long, pytest.mark.timeout(900)]
+
+MAX_TRIALS = 8
+
+
+def find(cluster, patterns, *faults):
+    """Run trials until each pattern has matched a violation, and return the last one."""
+    for _ in range(MAX_TRIALS):
+        with cluster.trial(*faults, workload="mixed") as trial:
+            trial.watch(10)
+        promises = check_promises(trial.history)
+        print(describe_data(trial.history), *promises, sep="\n")
+        sentences = "\n".join(one.sentence(0) for promise in promises for one in promise.violations)
+        patterns = [pattern for pattern in patterns if not re.search(pattern, sentences)]
+        if not patterns:
+            return trial
+    pytest.fail(f"not found: {patterns}")
+
+
+def test_garage_lists_deleted_objects_and_ignores_conditions(start):
+    """A node has missed the deletes."""
+    cluster = start("examples/garage/compose.yaml")
+    trial = find(cluster, [r"LIST .* found v\d+, although the DELETE"], Kill("storage-1"))
+    assert trial.history.hot_keys[0].left_out == {
+        "If-Match": "the store ignores it",
+        "If-None-Match": "the store ignores it",
+    }
+
+
+def test_minio_omits_keys_and_matches_deleted_objects(start, known_store):
+    """Neither needs a fault."""
+    keys = {"access_key": "shop", "secret_key": "tulip-7Hq2"}
+    cluster = start(known_store("minio", {"s3": {"nginx": keys}}))
+    find(
+        cluster,
+        [
+            "LIST .* found nothing, .* and nothing deleted it",
+            "if it matches .* succeeded, although the DELETE",
+        ],
+    )
