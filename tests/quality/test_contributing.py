@@ -78,6 +78,19 @@ assert "note" in CliRunner().invoke(command, ["messages"]).output.split()
 print("works")
 """,
     ),
+    "a store that `init` knows": Row(
+        "harness/straybit/targets/compose/scaffold/stores/notes.toml",
+        'name = "Notes"\ngroup = "notes"\n[[roles]]\nname = "servers"\n',
+        "harness/straybit/targets/compose/scaffold/stores/notes.toml",
+        "[[roles]]",
+        'process = "notesd"',
+        """
+from straybit.targets.compose.scaffold.knowledge import match_roles
+
+assert [match.store.name for match in match_roles(["/bin/notesd --port 1"])] == ["Notes"]
+print("works")
+""",
+    ),
     "a defence": Row(
         "nodes/straybit_nodes/gossip/patience.py",
         "",

@@ -370,6 +370,8 @@ def with_workload(
     """Run a workload around each fault in the block. Raises TargetError if `clients` fail."""
     workloads = cluster._workloads
     workloads.max_writes = max_writes
+    if (system := cluster._site.system) is not None:
+        workloads.dice.seed(getattr(system.backend, "seed", 0))
     own_stores = []
     if clients is not None and max_writes:
         by_node = clients(cluster) if callable(clients) else clients

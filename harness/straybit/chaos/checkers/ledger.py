@@ -179,8 +179,8 @@ def describe_data(history: TrialHistory) -> str:
     stores = store_logs(history)
     lines = [_describe_ledgers(history, [check_ledger(store) for store in stores if store.audit])]
     lines += filter(None, map(describe_duplicates, stores))
-    lines += describe_hot_keys(history)
-    return "; ".join(dict.fromkeys(lines))
+    problems, remarks = describe_hot_keys(history)
+    return "; ".join(dict.fromkeys([*problems, *lines, *remarks]))
 
 
 def _describe_ledgers(history: TrialHistory, ledgers: Sequence[LedgerFindings]) -> str:

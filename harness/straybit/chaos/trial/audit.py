@@ -9,7 +9,8 @@ from dataclasses import dataclass
 from functools import partial
 
 from straybit.chaos.checkers.availability import find_symptoms, required_writers
-from straybit.chaos.checkers.keys.harm import check_keys
+from straybit.chaos.checkers.keys.harm import KeyFindings, check_keys, reads_in_a_row
+from straybit.chaos.checkers.keys.logs import HotKeyLog
 from straybit.chaos.checkers.ledger import LedgerFindings, check_ledger, fault_began_at, store_logs
 from straybit.chaos.checkers.load import patience_s
 from straybit.chaos.checkers.objects import ObjectFindings
@@ -221,17 +222,21 @@ def _audit_writes(observer: Observer, workload: Workload, audit: _Audit) -> list
 
 def _audit_hot_keys(session: MixedSession, audit: _Audit) -> list[ProbeRound]:
     """Read until every key has settled, or has shown harm. Return the rounds of any lag."""
+
+    def check() -> KeyFindings:
+        return check_keys(HotKeyLog(session.layout, session.log.operations()))
+
     clock = session.clock
     session.begin_audit(left_down=audit.down)
-    findings = check_keys(session.so_far())
+    findings = check()
     rounds: list[ProbeRound] = []
     late_passes = 0
     while findings.pending and late_passes < MAX_LATE_PASSES:
         began = clock.now()
         if not late_passes and audit.is_late(began):
             session.layout.overdue_from = next_event()
-        was_answered = session.read_back(findings.pending)
-        findings = check_keys(session.so_far())
+        was_answered = session.read_back(findings.pending, times=reads_in_a_row(session.layout))
+        findings = check()
 
         lag = [f"{node} had not caught up" for node in findings.lagging(audit.since)]
         if lag or (rounds and rounds[-1].problems):

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import random
 import threading
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
@@ -43,6 +44,8 @@ class Workloads:
         self.current: Workload | None = None
         self.max_writes = MAX_WRITES
         """The limit for each trial and store. With 0, there is no workload."""
+        self.dice = random.Random(0)
+        """Chooses the operations of the mixed workload."""
         self.is_replayable = False
         """Whether `straybit replay` runs the same workload."""
         self.check_last: Callable[[Workload | None], None] = lambda _: None
@@ -88,7 +91,7 @@ class Workloads:
         if problems := workload.seed(SEED_TIMEOUT_S * self._slow_motion if must_work else 1.0):
             return WorkloadStart(why_none=problems[0], is_doubt=must_work)
         if is_mixed:
-            workload.add_mixed(cut_off=self._log.cut_off())
+            workload.add_mixed(cut_off=self._log.cut_off(), dice=self.dice)
         return self._start(workload)
 
     def resume(self) -> WorkloadStart:

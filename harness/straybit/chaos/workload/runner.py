@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+import random
 from collections.abc import Callable, Collection, Sequence
 from contextlib import closing
 from functools import partial
@@ -72,12 +73,14 @@ class Workload:
                 session.adopt_oldest_writes()
         return problems
 
-    def add_mixed(self, *, cut_off: Collection[str]) -> None:
+    def add_mixed(self, *, cut_off: Collection[str], dice: random.Random) -> None:
         """Add the mixed workload, after `seed`. Raises TargetError if a store cannot take it."""
         layouts = {session.store: session.layout for session in self.sessions}
         for store in self._stores:
             if store.connect is not None:
                 self.mixed += open_sessions(store, layouts.get(store), self._clock, cut_off=cut_off)
+        for session in self.mixed:
+            session.dice.seed(dice.random())
 
     def mark_new_writes(self) -> str:
         """Return a text with which every value begins from now on, and no earlier one."""

@@ -85,7 +85,7 @@ class ComposeHost(MachineMethods):
     def recognise(self) -> None:
         """Detect each link's protocol from its traffic or its port, then stop recording."""
         hints = self.services.hints
-        if hints.describes_cluster and not (hints.traffic or hints.s3 or hints.write):
+        if hints.describes_cluster and not (hints.traffic or hints.has_store):
             # The baseline runs took no time, so the nodes may not have sent anything yet.
             LIVE.pause(max(0.0, self._attached_at + LISTEN_S - self.services.clock.unix_now()))
         messages = TrafficReader().read(self.new_events()).messages

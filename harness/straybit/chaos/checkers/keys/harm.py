@@ -107,14 +107,13 @@ class KeyFindings:
             yield layout.why_stopped
 
 
-def describe_hot_keys(history: TrialHistory) -> list[str]:
-    """Return lines about what the mixed workload has checked, and what it has not."""
+def describe_hot_keys(history: TrialHistory) -> tuple[list[str], list[str]]:
+    """Return lines about the problems of the hot keys, and about what was checked."""
     stores = list(map(check_keys, hot_key_logs(history)))
-    lines = [line for keys in stores for line in keys.describe_harm(history.start)]
-    lines += [keys.describe_unread() for keys in stores if keys.unread]
-    if stores and not lines:
-        lines.append(_describe_intact(stores))
-    return lines + [line for keys in stores for line in keys.describe_gaps()]
+    problems = [line for keys in stores for line in keys.describe_harm(history.start)]
+    problems += [keys.describe_unread() for keys in stores if keys.unread]
+    remarks = [_describe_intact(stores)] if stores and not problems else []
+    return problems, remarks + [line for keys in stores for line in keys.describe_gaps()]
 
 
 def _describe_intact(stores: Sequence[KeyFindings]) -> str:

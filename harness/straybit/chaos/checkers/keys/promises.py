@@ -165,7 +165,8 @@ class _Promise:
                 )
             if reads_of is _GETS and (nodes := _unasked_nodes(store, telling, spans)):
                 return self.unchecked(f"no read through {nodes[0]} could tell{when}; {advice}")
-        count = len({read.invoked for log in self.keys for read in reads_of(log)})
+        reads = (read for log in self.keys for read in reads_of(log))
+        count = len({read.invoked for read in reads if read.stage is not TrialStage.RECOVERY})
         return PromiseFindings(self._name, PromiseVerdict.HELD, f"in {count:,} {noun}{remark}")
 
 

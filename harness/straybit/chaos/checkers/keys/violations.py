@@ -76,7 +76,7 @@ class Phrases:
     @property
     def at(self) -> str:
         """When it ended."""
-        seconds = self.operation.ended - self.zero
+        seconds = round(self.operation.ended - self.zero, self.decimals)
         time = f"{abs(seconds):.{self.decimals}f} s"
         return f"at {time}" if seconds >= 0 else f"{time} before the trial"
 

@@ -6,8 +6,6 @@ import random
 from collections.abc import Callable, Collection, Mapping, Sequence
 from contextlib import closing, suppress
 
-from straybit.chaos.checkers.keys.harm import reads_in_a_row
-from straybit.chaos.checkers.keys.logs import HotKeyLog
 from straybit.chaos.history.operations import HotKeyLayout, Origin, TrialStage
 from straybit.chaos.workload.mixed.clients import Kind
 from straybit.chaos.workload.mixed.keys import KEYS_PER_LISTING, KeyPool
@@ -21,21 +19,16 @@ class MixedSession:
     """The mixed workload on nodes that share their keys."""
 
     def __init__(self, store: DataStore, layout: HotKeyLayout, clock: WorkloadClock) -> None:
-        run = store.new_run()
         self.store = store
         self.layout = layout
         self.clock = clock
         self.log = OperationLog()
-        self.keys = KeyPool(run, clock.now)
-        self.dice = random.Random(run)
+        self.keys = KeyPool(store.new_run(), clock.now)
+        self.dice = random.Random(0)
         self.kinds: Collection[Kind] = ()
         """The kinds of operation that have worked alone."""
         self.usual_read_s = 0.0
         self.write_count = 0
-
-    def so_far(self) -> HotKeyLog:
-        """Return the log so far, as checkers read it."""
-        return HotKeyLog(self.layout, self.log.operations())
 
     def connect(
         self, node: str, stage: TrialStage, timeout_s: float = OPERATION_TIMEOUT_S
@@ -55,7 +48,7 @@ class MixedSession:
         layout.last_audit = next_event()
         layout.overdue_from = None
 
-    def read_back(self, pending: Mapping[str, Sequence[str]]) -> bool:
+    def read_back(self, pending: Mapping[str, Sequence[str]], *, times: int) -> bool:
         """Read some keys through each node. Return whether any read was answered."""
         since = next_event()
         by_name = {key.name: key for key in self.keys.all}
@@ -63,7 +56,7 @@ class MixedSession:
         shuffled = {node: self.dice.sample(names, len(names)) for node, names in pending.items()}
 
         def read(requests: KeyRequests, name: str) -> None:
-            for _ in range(reads_in_a_row(self.layout)):
+            for _ in range(times):
                 requests.get(by_name[name])
 
         self._through_each(shuffled, read)

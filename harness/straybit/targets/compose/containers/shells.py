@@ -116,6 +116,10 @@ class ContainerShells:
         self._limits.sample(name)
         return output
 
+    def has_shell(self, name: str) -> bool:
+        """Return False once a command has shown that a container has no `sh`."""
+        return self._has_shell.get(self._containers.id_of(name), True)
+
     def _close_free_shells(self, name: str) -> None:
         """Make room in a container, which idle shells would keep full for all later tests."""
         with self._lock:

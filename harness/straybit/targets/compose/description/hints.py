@@ -125,6 +125,11 @@ class Hints(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
         }
 
     @property
+    def has_store(self) -> bool:
+        """Whether they tell the workload how to write."""
+        return bool(self.s3 or self.write or self.put)
+
+    @property
     def describes_cluster(self) -> bool:
         """Whether they are about nodes that talk to each other by themselves."""
         return bool(self.healthy or self.groups or self.checks or isinstance(self.traffic, dict))

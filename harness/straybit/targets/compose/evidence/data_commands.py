@@ -137,6 +137,8 @@ def key_store(host: ComposeHost) -> DataStore | None:
 
     def connect(node: str, timeout_s: float = OPERATION_TIMEOUT_S) -> KeyCommands:
         commands = {key: by_node[node] for key, by_node in by_key.items() if node in by_node}
+        if not services.shells.has_shell(container_of(node)):
+            timeout_s = OPERATION_TIMEOUT_S  # there, ending a command takes a helper container
         return KeyCommands(services, container_of(node), commands, timeout_s)
 
     return DataStore(
