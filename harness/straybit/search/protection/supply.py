@@ -44,7 +44,7 @@ class ClusterSupply:
         with closing(find_engine()) as engine:
             model = Application(engine, [file]).model
         self._hints = hints = hints_in(model, Hints())
-        if not (hints.describes_cluster or hints.traffic or hints.state or hints.s3 or hints.write):
+        if not (hints.describes_cluster or hints.traffic or hints.state or hints.has_store):
             raise TargetError(
                 f"{file} has no x-straybit that describes its nodes. "
                 f"Name the straybit.yaml that `straybit init --file {file}` writes."
