@@ -55,7 +55,8 @@ def command(folder: Path, file: Path | None) -> None:
     The suite has tests of MD5, CRC and recovery budgets.
     With --file, straybit attaches to the containers to see who talks to whom, and describes them
     in FOLDER/straybit.yaml. For a store that it knows, it fills in the commands, and tries them,
-    which stores a few ids. If FOLDER has that description and no tests, it only drafts the tests.
+    which stores a few ids and keys.
+    If FOLDER has that description and no tests, it only drafts the tests.
     If another of the suite's files exists already, nothing is written, and the exit code is 2.
     """
     if file is None:

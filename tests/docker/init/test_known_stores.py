@@ -16,6 +16,7 @@ PASSWORD = "tulip-7Hq2"
 MD5 = "test_md5_rejects_a_changed_upload"
 KILL = "test_a_killed_node_comes_back"
 CUT = "test_a_partition_heals"
+MIXED = "test_overwrites_and_deletes_survive"
 ROT = "test_bit_rot_reaches_no_client"
 WRITE = "test_a_changed_write_is_not_stored"
 
@@ -23,32 +24,41 @@ WRITE = "test_a_changed_write_is_not_stored"
 INTACT = "passed (MASKED|DETECTED)"
 DETECTED = "passed DETECTED"
 WRONG = "failed (SILENT|SPREAD) .*(wrong data|damaged bytes|changed on)"
-LOST = "failed (SILENT|NOTICED) .*missing on"
+LOST = "failed (SILENT|NOTICED) .*(missing on|lost an acknowledged write|came back after a delete)"
 UNREADABLE = "failed DEGRADED .*SlowDownRead"
 NOT_FOUND = "failed NOTICED .*as if it were not there"
 
 VERDICTS = {
-    "redis": {KILL: INTACT, CUT: INTACT, ROT: WRONG, WRITE: WRONG},
-    "etcd": {KILL: INTACT, CUT: INTACT, ROT: WRONG, WRITE: WRONG},
+    "redis": {KILL: INTACT, CUT: INTACT, MIXED: INTACT, ROT: WRONG, WRITE: WRONG},
+    "etcd": {KILL: INTACT, CUT: INTACT, MIXED: INTACT, ROT: WRONG, WRITE: WRONG},
     # Whether a read fails depends on the shard or link that is hit, and on the server that is asked.
     "minio": {
         MD5: DETECTED,
         KILL: INTACT,
         CUT: INTACT,
+        MIXED: INTACT,
         ROT: f"{INTACT}|{UNREADABLE}",
         WRITE: f"{INTACT}|{NOT_FOUND}",
     },
     # A primary that returns in the middle of a failover loses writes, too.
-    "sentinel": {KILL: f"{INTACT}|{LOST}", CUT: LOST, ROT: WRONG, WRITE: WRONG},
-    "valkey-cluster": {KILL: f"{INTACT}|{LOST}", CUT: LOST, ROT: WRONG, WRITE: WRONG},
-    "postgres": {KILL: INTACT, CUT: INTACT, ROT: DETECTED, WRITE: LOST},
-    "mongodb": {KILL: INTACT, CUT: INTACT, ROT: DETECTED, WRITE: INTACT},
-    "consul": {KILL: INTACT, CUT: INTACT, ROT: WRONG, WRITE: WRONG},
-    "seaweedfs": {MD5: DETECTED, KILL: INTACT, CUT: INTACT, ROT: INTACT, WRITE: INTACT},
+    "sentinel": {KILL: f"{INTACT}|{LOST}", CUT: LOST, MIXED: LOST, ROT: WRONG, WRITE: WRONG},
+    "valkey-cluster": {KILL: f"{INTACT}|{LOST}", CUT: LOST, MIXED: LOST, ROT: WRONG, WRITE: WRONG},
+    "postgres": {KILL: INTACT, CUT: INTACT, MIXED: INTACT, ROT: DETECTED, WRITE: LOST},
+    "mongodb": {KILL: INTACT, CUT: INTACT, MIXED: INTACT, ROT: DETECTED, WRITE: INTACT},
+    "consul": {KILL: INTACT, CUT: INTACT, MIXED: INTACT, ROT: WRONG, WRITE: WRONG},
+    "seaweedfs": {
+        MD5: DETECTED,
+        KILL: INTACT,
+        CUT: INTACT,
+        MIXED: INTACT,
+        ROT: INTACT,
+        WRITE: INTACT,
+    },
     "garage": {
         MD5: DETECTED,
         KILL: INTACT,
         CUT: INTACT,
+        MIXED: INTACT,
         f"{ROT}_in_garage_blocks": DETECTED,
         f"{ROT}_in_garage_metadata": WRONG,
         WRITE: INTACT,

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import itertools
 import json
 import re
 import textwrap
@@ -13,6 +14,7 @@ import msgspec
 from straybit.targets.compose.description.hints import KEY, S3Hint
 from straybit.targets.compose.description.mistakes import BLANK_COMMAND, BLANK_KEYS
 from straybit.targets.compose.description.own_file import FOR_KEY
+from straybit.targets.compose.scaffold.knowledge import MIXED_COMMANDS
 from straybit.targets.compose.scaffold.seen import SeenApplication, SeenCluster, TriedCommand
 
 UNKNOWN_GROUP = "peers"
@@ -29,6 +31,12 @@ _PURPOSES = {
         "Prints all these ids, from the node's own copy. If it asks a leader instead, the tests "
         "cannot see damage on other nodes."
     ),
+    "put": (
+        'For workload="mixed": stores $$VALUE under $$KEY, and fails unless that was acknowledged. '
+        "It must not retry. Make this and the next two match your application."
+    ),
+    "get": "Prints only the value of $$KEY, or nothing if it is absent. Fails on any error.",
+    "delete": "Removes $$KEY, and fails unless that was acknowledged.",
     "leader": "Succeeds only in the leader.",
     "state": "Prints what the node holds, without times or counts.",
     "traffic": "Makes a node send messages, and leaves `state` the same.",
@@ -52,7 +60,9 @@ class DescriptionDraft:
 
     def __init__(self, seen: SeenApplication, taken: Collection[str]) -> None:
         self._seen = seen
-        self._taken = taken
+        self._taken = set(taken)
+        if self._taken.intersection(MIXED_COMMANDS):  # ours would use other keys than the user's
+            self._taken.update(MIXED_COMMANDS)
         self.groups = dict(seen.hints.groups)
         self.checks = dict(seen.hints.checks)
         self._entries: dict[str, dict[str, _Entry]] = {key: {} for key in _PURPOSES}
@@ -62,9 +72,10 @@ class DescriptionDraft:
                 self._add_blanks(cluster)
             else:
                 self._add_commands(cluster)
+                self._share_mixed_error(cluster)
             if cluster.store and "checks" not in taken:
                 self.checks |= cluster.store.checks
-        for key in self._entries.keys() & taken:
+        for key in self._entries.keys() & self._taken:
             self._entries[key] = {}
 
     def _add_groups(self, cluster: SeenCluster) -> None:
@@ -84,7 +95,7 @@ class DescriptionDraft:
 
     def _add_blanks(self, cluster: SeenCluster) -> None:
         seen = self._seen
-        keys = ["write", "read"]
+        keys = ["write", "read", *MIXED_COMMANDS]
         if seen.stores_objects(cluster):
             keys = []
         elif seen.only_gossips(cluster):
@@ -110,6 +121,15 @@ class DescriptionDraft:
                     note = cluster.roles[service].notes.get(key, "")
                     self._entries[key][service] = _Entry(command, note)
 
+    def _share_mixed_error(self, cluster: SeenCluster) -> None:
+        """Give up all commands of the mixed workload in a cluster, if one of them has failed."""
+        error = self.mixed_error(cluster)
+        for key, service in itertools.product(MIXED_COMMANDS, cluster.services):
+            if entry := self._entries[key].get(service):
+                self._entries[key][service] = _Entry(
+                    TriedCommand(entry.command.text, error), entry.note
+                )
+
     # -- what the tests can rely on ----------------------------------------------------------------
 
     def services_with(self, key: str) -> set[str]:
@@ -118,6 +138,14 @@ class DescriptionDraft:
         services = {service for service, text in own.items() if text != BLANK_COMMAND}
         entries = self._entries[key]
         return services | {service for service in entries if not entries[service].command.error}
+
+    def mixed_error(self, cluster: SeenCluster) -> str:
+        """Return why `put`, `get` and `delete` of a cluster are only comments, if they are."""
+        for key, service in itertools.product(MIXED_COMMANDS, cluster.services):
+            entry = self._entries[key].get(service)
+            if entry and entry.command.error:
+                return entry.command.error
+        return ""
 
     def group_of(self, services: Iterable[str]) -> str | None:
         """Return the smallest group that has all these services."""
@@ -132,7 +160,7 @@ class DescriptionDraft:
                 yield f"{' and '.join(BLANK_KEYS)} in `s3` of {service}: {endpoint.error}"
         for key, entries in self._entries.items():
             for name, entry in self._by_group(entries).items():
-                if entry.command.error:
+                if entry.command.error and key not in MIXED_COMMANDS:
                     yield f"{BLANK_COMMAND} in `{key}` of {name}: {entry.command.error}"
         if self._needs_traffic:
             yield f"{BLANK_COMMAND} in `traffic`: nothing else would notice a fault"
@@ -199,16 +227,10 @@ class DescriptionDraft:
             return
         for comment in dict.fromkeys([_PURPOSES[key], *(entry.note for entry in entries.values())]):
             yield from _comment(comment)
-        yield f"{key}:"
-        for name, entry in entries.items():
-            lines = entry.command.text.replace("$", "$$").splitlines()
-            if entry.command.error:
-                yield from _comment(entry.command.error, indent="  ")
-                yield from (f"  #   {line}" for line in lines)
-                yield f"  {_scalar(name)}: {BLANK_COMMAND}"
-            else:
-                yield f"  {_scalar(name)}: |-"
-                yield from (f"    {line}" for line in lines)
+        if key in MIXED_COMMANDS:
+            yield from _optional_lines(key, entries)
+        else:
+            yield from _required_lines(key, entries)
 
     def _optional_leader_lines(self) -> Iterator[str]:
         for name, entry in self._by_group(self._entries["write"]).items():
@@ -234,6 +256,38 @@ class DescriptionDraft:
             yield "# whatever was written during the test. To allow that, remove the next `#`."
             yield "# straybit needs no permission for volumes that it has created itself."
             yield f"# may_restore: {_sequence(self._seen.with_volumes)}"
+
+
+def _required_lines(key: str, entries: Mapping[str, _Entry]) -> Iterator[str]:
+    """Yield a key, with a blank for each command that does not work."""
+    yield f"{key}:"
+    for name, entry in entries.items():
+        if entry.command.error:
+            yield from _comment(entry.command.error, indent="  ")
+            yield from (f"  #   {line}" for line in _escaped_lines(entry.command.text))
+            yield f"  {_scalar(name)}: {BLANK_COMMAND}"
+        else:
+            yield from _script_lines(name, entry.command.text)
+
+
+def _optional_lines(key: str, entries: Mapping[str, _Entry]) -> Iterator[str]:
+    """Yield a key, with a comment for each command that does not work."""
+    errors = [entry.command.error for entry in entries.values()]
+    for error in dict.fromkeys(filter(None, errors)):
+        yield from _comment(f"Optional, and left out: {error}")
+    yield f"# {key}:" if all(errors) else f"{key}:"
+    for name, entry in entries.items():
+        for line in _script_lines(name, entry.command.text or BLANK_COMMAND):
+            yield f"# {line}" if entry.command.error else line
+
+
+def _script_lines(name: str, script: str) -> Iterator[str]:
+    yield f"  {_scalar(name)}: |-"
+    yield from (f"    {line}" for line in _escaped_lines(script))
+
+
+def _escaped_lines(script: str) -> list[str]:
+    return script.replace("$", "$$").splitlines()
 
 
 def _scalar(value: str | int) -> str:

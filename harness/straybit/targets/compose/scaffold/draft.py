@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import json
 import re
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Mapping, Sequence
 
 from msgspec.structs import replace
 
@@ -21,6 +21,8 @@ from straybit_faults.wire import FieldClass
 
 CRC_CHECK = "gossip-crc"
 """The name that the manual teaches for the check of gossip."""
+MIN_FAILOVER_NODES = 3
+"""A smaller cluster has no majority during a fault, so no read could break a promise."""
 
 _HEAD = '''\
 """Checksums and recovery of the services that straybit.yaml describes.
@@ -44,17 +46,29 @@ def test_the_crc_rejects_a_flipped_bit{suffix}(cluster):
 _KILL_TEST = """
 def test_a_killed_node_comes_back{suffix}(cluster):
     node = {node}
-    with cluster.trial(Kill(node)) as trial:
-        trial.watch(2)
+    with cluster.trial({fault}) as trial:
+        trial.watch({seconds})
     trial.expect_recovered()
 """
 _PARTITION_TEST = """
 def test_a_partition_heals{suffix}(cluster):
     node = {node}
-    with cluster.trial(Isolate(node{within})) as trial:
-        trial.watch(15)  # seconds; make it longer than an election or a failover takes
+    with cluster.trial({fault}) as trial:
+        trial.watch({seconds})  # seconds; make it longer than an election or a failover takes
     trial.expect_recovered()
 """
+_MIXED_TEST = """
+def test_overwrites_and_deletes_survive{suffix}(cluster):
+    node = {node}
+    with cluster.trial({fault}, workload="mixed") as trial:
+        trial.watch({seconds})
+    trial.expect_recovered()
+    {promises}
+"""
+_LINEARIZABLE = "trial.expect_linearizable()  # {store} promises this"
+_NO_KNOWN_PROMISE = """\
+# If your store promises more, add trial.expect_fresh_reads(), trial.expect_linearizable()
+    # or, for S3, trial.expect_fresh_listings()."""
 _ROT_TEST = """
 def test_bit_rot_reaches_no_client{suffix}(cluster):
     if reason := cluster.missing_permission():
@@ -84,10 +98,20 @@ def test_a_changed_write_is_not_stored{suffix}(cluster):
     with cluster.trial(BitFlip("{group}:{group}", write=True)) as trial:
         {expectation}
 """
-_ORDER = (_MD5_TEST, _CRC_TEST, _KILL_TEST, _PARTITION_TEST, _ROT_TEST, _MESSAGE_TEST, _WRITE_TEST)
+_ORDER = (
+    _MD5_TEST,
+    _CRC_TEST,
+    _KILL_TEST,
+    _PARTITION_TEST,
+    _MIXED_TEST,
+    _ROT_TEST,
+    _MESSAGE_TEST,
+    _WRITE_TEST,
+)
 """A cluster that fails one of the last two may stay damaged."""
 _FAULTS = ("BitFlip", "BitRot", "FaultyBalancer", "Isolate", "Kill", "Step")
 _NO_WORKLOAD = "it has neither `s3` nor a working `write` and `read`"
+_NO_KEYS = "it has neither `s3` nor a working `put` and `get`"
 _NO_KNOWN_LINE = 'trial.watch(1)  # to require a line of `checks`: trial.expect_detected(by="NAME")'
 
 
@@ -170,18 +194,44 @@ class SuiteDraft:
         node = _node_source(victim, takes_leader=bool(leaders))
         victims = leaders or [service_of(victim)]
 
+        outage = None
         if refusals := [seen.unkillable[name] for name in victims if name in seen.unkillable]:
             self._omit("a kill", cluster, refusals[0])
         else:
-            self._add(_KILL_TEST, cluster, node=node)
+            outage = {"node": node, "fault": "Kill(node)", "seconds": "2"}
+            self._add(_KILL_TEST, cluster, **outage)
 
         if has_peers and len(seen.nodes_of(cluster.services)) == 1:
             self._omit("a partition", cluster, "it has no peers")
-            return
-        group = self._description.group_of(cluster.services) if has_peers else None
-        self._add(
-            _PARTITION_TEST, cluster, node=node, within=f', within="{group}"' if group else ""
-        )
+        else:
+            group = self._description.group_of(cluster.services) if has_peers else None
+            fault = f'Isolate(node, within="{group}")' if group else "Isolate(node)"
+            outage = {"node": node, "fault": fault, "seconds": "15"}
+            self._add(_PARTITION_TEST, cluster, **outage)
+        # Prefer the partition: clients still reach the node, and a balancer repeats no request.
+        self._add_mixed(cluster, outage)
+
+    def _add_mixed(self, cluster: SeenCluster, outage: Mapping[str, str] | None) -> None:
+        subject = "overwrites and deletes"
+        has_commands = self._with_command("put", cluster) and self._with_command("get", cluster)
+        if not (has_commands or self._seen.stores_objects(cluster)):
+            error = self._description.mixed_error(cluster)
+            self._omit(subject, cluster, f"{_NO_KEYS} ({error})" if error else _NO_KEYS)
+        elif outage is None:
+            self._omit(subject, cluster, "it can be neither cut off nor killed")
+        else:
+            self._add(_MIXED_TEST, cluster, promises=self._promises(cluster), **outage)
+
+    def _promises(self, cluster: SeenCluster) -> str:
+        seen = self._seen
+        # The user's own commands may ask for less than the store can promise.
+        if not (cluster.store and cluster.store.is_linearizable) or seen.hints.put:
+            return _NO_KNOWN_PROMISE
+        # An expectation covers every store of the workload.
+        has_others = seen.s3 or self._description.services_with("put").difference(cluster.services)
+        if has_others or len(seen.nodes_of(cluster.services)) < MIN_FAILOVER_NODES:
+            return _NO_KNOWN_PROMISE
+        return _LINEARIZABLE.format(store=cluster.store.name)
 
     def _add_rot(self, cluster: SeenCluster) -> None:
         seen = self._seen

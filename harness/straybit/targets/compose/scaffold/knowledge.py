@@ -20,6 +20,8 @@ import msgspec
 from straybit.targets.compose.description.hints import S3Hint
 
 RECOVERY_BUDGET_S = 30
+MIXED_COMMANDS = ("put", "get", "delete")
+"""The commands of the mixed workload. A role has all of them, or none."""
 
 _TEMPLATES = jinja2.Environment(undefined=jinja2.StrictUndefined)
 _TEMPLATES.filters["quote"] = shlex.quote
@@ -54,6 +56,9 @@ class StoreRole(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     healthy: str = ""
     write: str = ""
     read: str = ""
+    put: str = ""
+    get: str = ""
+    delete: str = ""
     leader: str = ""
     state: str = ""
     traffic: str = ""
@@ -71,6 +76,7 @@ class KnownStore(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     `s3_keys` is set if the store speaks S3. The first entry whose variables exist is tried.
     `message_check` is the one of the `checks` that logs a wrong checksum in a routine message,
     and `write_check` the one that logs a changed write.
+    Set `is_linearizable` only if the store documents that for these `put`, `get` and `delete`.
     Raise `recovery_budget_s` if the default timers of the store need more.
     """
 
@@ -86,6 +92,7 @@ class KnownStore(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     checks: dict[str, str] = {}
     message_check: str = ""
     write_check: str = ""
+    is_linearizable: bool = False
     recovery_budget_s: int = RECOVERY_BUDGET_S
 
 

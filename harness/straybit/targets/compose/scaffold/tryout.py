@@ -8,20 +8,22 @@ from collections import defaultdict
 from collections.abc import Callable, Collection, Iterable, Mapping
 from functools import partial
 from pathlib import PurePosixPath
+from typing import TypeVar
 
 from straybit.backends import BackendError
 from straybit.backends.clock import LIVE
 from straybit.backends.containers.containers import service_of
 from straybit.chaos.steady import await_no_problems
 from straybit.chaos.workload.stores import OPERATION_TIMEOUT_S
-from straybit.chaos.workload.values import make_key, value_of
+from straybit.chaos.workload.values import make_hot_key, make_key, value_of
 from straybit.targets.compose.containers.health import MAX_COMMANDS_AT_ONCE
 from straybit.targets.compose.containers.services import ComposeServices
 from straybit.targets.compose.containers.shells import UserCommand
 from straybit.targets.compose.description.hints import Hints
 from straybit.targets.compose.description.mistakes import BLANK_COMMAND
 from straybit.targets.compose.disks.volumes import mounts_of
-from straybit.targets.compose.evidence.data_commands import CommandClient
+from straybit.targets.compose.evidence.data_commands import CommandClient, KeyCommands
+from straybit.targets.compose.scaffold.knowledge import MIXED_COMMANDS
 from straybit.targets.compose.scaffold.recognition import (
     RETRY_INTERVAL_S,
     START_TIMEOUT_S,
@@ -31,6 +33,7 @@ from straybit.targets.compose.scaffold.seen import SeenCluster, TriedCommand
 
 Errors = dict[str, str]
 """Why something has failed, by container."""
+_Command = TypeVar("_Command", str, KeyCommands)
 
 
 class CommandTryout:
@@ -105,6 +108,49 @@ class CommandTryout:
         around = [point for point in mounts if folder.is_relative_to(point)]
         return bool(around and mounts[max(around, key=len)])
 
+    # -- overwrites and deletes --------------------------------------------------------------------
+
+    def _try_mixed(self, names: Collection[str]) -> None:
+        """Store a key, overwrite it and delete it. Stop at the first step that keeps failing."""
+        texts = {key: self._runnable(key) for key in MIXED_COMMANDS}
+        clients = {
+            name: KeyCommands(self._services, name, {key: texts[key][name] for key in texts})
+            for name in names
+            if name in texts["put"]
+        }
+        hot_key = make_hot_key(secrets.randbits(32), 0)
+
+        def write(value: bytes | None) -> Errors:
+            def send(_: str, client: KeyCommands) -> None:
+                if value is None:
+                    client.delete(hot_key)
+                else:
+                    client.put(hot_key, value)
+
+            errors = self._on_each(send, clients)
+            return errors if len(errors) == len(clients) else {}  # followers may refuse it
+
+        def read(value: bytes | None) -> Errors:
+            def compare(name: str, client: KeyCommands) -> None:
+                if client.get(hot_key) != value:
+                    expected = (
+                        "only the value of the last `put`" if value else "nothing after `delete`"
+                    )
+                    raise BackendError(f"`get` in {name} should have printed {expected}")
+
+            return self._on_each(compare, clients)
+
+        first, second = f"{hot_key}v1".encode(), f"{hot_key}v2".encode()
+        errors = (
+            _retry(partial(write, first))
+            or _retry(partial(write, second))
+            or _retry(partial(read, second))
+            or _retry(partial(write, None))
+            or _retry(partial(read, None))
+        )
+        for key in MIXED_COMMANDS:
+            self._errors[key] |= errors
+
     # -- the other commands ------------------------------------------------------------------------
 
     def send_traffic(self) -> None:
@@ -124,6 +170,8 @@ class CommandTryout:
         for key in ("healthy", "state", "leader", "flush"):
             if not self._hints.commands.get(key):
                 self._errors[key] |= _retry(partial(self._try_once, key, names))
+        if not self._hints.put:
+            self._try_mixed(names)
 
     def _try_once(self, key: str, names: Collection[str]) -> Errors:
         commands = {name: text for name, text in self._runnable(key).items() if name in names}
@@ -153,7 +201,9 @@ class CommandTryout:
     def _run(self, key: str, name: str, command: str) -> str:
         return self._services.shells.run(name, UserCommand(key, command, OPERATION_TIMEOUT_S))
 
-    def _on_each(self, run: Callable[[str, str], object], commands: Mapping[str, str]) -> Errors:
+    def _on_each(
+        self, run: Callable[[str, _Command], object], commands: Mapping[str, _Command]
+    ) -> Errors:
         errors = {}
 
         def run_one(name: str) -> None:

@@ -64,9 +64,42 @@ def test_every_command_is_a_valid_script(store):
 
 
 @pytest.mark.parametrize("store", known_stores(), ids=lambda store: store.group)
+def test_a_role_that_writes_takes_the_mixed_workload(store):
+    """No command has a pipe, which would hide the client's exit code."""
+    for role in store.roles:
+        for command in (role.put, role.get, role.delete):
+            assert ("$KEY" in command) == bool(role.write)
+            assert " | " not in command
+
+
+@pytest.mark.parametrize("store", known_stores(), ids=lambda store: store.group)
 def test_every_check_has_a_pattern(store):
     """None of them matches just any line."""
     used = {store.message_check, store.write_check}
     used.update(files.check for role in store.roles for files in role.files)
     assert used - {""} <= store.checks.keys()
     assert not any(re.search(pattern, "") for pattern in store.checks.values())
+
+
+@pytest.mark.parametrize(
+    ("line", "output", "value"),
+    [
+        ("mongod", "a warning\n<value>v1</value>\nanother", "v1"),
+        ("mongod", "a warning\n<value></value>", ""),
+        ("consul agent", "straybit/key:v1", "v1"),
+        ("consul agent", "", ""),
+    ],
+)
+def test_get_prints_only_the_value_and_fails_with_its_client(line, output, value):
+    """Noise would count as a value that nobody wrote, and a hidden error as a loss."""
+    match = next(match_roles([line]))
+    client = match.store.clients[0].split()[0]
+    get = match.with_variables(client=client).render(match.role.get)
+
+    def run(exit_code):
+        script = f"{client}() {{ echo '{output}'; return {exit_code}; }}\n{get}"
+        return subprocess.run(["sh", "-c", script], capture_output=True, text=True, check=False)
+
+    done = run(0)
+    assert (done.returncode, done.stdout.strip()) == (0, value)
+    assert run(1).returncode != 0

@@ -20,6 +20,10 @@ from straybit_faults.wire import Direction, Field, FieldClass
 
 IMAGES = {"edge": "nginx", "blobs": "minio", "a": "node", "b": "node", "c": "node"}
 PAIR = {"b:a": "turns"}
+TRIO = {"b:a": "turns", "c:a": "turns"}
+ETCD = dict.fromkeys("abc", "etcd")
+KEYS = {"put": {"a": "put"}, "get": {"a": "get"}}
+LINEARIZABLE = "\n    trial.expect_linearizable()"
 DATA = {"write": {"a": "put", "b": "put"}, "read": {"a": "get", "b": "get"}}
 
 
@@ -55,6 +59,16 @@ def postgres_pair(*, failing="", **facts):
         command = TriedCommand(f"psql {key} $ID", "no\nsuch user" if key == failing else "")
         commands[key] = {"a": command, "b": command}
     return Drafts(PAIR, programs={"a": "postgres", "b": "postgres"}, commands=commands, **facts)
+
+
+def with_keys(links=TRIO, programs=ETCD, *, failing=(), **facts):
+    commands = {}
+    for key in ("put", "get", "delete"):
+        commands[key] = {
+            name: TriedCommand(f"ctl {key}\n$KEY", "denied" if (key, name) == failing else "")
+            for name in programs
+        }
+    return Drafts(links, programs=programs, commands=commands, **facts)
 
 
 def datagrams(*times, kind="ping", field_class=FieldClass.CHECKSUM):
@@ -133,6 +147,70 @@ def test_what_the_compose_file_has_is_used_and_left_out():
     assert "  healthy:\n    ring:" in drafts.description
     assert 'BitFlip("ring:ring", write=True)' in drafts.tests
     assert "wal-crc" not in drafts.tests
+
+
+def test_the_mixed_workload_meets_a_partition_before_any_damage():
+    """etcd documents linearizability, so its test asserts that."""
+    drafts = with_keys(hints=DATA, with_volumes=["a", "b"], holders=["a"])
+    assert "\n  delete:\n    etcd: |-\n      ctl delete\n      $$KEY\n" in drafts.description
+    _, after = drafts.tests.split('Isolate(node, within="etcd"), workload="mixed"')
+    for call in (LINEARIZABLE, "BitRot(", "write=True"):
+        assert call in after
+
+
+@pytest.mark.parametrize(
+    "facts",
+    [
+        pytest.param({"programs": dict.fromkeys("abc", "postgres")}, id="no promise"),
+        pytest.param({"hints": KEYS}, id="the user's commands"),
+        pytest.param({"programs": ETCD | {"blobs": "postgres"}}, id="another store"),
+        pytest.param({"s3_ports": {"blobs": 9000}}, id="S3 too"),
+        pytest.param({"links": PAIR, "programs": dict.fromkeys("ab", "etcd")}, id="no majority"),
+    ],
+)
+def test_a_promise_that_may_not_apply_is_only_a_comment(facts):
+    """It would fail a correct store, or have no verdict."""
+    tests = with_keys(**facts).tests
+    assert "# If your store promises more" in tests
+    assert LINEARIZABLE not in tests
+
+
+def test_a_single_server_gets_the_mixed_workload_with_a_kill():
+    """S3 needs no commands for it."""
+    server = {"programs": {"blobs": "minio server"}, "s3_ports": {"blobs": 9000}}
+    assert 'Kill(node), workload="mixed"' in Drafts({}, **server).tests
+    assert "neither cut off nor killed" in Drafts({}, unkillable={"blobs": "x"}, **server).omissions
+
+
+def test_one_failure_turns_put_get_and_delete_into_comments():
+    """They are no blanks, so the other tests can run."""
+    drafts = with_keys(failing=("get", "b"))
+    assert drafts.blanks == []
+    for key in ("put", "get", "delete"):
+        comment = f"denied\n  # {key}:\n  #   etcd: |-\n  #     ctl {key}\n  #     $$KEY\n"
+        assert comment in drafts.description
+    assert "mixed" not in drafts.tests
+    assert "`put` and `get` (denied)" in drafts.omissions
+
+
+def test_that_failure_does_not_affect_another_store():
+    """Both stand under the same key."""
+    drafts = with_keys(programs=ETCD | {"blobs": "postgres"}, failing=("put", "blobs"))
+    assert "\n  put:\n    etcd: |-\n      ctl put\n      $$KEY\n  #   blobs:" in drafts.description
+    assert drafts.tests.count("mixed") == 1
+
+
+def test_the_users_put_gets_no_drafted_delete():
+    """That would acknowledge the delete of another key."""
+    assert "delete" not in with_keys(hints=KEYS).description
+
+
+def test_an_unknown_store_gets_the_mixed_test_once_it_has_the_commands():
+    """Until then, comments show where they go."""
+    drafts = Drafts(PAIR)
+    assert "  # put:\n  #   peers: |-\n  #     COMMAND\n" in drafts.description
+    assert "mixed" not in drafts.tests
+    assert "mixed" in Drafts(PAIR, hints=KEYS).tests
 
 
 def test_a_balancer_changes_the_uploads():
