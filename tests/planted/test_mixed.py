@@ -14,6 +14,7 @@ from straybit.chaos.cluster import with_workload
 from straybit.chaos.errors import TargetError, UnsupportedError
 from straybit.chaos.history.operations import Origin
 from straybit.chaos.history.records import TrialHistory
+from straybit.chaos.workload.mixed.clients import KeyClient
 
 from .memory import NODES, as_workload
 
@@ -307,6 +308,27 @@ class TestTheTryout:
         ):
             trial.watch(3)
         assert "the mixed workload stopped at its limit of 20" in describe_data(trial.history)
+
+
+def test_commands_do_not_overload_the_machine(mixed, nodes, monkeypatch):
+    """Operations get ten times slower after the tryout, and share one processor."""
+    monkeypatch.setattr(KeyClient, "starts_processes", True)
+    running, counts = [], []
+
+    def work(key):
+        running.append(key)
+        counts.append(len(running))
+        nodes[0].clock.pause(10 * LATENCY_S * len(running))
+        running.pop()
+        return nodes[0].data.get(key)
+
+    with mixed(watch_s=0) as trial:
+        for node in nodes:
+            node.load = work
+        trial.watch(10)
+        assert sum(counts[-10:]) / 10 < 3
+        for node in nodes:
+            del node.load
 
 
 class Orders:

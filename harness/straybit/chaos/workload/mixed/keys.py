@@ -24,7 +24,8 @@ MAX_WRITES = 20
 MAX_HOT_S = 2.0
 """How long a key stays hot once it has a value, so that a slow store also leaves many."""
 KEYS_PER_LISTING = 10
-MAX_QUOTED_BYTES = 60
+MAX_QUOTED_LENGTH = 40
+MAX_MASKED_BYTES = 4096
 
 
 class HotKey:
@@ -66,9 +67,11 @@ class HotKey:
         digest = digest_of(body)
         if name := self._names.get(digest):
             return name
-        if len(body) <= MAX_QUOTED_BYTES:
-            return gate.mask(repr(body.decode(errors="replace")))
-        return f"{len(body):,} bytes with the digest {digest}"
+        text = body[:MAX_MASKED_BYTES].decode(errors="replace")
+        beginning = ascii(gate.mask(text)[:MAX_QUOTED_LENGTH])
+        if len(body) <= MAX_QUOTED_LENGTH:
+            return beginning
+        return f"{len(body):,} bytes with the digest {digest} ({beginning}...)"
 
     def name_of_size(self, size: int) -> str:
         """Return the same for the size in a listing."""

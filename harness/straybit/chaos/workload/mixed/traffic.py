@@ -39,12 +39,34 @@ WRITE_TIMEOUTS_S = (3.0, OPERATION_TIMEOUT_S)
 """Each node gets a client with each. One that gives up interrupts its write, which is a fault."""
 READ_TIMEOUT_S = 1.0
 """That of the clients that only read. The others all hang in writes if their node is cut off."""
-MIN_TIMEOUT_IN_READS = 8
+MIN_TIMEOUT_IN_READS = 30
 MIN_NODES = 3
 """Fewer nodes get as many clients as this number would."""
 MIN_BALANCERS = 9
 """The same if each has several servers. One that is cut off then makes all clients hang in turn."""
 MAX_OPERATIONS_PER_S = 150
+ADAPTATION = 0.1
+"""The weight of the latest operation in the pace."""
+
+
+class Pace:
+    """Together, the clients send about as many operations as one could send in a row.
+
+    A command takes a whole processor. The pauses are random, so operations overlap all the same.
+    """
+
+    def __init__(self, operation_s: float, *, clients: float) -> None:
+        self._operation_s = operation_s
+        self._clients = clients
+
+    def adapt_to(self, took_s: float) -> None:
+        """Follow the speed of the machine. One operation that a fault held up changes little."""
+        change_s = min(took_s - self._operation_s, 2 * self._operation_s)
+        self._operation_s += ADAPTATION * change_s
+
+    def draw_pause_s(self, dice: random.Random) -> float:
+        """Return the time between two operations of one client."""
+        return dice.uniform(0, 2 * self._clients * max(self._operation_s, 1 / MAX_OPERATIONS_PER_S))
 
 
 def start_clients(
@@ -56,27 +78,33 @@ def start_clients(
     slowdown: float,
     max_writes: int,
 ) -> None:
-    """Run clients until `pacer` is closed.
-
-    Together they send no more operations than one client could read, since a command takes
-    a whole processor. Their pauses are random, so operations overlap all the same.
-    """
+    """Run clients until `pacer` is closed."""
     clients = list(_connect_clients(session, has_fault))
-    mean_pause_s = len(clients) * slowdown * max(session.usual_read_s, 1 / MAX_OPERATIONS_PER_S)
+    pace = Pace(session.usual_read_s, clients=len(clients) * slowdown)
 
     def take_turn(client: _Client) -> float:
-        due = session.clock.now() + client.dice.uniform(0, 2 * mean_pause_s)
         if session.write_count >= max_writes:
             session.layout.why_stopped = (
                 f"the mixed workload stopped at its limit of {max_writes:,} writes"
             )
-        elif not must_wait():
-            client.send_next()
-        return due - session.clock.now()
+        if session.layout.why_stopped or must_wait():
+            return pace.draw_pause_s(client.dice)
+
+        began = session.clock.now()
+        is_answered = client.send_next()
+        took_s = session.clock.now() - began
+        # Only a fault explains a failure. Otherwise, more work could keep a store from recovering.
+        is_telling = is_answered or not has_fault()
+        if client.requests.client.starts_processes:
+            if is_telling:
+                pace.adapt_to(took_s)
+            return pace.draw_pause_s(client.dice)
+        backs_off = is_telling and not is_answered
+        return pace.draw_pause_s(client.dice) + (took_s if backs_off else -took_s)
 
     for client in clients:
         pacer.after_work(client.requests.close)
-        pacer.repeat(partial(take_turn, client), after_s=client.dice.uniform(0, mean_pause_s))
+        pacer.repeat(partial(take_turn, client), after_s=pace.draw_pause_s(client.dice) / 2)
 
 
 def _connect_clients(session: MixedSession, has_fault: Callable[[], bool]) -> Iterator[_Client]:
@@ -109,7 +137,8 @@ class _Client:
     can_write: bool = False
     """Whether its last write was answered. If not, it sends only puts, which excuse no loss."""
 
-    def send_next(self) -> None:
+    def send_next(self) -> bool:
+        """Return whether the operation got an answer."""
         (kind,) = self.dice.choices(list(self.weights), list(self.weights.values()))
         keys = self.session.keys
         with suppress(Exception):  # the log has it
@@ -121,6 +150,8 @@ class _Client:
                 self._write(Kind.PUT, keys.for_write(self.dice))
             elif self.dice.random() >= COLD_SHARE or not self._write_cold_key():
                 self._write(kind, keys.for_write(self.dice))
+            return True
+        return False
 
     def _write_cold_key(self) -> bool:
         """Use up a cold key during a fault, or else add one. Return whether there was a write."""

@@ -24,6 +24,8 @@ ELECTION_TIMEOUT_S = 30.0
 RIVALS_TIMEOUT_S = 3.0
 """How long to wait for all but one leader to step down. A sharded store keeps several."""
 LEADER_POLL_S = 0.2
+MIN_TIMEOUT_S = 3.0
+"""Each command that times out takes a new shell, which is slow."""
 
 
 @dataclass(frozen=True)
@@ -52,6 +54,8 @@ class CommandClient:
 
 class KeyCommands(KeyClient):
     """See `KeyClient`. `commands` has the texts of `put`, `get` and `delete`. Thread-safe."""
+
+    starts_processes = True
 
     def __init__(
         self,
@@ -139,7 +143,7 @@ def key_store(host: ComposeHost) -> DataStore | None:
         commands = {key: by_node[node] for key, by_node in by_key.items() if node in by_node}
         if not services.shells.has_shell(container_of(node)):
             timeout_s = OPERATION_TIMEOUT_S  # there, ending a command takes a helper container
-        return KeyCommands(services, container_of(node), commands, timeout_s)
+        return KeyCommands(services, container_of(node), commands, max(timeout_s, MIN_TIMEOUT_S))
 
     return DataStore(
         "`put` and `get`",
