@@ -12,7 +12,7 @@ from contextlib import ExitStack, closing
 
 from straybit.backends.containers.engine import ask_docker, find_engine
 from straybit.targets.compose.disks.agent import AgentContainer
-from straybit.targets.compose.disks.cluster_disks import MAX_SNAPSHOT_BYTES
+from straybit.targets.compose.disks.volumes import MAX_VOLUME_BYTES
 from straybit.targets.compose.network.image import proxy_image
 from straybit_faults.disk import protocol
 
@@ -34,7 +34,7 @@ def measure(image: str, size_mb: int) -> str:
     with ExitStack() as stack:
         stack.callback(ask_docker, ["volume", "rm", data, saved])
         agent = stack.enter_context(closing(AgentContainer(image, [data], snapshot=saved)))
-        agent.do(protocol.CheckSpace(MAX_SNAPSHOT_BYTES))  # also waits for its start
+        agent.do(protocol.CheckSpace(MAX_VOLUME_BYTES))  # also waits for its start
         file = f"{protocol.VOLUMES}/{data}/file"
         fill = f"(head -c {size_mb}MB /dev/urandom; echo {VALUE}) >{file}; sync -f {file}"
         ask_docker(["exec", agent.name, "sh", "-c", fill])

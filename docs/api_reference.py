@@ -9,7 +9,7 @@ SECTIONS = {
     "The fixture `cluster`": "Cluster Partition",
     "Trials": "Trial Step TrialFailed CommandError InvalidTrial",
     "Faults on links": "BitFlip FaultyBalancer Isolate PacketLoss Toxic Flip",
-    "Faults of hosts": "Kill Pause Restart BitRot FullDisk SlowDisk WrongClock",
+    "Faults of hosts": "Kill Pause Restart BitRot PowerLoss EmptyDisk FullDisk SlowDisk WrongClock",
     "Targets": "Compose target.Target target.Host target.System target.Answer",
     "Scenarios and campaigns": "scenario Run stepped",
     "Testing wires and targets": "testing.check_wire testing.read_messages testing.check_target",

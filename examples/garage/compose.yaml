@@ -47,6 +47,8 @@ configs: # not bind mounts, because an engine such as docker:dind may not see ou
       metadata_dir = "/var/lib/garage/meta"
       data_dir = "/var/lib/garage/data"
       db_engine = "lmdb"
+      data_fsync = ${FSYNC:-false} # false is the default of both
+      metadata_fsync = ${FSYNC:-false}
       replication_factor = 3
       rpc_bind_addr = "0.0.0.0:3901"
       rpc_secret = "5ec2e75ec2e75ec2e75ec2e75ec2e75ec2e75ec2e75ec2e75ec2e75ec2e75ec2"
@@ -91,6 +93,8 @@ x-straybit:
     lb: {access_key: *key, secret_key: *secret}
   groups:
     storage: [storage-1, storage-2, storage-3]
+  healthy:
+    storage: /garage status
   checks:
     block-hash: Block \S+ is corrupted
   may_restore: [storage]

@@ -9,6 +9,7 @@ from straybit.compat.modules import install
 if TYPE_CHECKING:
     from straybit.chaos.cluster import Cluster
     from straybit.chaos.errors import CommandError, InvalidTrial, TrialFailed
+    from straybit.chaos.faults.empty_disk import EmptyDisk
     from straybit.chaos.faults.faulty_balancer import FaultyBalancer
     from straybit.chaos.faults.flips import BitFlip, Toxic
     from straybit.chaos.faults.host_faults import (
@@ -23,6 +24,7 @@ if TYPE_CHECKING:
     from straybit.chaos.faults.packet_loss import PacketLoss
     from straybit.chaos.faults.partition import Isolate, Partition
     from straybit.chaos.faults.plan import Step
+    from straybit.chaos.faults.power_loss import PowerLoss
     from straybit.chaos.faults.provoke import Provoke
     from straybit.chaos.trial.trial import Trial
     from straybit.chaos.workload.stores import Client
@@ -41,6 +43,7 @@ __all__ = [
     "Cluster",
     "CommandError",
     "Compose",
+    "EmptyDisk",
     "FaultyBalancer",
     "Flip",
     "FullDisk",
@@ -51,6 +54,7 @@ __all__ = [
     "PacketLoss",
     "Partition",
     "Pause",
+    "PowerLoss",
     "Provoke",
     "Restart",
     "Run",
@@ -71,6 +75,7 @@ _MODULE_OF = {
     "Cluster": "straybit.chaos.cluster",
     "Compose": "straybit.targets.compose.target",
     "CommandError": "straybit.chaos.errors",
+    "EmptyDisk": "straybit.chaos.faults.empty_disk",
     "FaultyBalancer": "straybit.chaos.faults.faulty_balancer",
     "Flip": "straybit_faults.flip",
     "InvalidTrial": "straybit.chaos.errors",
@@ -78,6 +83,7 @@ _MODULE_OF = {
     "Outcome": "straybit.outcome",
     "PacketLoss": "straybit.chaos.faults.packet_loss",
     "Partition": "straybit.chaos.faults.partition",
+    "PowerLoss": "straybit.chaos.faults.power_loss",
     "Provoke": "straybit.chaos.faults.provoke",
     "Run": "straybit.search.scenarios.run",
     "Step": "straybit.chaos.faults.plan",

@@ -10,12 +10,12 @@ from straybit import (
     Cluster,
     Compose,
     FaultyBalancer,
-    FullDisk,
     InvalidTrial,
     Isolate,
     Kill,
     Pause,
     Restart,
+    SlowDisk,
     Toxic,
     TrialFailed,
 )
@@ -262,7 +262,7 @@ class OwnContract(Contract):
             with pytest.raises(ValueError, match="only the model of S3"):
                 call()
         with pytest.raises(ValueError, match="cannot reach the disk"):
-            cluster.trial(FullDisk("storage-1"))
+            cluster.trial(SlowDisk("storage-1", 1))
         with cluster.trial(self.covered) as trial:
             with pytest.raises(ValueError, match="only the model of S3"):
                 trial.expect_alarm()

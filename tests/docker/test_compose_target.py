@@ -11,7 +11,7 @@ from contextlib import closing
 
 import pytest
 
-from straybit import BitFlip, Compose, FullDisk, InvalidTrial, Kill, Pause, Toxic, TrialFailed
+from straybit import BitFlip, Compose, InvalidTrial, Kill, Pause, SlowDisk, Toxic, TrialFailed
 from straybit.backends import BackendError
 from straybit.report.values import change_of
 from straybit.search.campaign.diff import read_map
@@ -132,7 +132,7 @@ class TestOnOneApplication:
         """
         with pytest.raises(FlipIdError, match="there are test:web, web:db"):
             cluster.trial(BitFlip("wbe:db", value="1"))
-        for fault, words in ((Kill("wroker"), "worker"), (FullDisk("db"), "Use Kill")):
+        for fault, words in ((Kill("wroker"), "worker"), (SlowDisk("db", 1), "Use Kill")):
             with pytest.raises(FlipIdError, match=words), cluster.fault(fault):
                 pass
         monkeypatch.setattr("straybit.targets.compose.containers.ownership.LOCK_TIMEOUT_S", 0.0)

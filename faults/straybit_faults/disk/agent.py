@@ -6,7 +6,6 @@ Its container has no network, and mounts nothing but the volumes and their snaps
 from __future__ import annotations
 
 import itertools
-import sys
 from pathlib import Path
 
 import msgspec
@@ -14,8 +13,9 @@ import msgspec
 from straybit_faults.disk import protocol
 from straybit_faults.disk.damage import choose_site, flip
 from straybit_faults.disk.files import NodeFile, refuse_links, regular_files
-from straybit_faults.disk.protocol import DiskError, DiskReply, DiskRequest, NodeMounts
+from straybit_faults.disk.protocol import DiskRequest, NodeMounts
 from straybit_faults.disk.rotten_file import RottenFile
+from straybit_faults.disk.serving import serve
 from straybit_faults.disk.snapshot import FolderSnapshot
 
 
@@ -92,16 +92,7 @@ class DiskAgent:
 def main() -> None:
     """Answer each request on standard input."""
     agent = DiskAgent(Path(protocol.VOLUMES), Path(protocol.SNAPSHOT))
-    decoder: msgspec.json.Decoder[DiskRequest] = msgspec.json.Decoder(DiskRequest)
-    for line in sys.stdin.buffer:
-        try:
-            reply = DiskReply(agent.perform(decoder.decode(line)))
-        except DiskError as error:
-            reply = DiskReply(refusal=str(error))
-        except OSError as error:
-            reply = DiskReply(failure=str(error))
-        sys.stdout.buffer.write(msgspec.json.encode(reply) + b"\n")
-        sys.stdout.buffer.flush()
+    serve(msgspec.json.Decoder(DiskRequest), agent.perform)
 
 
 if __name__ == "__main__":

@@ -16,7 +16,7 @@ from straybit_faults.disk.protocol import DiskError
 
 SPARE_BYTES = 256 * 10**6
 """The space that a snapshot must leave for the nodes."""
-_STAT_BLOCK_BYTES = 512
+STAT_BLOCK_BYTES = 512
 
 
 class FolderSnapshot:
@@ -30,30 +30,30 @@ class FolderSnapshot:
 
     def check_space(self, max_bytes: int) -> None:
         """Refuse volumes that are too large. Holes do not count."""
-        used = _used_bytes(self._volumes)
+        used = used_bytes(self._volumes)
         free = shutil.disk_usage(self._store).free
-        holding = f"the volumes hold {_megabytes(used)}"
+        holding = f"the volumes hold {megabytes(used)}"
         if used > max_bytes:
             raise DiskError(
-                f"{holding}, and the limit of a snapshot is {_megabytes(max_bytes)}. Use less data"
+                f"{holding}, and the limit of a snapshot is {megabytes(max_bytes)}. Use less data"
             )
         if used + SPARE_BYTES > free:
             raise DiskError(
-                f"{holding}, and the engine's disk has only {_megabytes(free)} free. "
-                f"Make room for a copy and {_megabytes(SPARE_BYTES)} more"
+                f"{holding}, and the engine's disk has only {megabytes(free)} free. "
+                f"Make room for a copy and {megabytes(SPARE_BYTES)} more"
             )
 
     def copy(self) -> None:
         """Copy the volumes. The copy is no snapshot before `commit`."""
         self._partial.mkdir(mode=0o700)
         for volume in self._volumes.iterdir():
-            _copy_missing(volume, self._partial / volume.name, {})
+            copy_missing(volume, self._partial / volume.name, {})
 
     def commit(self) -> None:
         """Make the copy durable, and mark it as complete."""
-        _flush(self._store)
+        flush(self._store)
         self._partial.rename(self._complete)
-        _flush(self._store)
+        flush(self._store)
 
     def check_complete(self) -> None:
         """Refuse unless the snapshot has exactly these volumes."""
@@ -69,31 +69,33 @@ class FolderSnapshot:
         for volume in volumes:  # first, to make room
             _remove_different(volume, self._complete / volume.name)
         for volume in volumes:
-            _copy_missing(self._complete / volume.name, volume, {})
+            copy_missing(self._complete / volume.name, volume, {})
         for volume in volumes:
-            _flush(volume)
+            flush(volume)
 
 
 def _names_in(folder: Path) -> set[str]:
     return {child.name for child in folder.iterdir()}
 
 
-def _megabytes(size: int) -> str:
+def megabytes(size: int) -> str:
+    """Return a size as in `1,200 MB`."""
     return f"{size / 10**6:,.0f} MB"
 
 
-def _used_bytes(path: Path) -> int:
+def used_bytes(path: Path) -> int:
+    """Return the space that a file or a folder takes."""
     try:
         status = path.lstat()
-        size = status.st_blocks * _STAT_BLOCK_BYTES
+        size = status.st_blocks * STAT_BLOCK_BYTES
         if stat.S_ISDIR(status.st_mode):
-            return size + sum(map(_used_bytes, path.iterdir()))
+            return size + sum(map(used_bytes, path.iterdir()))
     except FileNotFoundError:  # the nodes are still running
         return 0
     return size // max(1, status.st_nlink)
 
 
-def _flush(folder: Path) -> None:
+def flush(folder: Path) -> None:
     """Write a folder's file system to disk, which is quicker than an fsync of each file."""
     fd = os.open(folder, os.O_RDONLY)
     try:
@@ -103,13 +105,13 @@ def _flush(folder: Path) -> None:
         os.close(fd)
 
 
-def _copy_missing(source: Path, target: Path, hard_links: dict[int, Path]) -> None:
+def copy_missing(source: Path, target: Path, hard_links: dict[int, Path]) -> None:
     """Create what `target` lacks. `hard_links` has the first copy of each shared inode."""
     status = source.lstat()
     if stat.S_ISDIR(status.st_mode):
         target.mkdir(exist_ok=True)
         for child in source.iterdir():
-            _copy_missing(child, target / child.name, hard_links)
+            copy_missing(child, target / child.name, hard_links)
     elif not os.path.lexists(target):
         _create(source, target, hard_links)
     os.chown(target, status.st_uid, status.st_gid, follow_symlinks=False)

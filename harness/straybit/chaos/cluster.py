@@ -247,7 +247,7 @@ class Cluster:
     def missing_permission(self) -> str:
         """Return why straybit may not damage the volumes, with the line that allows it; or "".
 
-        Without that permission, `BitRot` is an error. Pass this text to `pytest.skip` instead.
+        Without that permission, a fault of a disk is an error. Pass this to `pytest.skip` instead.
         """
         return self._site.disks.missing_permission()
 

@@ -11,6 +11,7 @@ import msgspec
 from straybit.chaos.errors import UnsupportedError
 from straybit.chaos.history.rot import RotHistory, RotRead
 from straybit.chaos.workload.session import StoreSession
+from straybit_faults.disk.private.protocol import CutResult, DiskUsage
 from straybit_faults.disk.protocol import FileStatus
 
 
@@ -80,8 +81,69 @@ class FileDamage(ABC):
         return ()
 
 
+class NodeDisks(ABC):
+    """The whole disks of the `nodes` that one fault hits. Methods raise InvalidTrial."""
+
+    nodes: tuple[str, ...]
+
+    @abstractmethod
+    def prepare(self) -> None:
+        """Put the cluster on disks that may be harmed, and sync them. Raises FlipIdError, too."""
+
+    @abstractmethod
+    def halt(self) -> None:
+        """Kill the nodes at one instant."""
+
+    @abstractmethod
+    def start(self) -> None:
+        """Start those that do not run."""
+
+    @abstractmethod
+    def start_crashed(self) -> None:
+        """Start the users of these disks that have exited by themselves."""
+
+    @abstractmethod
+    def cut_power(self, *, is_torn: bool, is_control: bool) -> dict[str, CutResult]:
+        """Lose what the halted nodes have not synced, and return the result for each."""
+
+    @abstractmethod
+    def erase(self) -> None:
+        """Remove all files of the halted nodes."""
+
+    @abstractmethod
+    def fill(self, free: int) -> int:
+        """Leave about `free` bytes on each disk, and return the most that any has."""
+
+    @abstractmethod
+    def make_room(self) -> None:
+        """Undo `fill`."""
+
+    @abstractmethod
+    def sign_of_no_space(self, since: float) -> str:
+        """Describe a log line or an exit that shows that a disk was full, or return ""."""
+
+    @abstractmethod
+    def usage(self, node: str) -> DiskUsage:
+        """Count the files of a node."""
+
+    @abstractmethod
+    def search(self, node: str, pattern: str, *, only_changed: bool = False) -> set[str]:
+        """Return the matches in a node's files, or in those that it changed since `prepare`."""
+
+    @abstractmethod
+    def find_elsewhere(self, node: str, pattern: str) -> str:
+        """Return a matching file that a node has written outside its disks, or ""."""
+
+
 class Disks:
     """Disks that are out of reach. A target overrides what it can do."""
+
+    are_real = False
+    """Whether they are file systems, and not simulated inside the nodes."""
+
+    def of_nodes(self, members: Sequence[str], fault: str, *, halts: bool) -> NodeDisks:
+        """Return the disks for the fault of that name. Raises FlipIdError if it must not happen."""
+        raise UnsupportedError(f"{fault} needs the volumes of a compose file. Use Kill.")
 
     def damage(self, aim: RotAim) -> FileDamage:
         """Return damage that has not happened yet. Raises FlipIdError if it must not."""

@@ -13,6 +13,7 @@ from straybit.cli._applications import say
 from straybit.cli._options import emit_or_print, json_option
 from straybit.quoting.gate import quote
 from straybit.targets.compose.attach.probe import ATTACH_CHECK, check_attaching
+from straybit.targets.compose.disks.private_disks import check_private_disks
 from straybit.targets.reference.backends import BACKENDS
 from straybit.targets.reference.doctor import CLUSTER_CHECK, check_cluster
 
@@ -26,7 +27,8 @@ def command(backend: str | None, as_json: bool) -> None:
     """Check which backends can run on this machine, and say what is missing.
 
     This starts a small cluster on each backend, as a run does.
-    Without --backend, this also tries to attach a proxy to a container of its own.
+    Without --backend, this also tries to attach a proxy to a container of its own,
+    and to make a private disk.
     The exit code is 2 if the chosen backend cannot run.
     """
     findings = list(_examine_all() if backend is None else _examine_one(backend))
@@ -43,7 +45,7 @@ def _examine_one(backend: str) -> list[Finding]:
 
 
 def _examine_all() -> Iterator[Finding]:
-    findings = examine(partial(check_attaching, say=say))
+    findings = examine(partial(check_attaching, say=say), partial(check_private_disks, say=say))
     for backend in BACKENDS:
         yield from _with_cluster(backend, findings)
     attaching = [finding for finding in findings if finding.backend == "compose"]

@@ -9,7 +9,7 @@ from straybit.backends.containers.engine import ask_docker
 from straybit.chaos.cluster import restore_volumes
 from straybit.chaos.workload.values import MARKER
 from straybit.targets.compose.containers.services import ComposeServices
-from straybit.targets.compose.disks import cluster_disks
+from straybit.targets.compose.disks import volumes
 from straybit.targets.compose.disks.agent import AgentContainer, VolumeRefusedError
 
 pytestmark = [pytest.mark.docker, pytest.mark.long, pytest.mark.timeout(600)]
@@ -122,7 +122,7 @@ def test_a_path_outside_the_volume_is_refused(cluster, digest, path, reason):
 
 def test_too_much_data_is_refused(cluster, digest, monkeypatch):
     """No file changes, and no snapshot stays."""
-    monkeypatch.setattr(cluster_disks, "MAX_SNAPSHOT_BYTES", 1)
+    monkeypatch.setattr(volumes, "MAX_VOLUME_BYTES", 1)
     before = digest(*NODES)
     with pytest.raises(VolumeRefusedError, match="the limit of a snapshot"):
         play_unjudged(cluster, RECORD)

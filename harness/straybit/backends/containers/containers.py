@@ -286,6 +286,8 @@ class Containers(ExitTracker):
 
     def kill(self, name: str) -> None:
         """See Services.kill."""
+        # The engine resumes a paused container only after this signal, so it does no more work.
+        self.set_paused(name, False)
         self._signal(name, "SIGKILL")
         self._wait_for_exit(name)
 

@@ -9,6 +9,7 @@ from typing import NamedTuple
 import msgspec
 from tenacity import retry, retry_if_result, stop_after_attempt, wait_exponential
 
+from straybit.backends.containers.covers import COVERS, uncover
 from straybit.backends.containers.engine import Engine, EngineError
 from straybit.backends.containers.owner import OWNER, RUN, is_alive
 
@@ -94,7 +95,7 @@ def remove(engine: Engine, leftover: Leftover) -> tuple[str, ...]:
     kinds: list[tuple[str, tuple[str, ...], Callable[[str], None]]] = [
         ("container", leftover.containers, partial(api.remove_container, force=True, v=True)),
         ("network", leftover.networks, api.remove_network),
-        ("volume", leftover.volumes, partial(api.remove_volume, force=True)),
+        ("volume", leftover.volumes, partial(_remove_volume, engine)),
     ]
     errors = []
     for kind, names, remove_by_name in kinds:
@@ -102,6 +103,13 @@ def remove(engine: Engine, leftover: Leftover) -> tuple[str, ...]:
             if error := _remove_one(engine, kind, name, remove_by_name):
                 errors.append(error)
     return tuple(errors)
+
+
+def _remove_volume(engine: Engine, name: str) -> None:
+    """The record of private disks stays until they no longer cover any volume."""
+    if covers := (engine.api.inspect_volume(name)["Labels"] or {}).get(COVERS):
+        uncover(engine, covers)
+    engine.api.remove_volume(name, force=True)
 
 
 @retry(

@@ -111,7 +111,9 @@ def explain_outcome(findings: TrialFindings) -> tuple[str, str]:
     )
     if findings.history.missing_logs and not findings.detections:
         reason += f"; there is no log of {', '.join(findings.history.missing_logs)}"
-    return name, "; ".join([reason, *(rot.describe() for rot in findings.rots)])
+    return name, "; ".join(
+        [reason, *(rot.describe() for rot in findings.rots), *findings.history.effects]
+    )
 
 
 def _describe_unanswered(answer: Answer, history: TrialHistory) -> str:

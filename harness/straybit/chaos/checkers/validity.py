@@ -35,18 +35,20 @@ def _reasons(findings: TrialFindings) -> Iterator[str]:
     yield from _delivery_problems(findings)
     yield _doubt_about_refusal(findings)
     if history.ended is not None:
-        yield doubt_about_rot(findings)
+        yield doubt_about_disks(findings)
     yield from _earlier_damage(findings)
     yield blame_host(findings)
     yield describe_unjudged(findings)
 
 
-def doubt_about_rot(findings: TrialFindings) -> str:
-    """Return why a damaged file that did no harm proves nothing, or an empty string."""
+def doubt_about_disks(findings: TrialFindings) -> str:
+    """Return why a fault of a disk that did no harm proves nothing, or an empty string."""
     has_ended = findings.history.ended is not None
     if findings.is_harm_proven or (has_ended and findings.stays_broken):
         return ""
-    return next(filter(None, (rot.doubt for rot in findings.rots)), "")
+    doubts = [rot.doubt for rot in findings.rots]
+    doubts += [period.doubt for period in findings.history.faults]
+    return next(filter(None, doubts), "")
 
 
 def describe_missing_logs(user: str, nodes: Collection[str]) -> str:

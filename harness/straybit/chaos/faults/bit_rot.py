@@ -35,6 +35,7 @@ class BitRot(RotAim, frozen=True, tag=True):
 
 class _Rot(Fault):
     damage: FileDamage
+    needs_preparation = True
 
     def __init__(self, rot: BitRot, damage: FileDamage) -> None:
         self.name = gate.mask(repr(rot))

@@ -9,7 +9,7 @@ from contextlib import AbstractContextManager, contextmanager, nullcontext
 
 from straybit.chaos.disks import FileDamage
 from straybit.chaos.history.records import FaultPeriod, ProbeResult
-from straybit.chaos.instruments import InstrumentedSystem
+from straybit.chaos.instruments import HealthProbe, InstrumentedSystem
 from straybit.chaos.workload.runner import Workload
 from straybit.target import Time
 from straybit_faults.flip import Flip
@@ -42,15 +42,21 @@ class Fault(ABC):
     """Whether it goes through every step, but changes nothing."""
     comes_last = False
     """Whether a trial applies it at the end of its block, instead of at the beginning."""
+    ends_at_once = False
+    """Whether a trial ends it right after it has begun, unless its step has a duration."""
     selects_messages = False
     """Whether it is waiting for some message, which the workload must not send."""
 
     needs_trial = False
     """Whether only a trial can bring it to its receiver, and judge it."""
+    needs_preparation = False
+    """Whether it cannot join a trial that is running, because `prepare` would come too late."""
     flip: Flip | None = None
     """What the proxy does for it, if it has an id that `straybit replay` accepts."""
     damage: FileDamage | None = None
     """The file that it damages. A trial leads the node to that damage."""
+    own_probe: HealthProbe | None = None
+    """Tells what its nodes still lack because of it, if no other probe can know that."""
     first_symptom: ProbeResult | None = None
     """How the health probe of its service failed when it began."""
 
@@ -89,6 +95,17 @@ class Fault(ABC):
     def provoke(self, workload: Workload | None) -> bool:
         """Send the traffic that the fault waits for. Return False to leave that to the trial."""
         return False
+
+    def await_evidence(self, timeout_s: float, *, is_alone: bool) -> None:  # noqa: B027 - optional
+        """Before `revert`, wait until a node has met the fault, unless its receipt shows that."""
+
+    def describe_effect(self) -> str:
+        """Return what it has done to a disk, for the reason of the outcome."""
+        return ""
+
+    def explain_doubt(self) -> str:
+        """Return why the absence of harm would prove nothing, in spite of the receipt."""
+        return ""
 
     def explain_miss(self) -> str:
         """Return why there is no receipt."""

@@ -1,6 +1,6 @@
 """Host faults: a slow, full or corrupted disk, a wrong clock, or an interrupted process.
 
-Slow and full disks and wrong clocks are simulated inside the node's process,
+In the model of S3, slow and full disks and wrong clocks are simulated inside the node's process,
 so they also end with that process.
 """
 
@@ -19,6 +19,7 @@ from straybit.backends import BackendError, StillRunningError
 from straybit.chaos.errors import InvalidTrial, Retry
 from straybit.chaos.faults.bit_rot import BitRot as BitRot  # noqa: PLC0414 - released in this module
 from straybit.chaos.faults.fault import Fault
+from straybit.chaos.faults.no_space import NoSpace
 from straybit.chaos.history.records import ProbeResult
 from straybit.chaos.site import Site
 
@@ -36,13 +37,18 @@ class SlowDisk(msgspec.Struct, frozen=True, tag=True):
 
 
 class FullDisk(msgspec.Struct, frozen=True, tag=True):
-    """A full disk: only `free` more bytes of data fit on it."""
+    """A full disk: only `free` more bytes of data fit on it.
+
+    With a compose file, this fills each volume of a node or a group.
+    """
 
     host: str
     free: int = 0
 
     def bind(self, site: Site) -> list[Fault]:
         """Return its effects on a cluster. Raises FlipIdError if that cannot have them."""
+        if site.disks.are_real:
+            return [NoSpace(repr(self), self.host, self.free, site)]
         disk = site.disks.control(self.host, "FullDisk").disk
         return [_Setting(self, site, partial(disk, free=self.free), undo=disk)]
 

@@ -53,7 +53,9 @@ def bind_plan(values: Iterable[Step | FaultValue | Flip], site: Site) -> list[Bo
     plan = []
     for value in values:
         step = value if isinstance(value, Step) else Step(value)
-        plan += [BoundStep(fault, step.at_s, step.for_s) for fault in bind(step.fault, site)]
+        for fault in bind(step.fault, site):
+            for_s = 0.0 if step.for_s is None and fault.ends_at_once else step.for_s
+            plan.append(BoundStep(fault, step.at_s, for_s))
     return plan
 
 

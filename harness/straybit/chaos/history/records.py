@@ -43,6 +43,10 @@ class FaultPeriod(msgspec.Struct, kw_only=True):
     receipts: tuple[Receipt | str, ...] = ()
     why_missed: str = ""
     """Why there is no receipt."""
+    effect: str = ""
+    """What it has done to a disk."""
+    doubt: str = ""
+    """Why the absence of harm would prove nothing."""
 
 
 class PlannedStep(msgspec.Struct, frozen=True, omit_defaults=True):
@@ -326,6 +330,11 @@ class TrialHistory(msgspec.Struct, HistoryAttributes, kw_only=True):
         for period in self.faults:
             receipts += [receipt for receipt in period.receipts if isinstance(receipt, Receipt)]
         return sorted(receipts, key=lambda receipt: receipt.seq)
+
+    @property
+    def effects(self) -> list[str]:
+        """What the trial's faults have done to disks."""
+        return [period.effect for period in self.faults if period.effect]
 
     def rounds(self, stage: TrialStage) -> list[ProbeRound]:
         """Return the rounds of probes in a stage."""

@@ -85,7 +85,9 @@ def check_available(history: TrialHistory, within_s: float, *, until: float) -> 
 
 def _stores_with_spared_nodes(history: TrialHistory) -> list[StoreLog]:
     if not history.periods:
-        raise UnsupportedError("a Restart comes after its block; use Kill with expect_available")
+        raise UnsupportedError(
+            "a PowerLoss or a Restart comes after its block; use Kill with expect_available"
+        )
     stores = [store for store in store_logs(history) if spared_nodes(history, store)]
     if not stores:
         raise UnsupportedError(

@@ -29,6 +29,7 @@ from straybit.chaos.history.records import (
     StateReading,
     TrialHistory,
 )
+from straybit.chaos.instruments import HealthProbe
 from straybit.chaos.trial.states import compare_states
 from straybit.chaos.trial.subject import Subject
 from straybit.chaos.trial.workloads import WorkloadStart
@@ -135,6 +136,11 @@ class Observer:
     def has_applied(self, fault: Fault) -> bool:
         """Return whether one of the trial's own faults has begun."""
         return fault in self._periods
+
+    def probes_of_faults(self) -> list[HealthProbe]:
+        """Return the probes of the trial's own faults that have begun."""
+        probes = (fault.own_probe for fault in self._periods)
+        return list(filter(None, probes))
 
     def fetch_receipts(self) -> None:
         """Update the receipts that are due. Raises ProxyError."""
@@ -354,6 +360,8 @@ class Observer:
         """Complete the history, and remember what later trials on this system must know."""
         history = self.history
         self.fetch_all()
+        for fault, period in self._periods.items():
+            period.effect, period.doubt = fault.describe_effect(), fault.explain_doubt()
         history.ended = self.subject.clock.now()
         findings = TrialFindings(history)
 

@@ -217,7 +217,7 @@ class Phases:
         """Check that the system is steady, and apply the faults.
 
         If the system is not steady, the trial is INVALID.
-        With `require_steady` or bit rot, that raises InvalidTrial before any fault.
+        With `require_steady` or a fault of a disk, that raises InvalidTrial before any fault.
         Raises InvalidTrial if this trial has already run.
         Raises ProxyError if a flip cannot be armed; none is left armed in that case.
         """
@@ -234,7 +234,7 @@ class Phases:
             if self.history.unsteady:
                 self._late_harm.check()
             self._late_harm.forget()
-            if require_steady or self._damages_files:
+            if require_steady or any(fault.needs_preparation for fault in self._faults):
                 self._require_steady()
             self._apply([fault for fault in self._untimed if not fault.comes_last])
             self._follow_plan()
@@ -298,8 +298,14 @@ class Phases:
         """End faults inside the block, after a last chance for their receipts and symptoms."""
         if any(fault.links for fault in faults):
             self.wait_delivered(self._system.sent_within_s)
+        self._await_evidence(faults)
         self._look_for_symptoms(faults)
         self._revert_each(faults)
+
+    def _await_evidence(self, faults: Iterable[Fault]) -> None:
+        for fault in filter(self._log.active.__contains__, faults):
+            is_alone = len(self._log.disruptions_since(self.history.start)) == 1
+            fault.await_evidence(Prober(self._observer).symptom_timeout_s, is_alone=is_alone)
 
     def _follow_plan(self) -> None:
         for change in self._schedule.due(self._clock.now):
@@ -315,7 +321,7 @@ class Phases:
     @contextmanager
     def _with_faults(self, faults: Sequence[Fault]) -> Iterator[None]:
         """Add a step to the running trial, for the duration of the block."""
-        if any(fault.damage for fault in faults):
+        if any(fault.needs_preparation for fault in faults):
             raise UnsupportedError(
                 f"{faults[0].name} must be prepared before the workload; "
                 "pass it to cluster.trial, in a Step if it is to come later"
@@ -515,6 +521,7 @@ class Phases:
 
     def _await_effect(self) -> None:
         self._end_superseded()
+        self._await_evidence(self._faults)
         self._apply([fault for fault in self._untimed if fault.comes_last])
         self._observer.fetch_side_faults()
         if active_unnoticed(self.history, self.history.faults):

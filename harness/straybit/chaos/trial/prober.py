@@ -62,6 +62,7 @@ class Prober:
         symptoms = [probe for probe in probes if probe.is_symptom]
         if symptoms[0].name != TESTS_OWN_PROBE:  # that one alone says what is broken
             symptoms = [*self._with_state(symptoms), *symptom_probes(self._observer)]
+        symptoms += self._observer.probes_of_faults()
         return self._run_round(
             symptoms, reads_all=len(self._history.periods) > 1 and not self._history.is_repair
         )
@@ -165,9 +166,9 @@ class Prober:
             self._was_disrupted() and not self._observer.cut_off()
         )
         probes = self._subject.system.health_probes(is_disrupted=is_disrupted)
-        if probes[0].name == TESTS_OWN_PROBE:
-            return probes
-        return [*probes, *write_probes(self._observer)]
+        if probes[0].name != TESTS_OWN_PROBE:
+            probes = [*probes, *write_probes(self._observer)]
+        return [*probes, *self._observer.probes_of_faults()]
 
     def _was_disrupted(self) -> bool:
         return any(period.is_disruptive for period in self._history.periods)

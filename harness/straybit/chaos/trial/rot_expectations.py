@@ -8,7 +8,7 @@ from straybit.chaos.checkers.findings import TrialFindings
 from straybit.chaos.checkers.load import excuse_absence, excuse_delay
 from straybit.chaos.checkers.rot import RotFindings
 from straybit.chaos.checkers.table import describe_harm
-from straybit.chaos.checkers.validity import doubt_about_rot
+from straybit.chaos.checkers.validity import doubt_about_disks
 from straybit.chaos.durations import format_duration
 from straybit.chaos.errors import InvalidTrial, Retry, TrialFailed
 from straybit.chaos.instruments import InstrumentedSystem
@@ -75,7 +75,7 @@ def _fail_absent(
 ) -> NoReturn:
     if findings.has_wrong_data or findings.crashed:
         _fail(f"{next(describe_harm(findings))}\n{message}")
-    if not rot.was_met and (doubt := doubt_about_rot(findings)):
+    if not rot.was_met and (doubt := doubt_about_disks(findings)):
         raise InvalidTrial(f"INVALID: {doubt}")
     if rot.latest.is_down:
         _fail(message)

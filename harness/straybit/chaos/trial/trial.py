@@ -496,7 +496,8 @@ class Trial(Phases):
         findings = self._findings()
         bounds = findings.recovery
         if findings.has_lost_writes:
-            self._fail("\n".join(dict.fromkeys([findings.data_problems[0], bounds.problems[0]])))
+            lines = [findings.data_problems[0], *self.history.effects, bounds.problems[0]]
+            self._fail("\n".join(dict.fromkeys(lines)))
         if bounds.at_most_s is None:
             result = "did not recover"
             if self._system.steady_s:
@@ -511,7 +512,7 @@ class Trial(Phases):
             deferred = self._deferred_failures()
             if deferred and self._require_ended().outcome is Outcome.DEGRADED:
                 deferred.pop(self, None)  # it is the same failure, which is raised only once
-            self._fail(bounds.with_cause(failure))
+            self._fail("\n".join([bounds.with_cause(failure), *self.history.effects]))
         if reason := why_untimed(self.history):
             self._void(f"{reason}. {self._system.probe_advice}".strip(), Retry.NEVER)
 

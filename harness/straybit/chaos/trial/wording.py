@@ -36,7 +36,7 @@ def describe_unexpected(
     lines = [f"{subject} {effect} ({record.outcome}).", record.why]
 
     if findings.has_lost_writes:
-        lines += [line for line in findings.data_problems if line != record.why]
+        lines += [line for line in findings.data_problems if not record.why.startswith(line)]
     problems = findings.recovery.problems
     is_explained = bool(record.receipts) and findings.has_wrong_data
     if problems and not is_explained and problems[0] not in "\n".join(lines):

@@ -32,6 +32,10 @@ class Quota:
         """Allow the deletion of an object."""
         self._objects[key] = digest_of(body)
 
+    def keys(self) -> list[str]:
+        """Return the objects of all trials so far that were not deleted."""
+        return list(self._objects)
+
     def upload(self, send: Callable[[S3Request], Reply], put: Callable[[], Reply]) -> Reply:
         """Call `put`. If that is denied, make room and try again."""
         reply = put()

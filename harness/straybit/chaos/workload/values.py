@@ -18,6 +18,8 @@ _HOT_MARKER = "sbhot"
 _COUNTING_DIGITS = 5
 """The values of one run differ only in this many digits at their end."""
 
+KEY_OR_VALUE_PATTERN = f"(?:{MARKER}|{_KEY_MARKER})[0-9a-f]{{14}}"
+
 _VALUE = re.compile(MARKER + "([0-9a-f]{14})")
 _KEY_OR_VALUE = re.compile(f"(?:{MARKER}|{_KEY_MARKER}|{_HOT_MARKER})([0-9a-f]{{14}})")
 
@@ -40,14 +42,24 @@ def searchable_run(run: int) -> int:
     return 0xF000_000F | (run & 0xFF_FFFF) << 4
 
 
+def digits_of(run: int) -> str:
+    """Return what all keys and values of a run contain."""
+    return f"{run:08x}"
+
+
 def prefix_of(run: int) -> str:
     """Return the beginning of every value of a run."""
-    return f"{MARKER}{run:08x}"
+    return MARKER + digits_of(run)
 
 
 def value_of(key: str) -> bytes:
     """Return the only value that is ever written to a key."""
     return (MARKER + key.removeprefix(_KEY_MARKER)).encode()
+
+
+def key_of(key_or_value: str) -> str:
+    """Return the key of a value, or a key as it is."""
+    return key_or_value.replace(MARKER, _KEY_MARKER)
 
 
 def count_values(text: str) -> Counter[str]:

@@ -20,6 +20,7 @@ from straybit.chaos.workload.s3_clients import CHECKSUMS
 from straybit.quoting import gate
 from straybit.targets.announce import announce
 from straybit.targets.compose.containers.shells import UserCommand
+from straybit.targets.compose.disks.node_disks import ContainerDisks
 from straybit.targets.compose.disks.volume_rot import VolumeRot
 from straybit.targets.compose.errors import LeakyCutError
 from straybit.targets.compose.evidence.data_commands import find_leader
@@ -57,6 +58,7 @@ def compose_site(system: ComposeSystem) -> Site:
 @dataclass(frozen=True)
 class _Volumes(Disks):
     system: ComposeSystem
+    are_real = True
 
     def damage(self, aim: RotAim) -> VolumeRot:
         system = self.system
@@ -65,6 +67,9 @@ class _Volumes(Disks):
         return VolumeRot(
             aim, system.backend, disks=system.disks, routes=routes, requests=system.trials.requests
         )
+
+    def of_nodes(self, members: Sequence[str], fault: str, *, halts: bool) -> ContainerDisks:
+        return ContainerDisks(self.system, members, fault, halts=halts)
 
     def missing_permission(self) -> str:
         return self.system.disks.missing_permission()

@@ -25,6 +25,7 @@ from straybit.targets.compose.containers.services import ComposeServices
 from straybit.targets.compose.description.hints import Hints, hints_in, ignored_hints
 from straybit.targets.compose.description.mounts import explain_missing_mounts
 from straybit.targets.compose.disks.cluster_disks import ClusterDisks
+from straybit.targets.compose.disks.private_disks import refuse_left_disks
 from straybit.targets.compose.disks.snapshot import refuse_left_snapshot
 from straybit.targets.compose.errors import CannotAttachError, FailingTestError
 from straybit.targets.compose.fallback.proxying import recreate_behind_proxies
@@ -122,6 +123,7 @@ def behind_proxies(
     guardian = ownership.lock(application, show_progress)
     with clean_up_on_error(guardian.close):
         refuse_left_snapshot(application.engine, application.project)
+        refuse_left_disks(application.engine, application.project)
         created = ownership.CreatedVolumes()
         was_running = bool(application.summaries(*STARTED))
         with _blaming_mounts(application, image):

@@ -231,12 +231,17 @@ class ComposeSystem(InstrumentedSystem):
         remember_damage(self._services)
 
     def restore_volumes(self) -> None:
-        """Undo all bit rot, and wait until the nodes work again. Raises BackendError."""
+        """Undo all faults of disks, and wait until the nodes work again. Raises BackendError."""
         if not self.disks.restore():
             return
+        forget_earlier_trials(self.backend)
+        if problems := self.await_restart():
+            announce(f"The volumes are restored, but the nodes do not work yet: {problems[0]}")
+
+    def await_restart(self) -> Sequence[str]:
+        """Wait for nodes that were all restarted, and return what is still wrong."""
         self.note_disturbance()
         self.backend.s3_endpoints.forget_bucket()
-        forget_earlier_trials(self.backend)
 
         def start_and_probe() -> Sequence[str]:
             if absent := self.health.absent():  # a service may exit while its peers are down
@@ -244,8 +249,7 @@ class ComposeSystem(InstrumentedSystem):
             return absent or self.health.failures() or self.try_uploads() or self._try_reads()
 
         timeout_s = SILENT_WAIT_S if is_stopping() else START_TIMEOUT_S
-        if problems := await_no_problems(start_and_probe, LIVE, timeout_s, every_s=START_POLL_S):
-            announce(f"The volumes are restored, but the nodes do not work yet: {problems[0]}")
+        return await_no_problems(start_and_probe, LIVE, timeout_s, every_s=START_POLL_S)
 
     def _try_reads(self) -> list[str]:
         try:

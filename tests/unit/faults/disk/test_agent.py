@@ -71,7 +71,7 @@ def test_an_interrupted_restore_can_be_repeated(agent, volume, tmp_path, monkeyp
     os.mkfifo(volume / "pipe")
     before = describe(volume), describe(outside)
     damage(agent)
-    monkeypatch.setattr(snapshot, "_flush", lambda _: None)
+    monkeypatch.setattr(snapshot, "flush", lambda _: None)
 
     for step in range(len(before[0])):
         shutil.rmtree(volume / "folder")

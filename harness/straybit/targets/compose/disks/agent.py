@@ -1,4 +1,4 @@
-"""The container in which `straybit_faults.disk.agent` runs."""
+"""The containers in which the agents of `straybit_faults.disk` run."""
 
 from __future__ import annotations
 
@@ -12,6 +12,7 @@ from typing import TypeVar
 
 import msgspec
 
+from straybit.backends.containers.covers import CONFINEMENT
 from straybit.backends.containers.engine import (
     EngineError,
     ask_docker,
@@ -20,6 +21,7 @@ from straybit.backends.containers.engine import (
 )
 from straybit.backends.threads import DeferredSignals
 from straybit.chaos.errors import UnsupportedError
+from straybit_faults.disk.private.protocol import PrivateRequest
 from straybit_faults.disk.protocol import SNAPSHOT, VOLUMES, DiskReply, DiskRequest
 
 T = TypeVar("T")
@@ -30,44 +32,20 @@ REQUEST_TIMEOUT_S = 600.0
 EXIT_TIMEOUT_S = 30.0
 
 _REPLY = msgspec.json.Decoder(DiskReply)
-_CONFINEMENT = (
-    "--network=none",
-    "--read-only",
-    "--log-driver=none",
-    "--security-opt=no-new-privileges",
-    "--user=0:0",
-    "--cap-drop=ALL",
-    # These four of Docker's defaults let it copy other users' files with their owners and modes.
-    "--cap-add=DAC_OVERRIDE",
-    "--cap-add=FOWNER",
-    "--cap-add=CHOWN",
-    "--cap-add=FSETID",
-)
 
 
 class VolumeRefusedError(UnsupportedError):
     """straybit will not, or cannot, change these files. It has changed none."""
 
 
-class AgentContainer:
-    """Starts the agent on these volumes. Without a `snapshot` volume, it can only read them."""
+class AgentProcess:
+    """Starts an agent. `arguments` are the last ones of `docker run`."""
 
-    def __init__(
-        self,
-        image: str,
-        volumes: Iterable[str],
-        *,
-        snapshot: str = "",
-        labels: Mapping[str, str] = {},
-    ) -> None:
+    def __init__(self, arguments: Iterable[str], labels: Mapping[str, str]) -> None:
         self.name = f"straybit-disks-{secrets.token_hex(4)}"
-        words = ["docker", "run", "--interactive", "--rm", f"--name={self.name}", *_CONFINEMENT]
+        words = ["docker", "run", "--interactive", "--rm", f"--name={self.name}"]
         words += [f"--label={key}={value}" for key, value in {AGENT: "", **labels}.items()]
-        options = "volume-nocopy" if snapshot else "volume-nocopy,readonly"
-        words += [f"--mount=src={name},dst={VOLUMES}/{name},{options}" for name in volumes]
-        if snapshot:
-            words.append(f"--mount=src={snapshot},dst={SNAPSHOT}")
-        words += ["--entrypoint=python3", image, "-P", "-m", "straybit_faults.disk.agent"]
+        words += arguments
         self._errors = TemporaryFile()  # noqa: SIM115 - `close` closes it
         self._client = subprocess.Popen(
             words,
@@ -83,7 +61,7 @@ class AgentContainer:
         """Whether it can take requests."""
         return self._client.poll() is None
 
-    def do(self, request: DiskRequest) -> object:
+    def do(self, request: DiskRequest | PrivateRequest) -> object:
         """Perform a request; Ctrl-C waits for it. Raises VolumeRefusedError and EngineError."""
         with DeferredSignals():
             line = self._exchange(msgspec.json.encode(request) + b"\n")
@@ -94,7 +72,7 @@ class AgentContainer:
             raise EngineError(f"the disk agent failed: {reply.failure}")
         return reply.result
 
-    def ask(self, request: DiskRequest, result_type: type[T]) -> T:
+    def ask(self, request: DiskRequest | PrivateRequest, result_type: type[T]) -> T:
         """Like `do`, for a request that has a result."""
         return msgspec.convert(self.do(request), result_type)
 
@@ -133,3 +111,22 @@ class AgentContainer:
             ask_docker(["rm", "--force", self.name])
         self._client.kill()
         self._client.wait()
+
+
+class AgentContainer(AgentProcess):
+    """The agent of bit rot, on these volumes. Without a `snapshot` volume, it can only read."""
+
+    def __init__(
+        self,
+        image: str,
+        volumes: Iterable[str],
+        *,
+        snapshot: str = "",
+        labels: Mapping[str, str] = {},
+    ) -> None:
+        options = "volume-nocopy" if snapshot else "volume-nocopy,readonly"
+        words = [f"--mount=src={name},dst={VOLUMES}/{name},{options}" for name in volumes]
+        if snapshot:
+            words.append(f"--mount=src={snapshot},dst={SNAPSHOT}")
+        words += ["--entrypoint=python3", image, "-P", "-m", "straybit_faults.disk.agent"]
+        super().__init__([*CONFINEMENT, *words], labels)

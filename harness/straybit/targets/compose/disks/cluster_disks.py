@@ -2,32 +2,37 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+import itertools
+from collections.abc import Collection, Iterable, Iterator
 from contextlib import ExitStack, closing, contextmanager
+from functools import partial
 from ipaddress import ip_address
 
 from tenacity import retry, retry_if_exception_type, stop_after_attempt
 
 from straybit.backends import BackendError
+from straybit.backends.clock import LIVE
 from straybit.backends.containers.containers import service_of
+from straybit.backends.containers.covers import Covers
 from straybit.backends.containers.engine import EngineError, ask_docker
 from straybit.backends.containers.guardian import DockerCall, Guardian, Removal
 from straybit.backends.containers.owner import OWNER, RUN, this_owner
 from straybit.backends.threads import DeferredSignals
 from straybit.targets.announce import announce
+from straybit.targets.compose.containers.group import STARTED
 from straybit.targets.compose.containers.ownership import CreatedVolumes
 from straybit.targets.compose.containers.services import ComposeServices
 from straybit.targets.compose.disks import volumes
 from straybit.targets.compose.disks.agent import AgentContainer, VolumeRefusedError
+from straybit.targets.compose.disks.private_disks import PrivateDisks
 from straybit.targets.compose.disks.snapshot import VolumeSnapshot
 from straybit_faults.disk import protocol
 from straybit_faults.disk.protocol import NodeMounts, StoredFile
 
-MAX_SNAPSHOT_BYTES = 5 * 10**9
-"""The limit for all volumes together. The nodes are paused while they are copied."""
 PAUSE_ATTEMPTS = 3
 """On a busy machine, the engine may be "unable to freeze" a container."""
 _UNDO_KEY = "disks"
+_ONE_KIND = "one test cannot have both BitRot and a fault of whole disks. Split it"
 
 
 class ClusterDisks:
@@ -43,6 +48,8 @@ class ClusterDisks:
         self._created = created
         self._snapshot: VolumeSnapshot | None = None
         self._agent: AgentContainer | None = None
+        self._private: PrivateDisks | None = None
+        self.cut_numbers = itertools.count()
         self._start_order: list[str] = []
         self.is_damaged = False
 
@@ -107,21 +114,114 @@ class ClusterDisks:
         names = volumes.volumes_in(*nodes.values())
         volumes.refuse_other_users(application.engine, application.project, names)
         for name in nodes:
-            if refusal := services.stop_refusal(service_of(name)):
-                raise VolumeRefusedError(
-                    f"a restore has to stop {name}, but {refusal.reason}. {refusal.advice}"
-                )
+            self._require_stoppable(name)
+
+    def _require_stoppable(self, name: str) -> None:
+        if refusal := self._services.stop_refusal(service_of(name)):
+            raise VolumeRefusedError(
+                f"a restore has to stop {name}, but {refusal.reason}. {refusal.advice}"
+            )
 
     def _peers_of(self, nodes: Iterable[str]) -> list[str]:
         """Return the containers whose data is printed by the same command as that of a node."""
         hints = self._services.hints
         peers = []
-        for commands in (hints.read, hints.state):
+        for commands in (hints.read, hints.get, hints.state):
             of_nodes = {commands.get(service_of(node)) for node in nodes} - {None}
             for name in self._services.names:
                 if commands.get(service_of(name)) in of_nodes:
                     peers.append(name)
         return peers
+
+    def users_of(self, names: Collection[str]) -> list[str]:
+        """Return the containers that mount any of these volumes, even if only to read it."""
+        details = self._services.details
+        return [
+            name
+            for name in self._services.names
+            if any(mount.name in names for mount in details[name].mounts)
+        ]
+
+    # -- private disks -----------------------------------------------------------------------------
+
+    @property
+    def private(self) -> PrivateDisks:
+        """The disks, which exist from `make_private` to `restore`."""
+        if self._private is None:
+            raise EngineError("the volumes have been restored already")
+        return self._private
+
+    def make_private(self) -> bool:
+        """Restart all nodes on copies of their volumes. Return False if that was done before."""
+        if self._snapshot is not None:
+            raise VolumeRefusedError(_ONE_KIND)
+        if self._private is not None:
+            self._require_saved(self._private.covers.volumes)
+            return False
+        self.require_restorable()
+        services, application = self._services, self._application
+        names = volumes.volumes_in(*self.nodes().values())
+        users = sorted(self.users_of(names), key=self._addresses)
+        self._require_restartable(users)
+        covers = Covers(self._image, tuple(sorted(names)), services.engine_names(users))
+        with DeferredSignals(), ExitStack() as on_error:
+            may_link = names <= self._created.names
+            self._private = PrivateDisks(
+                application.engine, self._guardian, application.project, covers, may_link=may_link
+            )
+            self._start_order = users
+            self.is_damaged = True
+            on_error.callback(self.restore)
+            announce(
+                f"Restarting {', '.join(sorted(users))} on copies of their volumes. "
+                "One container gets SYS_ADMIN and loop devices for that."
+            )
+            services.stop_together(users)
+            self._private.cover()
+            self.start(users)
+            on_error.pop_all()
+        return True
+
+    def _require_restartable(self, names: Iterable[str]) -> None:
+        for name in names:
+            if not self._services.running(name):
+                raise VolumeRefusedError(f"{name} is not running. End that fault first")
+            self._require_stoppable(name)
+
+    def halt(self, names: Collection[str]) -> None:
+        """Kill containers, so that none of them sees another one go."""
+        services = self._services
+        with DeferredSignals():
+            running = list(filter(services.running, names))
+            if len(running) > 1:
+                LIVE.together([partial(self._pause, name) for name in running])
+            self._kill(names)
+
+    def _kill(self, names: Collection[str]) -> None:
+        services = self._services
+        for name in names:
+            services.kill(name)
+        # A restart policy may be about to start a node that has exited.
+        if restarting := [name for name in names if services.status(name) in STARTED]:
+            ask_docker(["stop", "-t", "0", *services.engine_names(restarting)])
+            services.stop_together(names)
+
+    def start(self, names: Collection[str]) -> None:
+        """Start those of these containers that have exited, in the order of their addresses."""
+        self._services.start_together([name for name in self._start_order if name in names])
+
+    def _remove_private(self) -> None:
+        private, self._private = self.private, None
+        self.is_damaged = False
+        announce(f"Restoring the volumes of {', '.join(sorted(self._start_order))}.")
+        try:
+            with closing(private.agent):
+                self._kill(self._start_order)
+            private.remove()
+        except BackendError as error:
+            message = f"The volumes were not restored: {error}. Run `straybit sweep` afterwards."
+            raise EngineError(message) from None
+        self.start(self._start_order)
 
     # -- the snapshot ------------------------------------------------------------------------------
 
@@ -134,8 +234,10 @@ class ClusterDisks:
 
     def save(self) -> None:
         """Take a snapshot of all volumes at one moment, unless there is one."""
+        if self._private is not None:
+            raise VolumeRefusedError(_ONE_KIND)
         if self._snapshot is not None:
-            self._require_saved(self._snapshot)
+            self._require_saved(self._snapshot.contents)
             return
         self.require_restorable()
         nodes = self.nodes()
@@ -147,18 +249,18 @@ class ClusterDisks:
             self._snapshot = VolumeSnapshot.create(application.engine, application.project, names)
             on_error.callback(self.restore)
             self._start_agent(self._snapshot)
-            self.agent.do(protocol.CheckSpace(MAX_SNAPSHOT_BYTES))
+            self.agent.do(protocol.CheckSpace(volumes.MAX_VOLUME_BYTES))
             with self.paused(nodes):
                 self.agent.do(protocol.CopyVolumes())
             self.agent.do(protocol.CommitSnapshot())
             on_error.pop_all()
 
-    def _require_saved(self, snapshot: VolumeSnapshot) -> None:
+    def _require_saved(self, saved: Collection[str]) -> None:
         for name, mounts in self.nodes().items():
-            if not volumes.volumes_in(mounts).issubset(snapshot.contents):
+            if not volumes.volumes_in(mounts).issubset(saved):
                 raise VolumeRefusedError(
                     f"the new container of {name} has a volume that is not in the snapshot. "
-                    "Replace it before the test's first bit rot, or let it keep its volumes"
+                    "Replace it before the test's first fault of a disk, or let it keep its volumes"
                 )
 
     def damage(self, request: protocol.DamageFile) -> protocol.DamagedFile:
@@ -178,6 +280,9 @@ class ClusterDisks:
         The snapshot is removed, unless the restore fails.
         """
         with DeferredSignals():
+            if self._private is not None:
+                self._remove_private()
+                return True
             snapshot, self._snapshot = self._snapshot, None
             was_damaged, self.is_damaged = self.is_damaged, False
             if snapshot is None:

@@ -15,6 +15,9 @@ from straybit.targets.compose.containers.group import STARTED, ContainerGroup
 from straybit.targets.compose.disks.agent import AGENT, VolumeRefusedError
 from straybit_faults.disk.protocol import NodeMounts
 
+MAX_VOLUME_BYTES = 5 * 10**9
+"""The limit for all volumes together. The nodes stand still while they are copied."""
+
 _ANONYMOUS_NAME = re.compile("[0-9a-f]{64}")
 _WILDCARD = re.compile(r"[*?\[]")
 

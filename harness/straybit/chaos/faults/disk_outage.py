@@ -1,0 +1,66 @@
+"""What a power failure and a lost disk have in common."""
+
+from __future__ import annotations
+
+from abc import ABC, abstractmethod
+from collections.abc import Sequence
+
+from straybit.chaos.disks import NodeDisks
+from straybit.chaos.faults.fault import Fault
+from straybit.chaos.workload.runner import Workload
+from straybit.chaos.workload.session import StoreSession
+
+
+class DiskEvent(ABC):
+    """Something that happens to the disks of several nodes at once, while they are down."""
+
+    def __init__(self, disks: NodeDisks) -> None:
+        self.disks = disks
+        self.sessions: Sequence[StoreSession] = ()
+        self.receipts: dict[str, str] = {}
+        self.has_happened = False
+
+    @abstractmethod
+    def happen(self) -> None:
+        """Halt the nodes, change their disks, and set `receipts`."""
+
+
+class DiskOutage(Fault):
+    """One node's part in an event. Each has its own, since each needs its own symptom."""
+
+    is_outage = halts = needs_trial = needs_preparation = True
+
+    def __init__(self, event: DiskEvent, node: str) -> None:
+        self.services = (node,)
+        self._event = event
+        self._node = node
+
+    def prepare(self) -> None:
+        """See Fault."""
+        if self._node == self._event.disks.nodes[0]:
+            self._event.disks.prepare()
+
+    def aim(self, workload: Workload) -> None:
+        """See Fault."""
+        self._event.sessions = workload.sessions
+
+    def apply(self) -> None:
+        """If this fails, the nodes stay down until the teardown has put their volumes back."""
+        if not self._event.has_happened:
+            self._event.has_happened = True
+            self._event.happen()
+
+    def receipts(self) -> list[str]:
+        """See Fault."""
+        return list(filter(None, [self._event.receipts.get(self._node)]))
+
+    def revert(self) -> None:
+        """Start all nodes of the event, so that each gets its old address."""
+        self._event.disks.start()
+
+
+def format_size(size: int) -> str:
+    """Return a number of bytes as in `4 kB`."""
+    if size < 1000:
+        return "1 byte" if size == 1 else f"{size} bytes"
+    return f"{size / 1000:.0f} kB" if size < 10**6 else f"{size / 10**6:,.0f} MB"

@@ -1,0 +1,146 @@
+"""A replaced disk: a node comes back with empty volumes, and must get its data again.
+
+Where a command or a client reads the node's own copy, that tells what the node has.
+A read of S3 does not, because it asks the other nodes. There, the workload's keys and values
+that were in the node's files must be in them again.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+import msgspec
+
+from straybit.chaos.disks import NodeDisks
+from straybit.chaos.faults.disk_outage import DiskEvent, DiskOutage, format_size
+from straybit.chaos.faults.fault import Fault
+from straybit.chaos.history.operations import TrialStage
+from straybit.chaos.instruments import HealthProbe
+from straybit.chaos.site import Site
+from straybit.chaos.workload.session import StoreSession
+from straybit.chaos.workload.values import KEY_OR_VALUE_PATTERN, key_of
+from straybit_faults.disk.private.protocol import DiskUsage
+
+
+class EmptyDisk(msgspec.Struct, frozen=True, tag=True):
+    """A node, or a group, that is killed, and started again with empty volumes before the block.
+
+    In a `Step` with `for_s`, it stays down for that long.
+    The recovery ends when the node has the workload's data again.
+    """
+
+    host: str
+
+    def bind(self, site: Site) -> list[Fault]:
+        """Return its effects on a cluster. Raises FlipIdError if that cannot have them."""
+        disks = site.disks.of_nodes(site.members(self.host), repr(self), halts=True)
+        replacement = _Replacement(disks)
+        return [_Emptied(replacement, node) for node in disks.nodes]
+
+
+class _Replacement(DiskEvent):
+    def __init__(self, disks: NodeDisks) -> None:
+        super().__init__(disks)
+        self.holdings: dict[str, _Holding] = {}
+
+    def happen(self) -> None:
+        disks = self.disks
+        self.holdings = {node: _Holding(node, disks, self.sessions) for node in disks.nodes}
+        disks.halt()
+        for node, holding in self.holdings.items():
+            holding.search_files()
+            if (usage := disks.usage(node)).files:
+                self.receipts[node] = f"{node} lost {_describe_usage(usage)}"
+        disks.erase()
+
+
+class _Holding:
+    """What one node had of the workload's data."""
+
+    def __init__(self, node: str, disks: NodeDisks, sessions: Sequence[StoreSession]) -> None:
+        self._node = node
+        self._disks = disks
+        self._sessions = sessions
+        self._shown: dict[StoreSession, set[str]] = {}
+        for session in sessions:
+            if node in session.layout.readers and not session.store.reads_singly:
+                self._shown[session] = set(session.so_far().promised) - self._lacked(session)
+        self._in_files: set[str] = set()
+        self._owed_to_files: set[str] = set()
+        self._not_in_files: set[str] = set()
+
+    def _lacked(self, session: StoreSession) -> set[str]:
+        reading = session.read_everywhere(TrialStage.INTERLUDE)[self._node]
+        return {*reading.missing, *reading.unread}
+
+    def _search(self) -> set[str]:
+        return self._disks.search(self._node, KEY_OR_VALUE_PATTERN)
+
+    def search_files(self) -> None:
+        """Files may also have the remains of failed writes and of earlier runs."""
+        live: set[str] = set()
+        for session in self._sessions:
+            if session not in self._shown:
+                live.update(session.so_far().promised, session.store.quota.keys())
+        self._in_files = self._search()
+        self._owed_to_files = {mark for mark in self._in_files if key_of(mark) in live}
+        self._not_in_files = set(self._owed_to_files)
+
+    def describe_lack(self) -> list[str]:
+        """Return a line if the node does not have all of it again."""
+        if self._not_in_files:
+            self._not_in_files -= self._search()
+        had = set(map(key_of, self._owed_to_files))
+        lacks = set(map(key_of, self._not_in_files))
+        for session, keys in self._shown.items():
+            had |= keys
+            lacks |= keys & self._lacked(session)
+        if not lacks:
+            return []
+        return [f"{self._node} lacks {len(lacks):,} of the {len(had):,} writes that it had"]
+
+    def explain_doubt(self) -> str:
+        """Return why nothing shows that the node has its data again, or an empty string."""
+        node = self._node
+        if self._owed_to_files:
+            return ""
+        if not any(self._shown.values()):
+            return (
+                f"the workload's data was not found in the files of {node}, so nothing shows "
+                "when it is back. Give that node a `read` that prints its own copy"
+            )
+        if self._in_files and self._in_files.isdisjoint(self._search()):
+            return (
+                f"none of the ids that were in the files of {node} is there again. "
+                "Check that `read` prints its own copy, and does not ask another node"
+            )
+        return ""
+
+
+class _Emptied(DiskOutage):
+    ends_at_once = True
+
+    def __init__(self, replacement: _Replacement, node: str) -> None:
+        super().__init__(replacement, node)
+        self.name = repr(EmptyDisk(node))
+        self.description = f"the loss of the disk of {node}"
+        self.own_probe = HealthProbe("disk", self._describe_lack)
+        self._replacement = replacement
+
+    def explain_miss(self) -> str:
+        return f"the volumes of {self._node} held no data. Check that it keeps its data there"
+
+    def describe_effect(self) -> str:
+        usage = _describe_usage(self._replacement.disks.usage(self._node))
+        return "".join(f"{receipt}, and now has {usage}" for receipt in self.receipts())
+
+    def _describe_lack(self) -> Sequence[str]:
+        return self._replacement.holdings[self._node].describe_lack()
+
+    def explain_doubt(self) -> str:
+        return self._replacement.holdings[self._node].explain_doubt()
+
+
+def _describe_usage(usage: DiskUsage) -> str:
+    files = "file" if usage.files == 1 else "files"
+    return f"{format_size(usage.size)} in {usage.files:,} {files}"

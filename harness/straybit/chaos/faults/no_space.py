@@ -1,0 +1,102 @@
+"""The effect of `FullDisk` on real disks.
+
+A full disk still takes writes into the blocks that its files have. So the receipt proves only
+that it was full, and a verdict needs a sign that a node has met that.
+"""
+
+from __future__ import annotations
+
+import itertools
+
+from straybit.chaos.checkers.availability import find_symptoms
+from straybit.chaos.faults.disk_outage import format_size
+from straybit.chaos.faults.fault import Fault
+from straybit.chaos.site import Site
+from straybit.chaos.workload.runner import Workload
+from straybit_faults.flip import FlipIdError
+
+WRITING_S = 0.5
+"""How long to write at full speed between two looks for a sign, to use up a log's last block."""
+
+
+class NoSpace(Fault):
+    """Fills the disks of a node or a group, and starts the nodes that exit because of that."""
+
+    needs_trial = needs_preparation = True
+
+    def __init__(self, name: str, host: str, free: int, site: Site) -> None:
+        if not isinstance(free, int) or free < 0:
+            raise FlipIdError(f"{name}: free= must be a number of bytes, 0 or more")
+        self._disks = site.disks.of_nodes(site.members(host), name, halts=False)
+        self.name = name
+        self.description = f"the full disk of {host}"
+        self.services = self._disks.nodes
+        self._host = host
+        self._free = free
+        self._clock = site.clock
+        self._workload: Workload | None = None
+        self._began = 0.0
+        self._receipt = ""
+        self._sign = ""
+
+    def prepare(self) -> None:
+        """See Fault."""
+        self._disks.prepare()
+
+    def aim(self, workload: Workload) -> None:
+        """See Fault."""
+        self._workload = workload
+
+    def apply(self) -> None:
+        """See Fault."""
+        self._began = self._clock.now()
+        self._receipt = f"{self._host} had {format_size(self._disks.fill(self._free))} free"
+
+    def await_evidence(self, timeout_s: float, *, is_alone: bool) -> None:
+        """See Fault. Failed writes are only a sign if no other fault explains them."""
+
+        def has_sign() -> bool:
+            self._sign = self._disks.sign_of_no_space(self._began)
+            if is_alone and not self._sign:
+                self._sign = self._find_symptom()
+            if not self._sign:
+                self._write_more()
+            return bool(self._sign)
+
+        self._clock.wait_until(has_sign, timeout_s, every_s=0.2)
+
+    def _find_symptom(self) -> str:
+        sessions = self._workload.sessions if self._workload else ()
+        by_store = (find_symptoms(one.so_far(), self._began, since=self._began) for one in sessions)
+        return next(itertools.chain(*by_store), "")
+
+    def _write_more(self) -> None:
+        workload = self._workload
+        if workload is None or any(session.layout.why_stopped for session in workload.sessions):
+            return
+        deadline = self._clock.now() + WRITING_S
+        while self._clock.now() < deadline and not workload.must_wait():
+            workload.write_everywhere()
+
+    def receipts(self) -> list[str]:
+        """See Fault."""
+        return [self._receipt]
+
+    def describe_effect(self) -> str:
+        """See Fault."""
+        return f"{self._receipt}, and then {self._sign}" if self._sign else self._receipt
+
+    def explain_doubt(self) -> str:
+        """See Fault."""
+        if self._sign:
+            return ""
+        return (
+            f"nothing shows that {self._host} met its full disk. Its files may have room left: "
+            "store more data inside the `with` block, as with cluster.exec. "
+            "If it logs that in its own words, add the pattern to `checks`"
+        )
+
+    def revert(self) -> None:
+        """See Fault."""
+        self._disks.make_room()
+        self._disks.start_crashed()

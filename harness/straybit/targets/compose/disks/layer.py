@@ -1,0 +1,36 @@
+"""Search the files that a container has written outside its volumes."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Collection
+from contextlib import suppress
+from functools import partial
+from pathlib import PurePosixPath
+
+from docker import APIClient
+
+from straybit.backends.containers.engine import Engine, EngineError
+
+MAX_FILES = 200
+_DELETED = 2
+
+
+def find_in_layer(engine: Engine, container_id: str, pattern: str, *, skip: Collection[str]) -> str:
+    """Return a file whose name or bytes match a pattern, or "". `skip` has the mount points."""
+    changes = engine.ask(lambda api: api.diff(container_id), "its files cannot be listed") or ()
+    paths = {change["Path"] for change in changes if change["Kind"] != _DELETED}
+    leaves = sorted(paths - {*skip} - {str(PurePosixPath(path).parent) for path in paths})
+    for path in filter(re.compile(pattern).search, leaves):
+        return str(path)
+    for path in leaves[:MAX_FILES]:
+        with suppress(EngineError):  # a socket has no archive
+            if engine.ask(partial(_contains, container_id, path, pattern), "it cannot be read"):
+                return str(path)
+    return ""
+
+
+def _contains(container_id: str, path: str, pattern: str, api: APIClient) -> bool:
+    """The whole archive is read, because the engine locks the container until then."""
+    chunks, _ = api.get_archive(container_id, path)
+    return sum(bool(re.search(pattern.encode(), chunk)) for chunk in chunks) > 0

@@ -1,0 +1,166 @@
+"""The private disks of the containers that one fault hits."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
+
+import msgspec
+
+from straybit.backends import BackendError
+from straybit.backends.containers.containers import service_of
+from straybit.chaos.disks import NodeDisks
+from straybit.chaos.errors import InvalidTrial
+from straybit.quoting import gate
+from straybit.quoting.complaints import MAX_BRIEF_LENGTH
+from straybit.targets.compose.disks.agent import AgentProcess, VolumeRefusedError
+from straybit.targets.compose.disks.layer import find_in_layer
+from straybit.targets.compose.disks.volumes import volumes_in
+from straybit.targets.compose.node_names import container_of
+from straybit.targets.compose.system import ComposeSystem
+from straybit_faults.disk.private import protocol
+from straybit_faults.disk.private.protocol import CutResult, DiskUsage
+
+NO_SPACE = re.compile("no space left on device|ENOSPC", re.IGNORECASE)
+"""The text and the name of the error that Linux returns."""
+
+
+class ContainerDisks(NodeDisks):
+    """See `NodeDisks`. Raises FlipIdError, before any change, if these must not have the fault."""
+
+    def __init__(
+        self, system: ComposeSystem, members: Sequence[str], fault: str, *, halts: bool
+    ) -> None:
+        self._system = system
+        self._host = host = system.backend
+        self._services = host.services
+        self._disks = system.disks
+        self._fault = fault
+        self._containers = [name for member in members for name in host.containers_of(member)]
+        self.nodes = tuple(map(host.node_of, self._containers))
+        with self._explaining():
+            self._disks.require_restorable(*self._containers)
+            self._mounts = self._disks.nodes()
+            self._volumes = sorted(volumes_in(*(self._mounts[name] for name in self._containers)))
+            if halts:
+                self._refuse_bystanders()
+
+    def _refuse_bystanders(self) -> None:
+        for user in self._disks.users_of(self._volumes):
+            if user not in self._containers:
+                raise VolumeRefusedError(
+                    f"{user} mounts one of the same volumes. Name a group with both"
+                )
+
+    @contextmanager
+    def _explaining(self) -> Iterator[None]:
+        try:
+            yield
+        except VolumeRefusedError as error:
+            raise VolumeRefusedError(f"{self._fault} is refused: {error}.") from None
+        except BackendError as error:
+            raise InvalidTrial(f"INVALID: {self._fault} could not be applied: {error}") from None
+
+    @property
+    def _agent(self) -> AgentProcess:
+        return self._disks.private.agent
+
+    def _volumes_of(self, node: str) -> dict[str, str]:
+        """Return the mount point of each volume."""
+        mounts = self._mounts[container_of(node)]
+        return {volume: point for point, volume in mounts.items() if volume}
+
+    def prepare(self) -> None:
+        """See NodeDisks."""
+        with self._explaining():
+            if self._disks.make_private() and (problems := self._system.await_restart()):
+                raise InvalidTrial(
+                    f"INVALID: before any fault, the nodes did not work after their restart "
+                    f"on private disks: {problems[0]}"
+                )
+            self._agent.do(protocol.Sync())
+
+    def halt(self) -> None:
+        """See NodeDisks."""
+        with self._explaining():
+            self._disks.halt(self._containers)
+
+    def start(self) -> None:
+        """See NodeDisks."""
+        self._disks.start(self._containers)
+
+    def start_crashed(self) -> None:
+        """See NodeDisks."""
+        users = self._disks.users_of(self._volumes)
+        self._disks.start([name for name in users if not self._services.is_down_on_purpose(name)])
+
+    def cut_power(self, *, is_torn: bool, is_control: bool) -> dict[str, CutResult]:
+        """See NodeDisks."""
+        seed = self._host.seed + next(self._disks.cut_numbers) if is_torn else None
+        with self._explaining():
+            request = protocol.CutPower(tuple(self._volumes), seed, is_control)
+            by_volume = self._disks.private.cut_power(request)
+        return {node: self._as_seen_by(node, by_volume) for node in self.nodes}
+
+    def _as_seen_by(self, node: str, by_volume: dict[str, CutResult]) -> CutResult:
+        points = self._volumes_of(node)
+        losses = [
+            msgspec.structs.replace(loss, path=point + loss.path)
+            for volume, point in points.items()
+            for loss in by_volume[volume].losses
+        ]
+        return CutResult(any(by_volume[volume].was_written for volume in points), tuple(losses))
+
+    def fill(self, free: int) -> int:
+        """See NodeDisks."""
+        with self._explaining():
+            return max(self._agent.ask(protocol.Fill(one, free), int) for one in self._volumes)
+
+    def make_room(self) -> None:
+        """See NodeDisks."""
+        with self._explaining():
+            for volume in self._volumes:
+                self._agent.do(protocol.MakeRoom(volume))
+
+    def erase(self) -> None:
+        """See NodeDisks."""
+        with self._explaining():
+            for volume in self._volumes:
+                self._agent.do(protocol.Erase(volume))
+
+    def usage(self, node: str) -> DiskUsage:
+        """See NodeDisks."""
+        with self._explaining():
+            requests = map(protocol.Measure, self._volumes_of(node))
+            usages = [self._agent.ask(request, DiskUsage) for request in requests]
+        return DiskUsage(sum(one.files for one in usages), sum(one.size for one in usages))
+
+    def search(self, node: str, pattern: str, *, only_changed: bool = False) -> set[str]:
+        """See NodeDisks."""
+        matches: set[str] = set()
+        with self._explaining():
+            for volume in self._volumes_of(node):
+                matches |= self._agent.ask(protocol.Search(volume, pattern, only_changed), set[str])
+        return matches
+
+    def find_elsewhere(self, node: str, pattern: str) -> str:
+        """See NodeDisks."""
+        engine = self._services.application.engine
+        id = self._services.id_of(container_of(node))
+        with self._explaining():
+            return find_in_layer(engine, id, pattern, skip=self._mounts[container_of(node)])
+
+    def sign_of_no_space(self, since: float) -> str:
+        """See NodeDisks. A pattern in `checks` or `notices` counts, too."""
+        hints = self._services.hints
+        for name in self._disks.users_of(self._volumes):
+            own = filter(None, [*hints.checks.values(), hints.notices.get(service_of(name))])
+            patterns = [NO_SPACE, *map(re.compile, own)]
+            for _, line in self._host.split_log(name, since=since)[1]:
+                if any(pattern.search(line) for pattern in patterns):
+                    return f'{name} logged "{gate.mask(line)[-MAX_BRIEF_LENGTH:].strip()}"'
+            for exit in self._host.exits():
+                if exit.service == name and exit.t >= since:
+                    return f"{name} exited"
+        return ""

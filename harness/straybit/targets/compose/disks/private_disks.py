@@ -1,0 +1,150 @@
+"""The engine's side of the private disks, which `straybit_faults.disk.private` describes.
+
+They are a run of their own, so that the guardian and `straybit sweep` find them by their labels.
+Functions raise VolumeRefusedError and EngineError.
+"""
+
+from __future__ import annotations
+
+import secrets
+from collections.abc import Callable, Collection, Sequence
+from contextlib import closing
+from functools import partial
+
+import msgspec
+
+from straybit.backends import BackendError, clean_up_on_error
+from straybit.backends.containers.covers import CONFINEMENT, COVERS, Covers
+from straybit.backends.containers.engine import Engine, EngineError, ask_docker
+from straybit.backends.containers.guardian import DockerCall, Guardian, Removal
+from straybit.backends.containers.owner import OWNER, RUN, this_owner
+from straybit.backends.doctor import Finding
+from straybit.targets.compose.disks.agent import AgentProcess, VolumeRefusedError
+from straybit.targets.compose.disks.volumes import MAX_VOLUME_BYTES, list_volumes
+from straybit.targets.compose.network.image import proxy_image
+from straybit_faults.disk.private import protocol
+
+_UNDO_KEY = "private disks"
+
+
+class PrivateDisks:
+    """Creates empty disks for some volumes, or refuses. Only `cover` changes those volumes.
+
+    With `may_link`, an engine without mount propagation gets covers by links.
+    Those rename a volume's folder, so they are only for volumes that straybit has created.
+    """
+
+    agent: AgentProcess
+
+    def __init__(
+        self, engine: Engine, guardian: Guardian, project: str, covers: Covers, *, may_link: bool
+    ) -> None:
+        self._engine = engine
+        self._guardian = guardian
+        self._run = _run_of(project)
+        self._labels = {RUN: self._run, OWNER: this_owner()}
+        self._links: dict[str, str] = {}
+        self.covers = covers
+        guardian.set_undo(_UNDO_KEY, [Removal(self._run)])
+        try:
+            self._create()
+        except EngineError as error:
+            if not may_link:
+                raise _refusal(error) from None
+            self._create_with_links()
+
+    def _create_with_links(self) -> None:
+        volumes = self.covers.volumes
+        self._links = {volume: f"{self._run}-{number}" for number, volume in enumerate(volumes)}
+        self.covers = msgspec.structs.replace(self.covers, by_links=True)
+        try:
+            self._create()
+        except EngineError as error:
+            raise _refusal(error) from None
+
+    def _create(self) -> None:
+        images = f"--mount=type=volume,dst={protocol.IMAGES}"
+        self.agent = AgentProcess(
+            [images, *self.covers.agent_arguments(self._engine)], self._labels
+        )
+        with clean_up_on_error(self.remove):
+            request = protocol.CreateDisks(MAX_VOLUME_BYTES, self._links)
+            devices = self.agent.ask(request, dict[str, str])
+            for volume, link in self._links.items():
+                self._create_volume(link, "--opt=type=ext4", f"--opt=device={devices[volume]}")
+            self._hold()
+
+    def cover(self) -> None:
+        """Copy the volumes, and take their place. Their containers must have stopped."""
+        record = msgspec.json.encode(self.covers).decode()
+        self._create_volume(self._run, f"--label={COVERS}={record}")
+        self.agent.do(protocol.CoverVolumes())
+
+    def cut_power(self, request: protocol.CutPower) -> dict[str, protocol.CutResult]:
+        """Perform that request."""
+        if self._links:
+            ask_docker(["rm", "--force", self._run])
+        results = self.agent.ask(request, dict[str, protocol.CutResult])
+        self._hold()
+        return results
+
+    def remove(self) -> None:
+        """Uncover the volumes, and free the disks."""
+        self.agent.close()
+        self._guardian.do(Removal(self._run))
+
+    def _hold(self) -> None:
+        """Make the engine mount what the links lead to, with a container that only waits."""
+        if not self._links:
+            return
+        mounts = [f"--mount=src={link},dst=/{link},volume-nocopy" for link in self._links.values()]
+        options = ["--detach", f"--name={self._run}", *CONFINEMENT, *mounts, "--entrypoint=sleep"]
+        self._call(["run"], [*options, self.covers.image, "infinity"])
+
+    def _create_volume(self, name: str, *options: str) -> None:
+        self._call(["volume", "create"], [*options, name])
+
+    def _call(self, command: Sequence[str], arguments: Collection[str]) -> None:
+        """The guardian finishes a call before it cleans up, so nothing can appear too late."""
+        labels = [f"--label={key}={value}" for key, value in self._labels.items()]
+        self._guardian.do(DockerCall((*command, *labels, *arguments)))
+
+
+def _refusal(error: EngineError) -> VolumeRefusedError:
+    return VolumeRefusedError(
+        f"this engine cannot give it a private disk ({error}). "
+        "That takes loop devices and SYS_ADMIN, which rootless Docker lacks. "
+        "Without mount propagation, straybit must also create the volumes itself. "
+        "See `straybit doctor`"
+    )
+
+
+def _run_of(project: str) -> str:
+    return f"straybit-{project}-disks"
+
+
+def refuse_left_disks(engine: Engine, project: str) -> None:
+    """Raise EngineError if an earlier run has left the project's volumes covered."""
+    if _run_of(project) in list_volumes(engine):
+        raise EngineError(
+            f"{project} is still on the private disks of another run. If that has ended, "
+            f"run `straybit sweep --run {_run_of(project)}` to put its volumes back."
+        )
+
+
+def check_private_disks(engine: Engine, say: Callable[[str], None]) -> Finding:
+    """Return the doctor's finding, from a disk for a volume of its own."""
+    finding = partial(Finding, "compose", "PowerLoss, FullDisk and EmptyDisk")
+    name = f"straybit-doctor-{secrets.token_hex(4)}"
+    labels = (f"--label={RUN}={name}", f"--label={OWNER}={this_owner()}")
+    try:
+        covers = Covers(proxy_image(engine, say), (name,))
+        with closing(Guardian()) as guardian:
+            guardian.do(DockerCall(("volume", "create", *labels, name)), undo=[Removal(name)])
+            disks = PrivateDisks(engine, guardian, name, covers, may_link=True)
+            disks.remove()
+    except (BackendError, VolumeRefusedError) as error:
+        return finding(False, str(error).removesuffix(". See `straybit doctor`"))
+    limit = "mounts do not propagate, so only volumes that straybit has created get one"
+    seen = "a container with SYS_ADMIN made a private disk on a loop device"
+    return finding(True, seen, limit if disks.covers.by_links else "")

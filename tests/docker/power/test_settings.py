@@ -1,0 +1,130 @@
+"""Real stores, whose unsafe and safe settings must be told apart."""
+
+import subprocess
+from pathlib import Path
+
+import pytest
+
+from straybit import EmptyDisk, FullDisk, Kill, PowerLoss, TrialFailed
+from straybit.chaos.cluster import restore_volumes
+
+pytestmark = [pytest.mark.docker, pytest.mark.timeout(900)]
+
+ROOT = Path(__file__).parents[3]
+HARM = ("SILENT", "NOTICED", "CRASH")
+
+
+def commands(**by_key):
+    return {key: {"nodes": command} for key, command in by_key.items()}
+
+
+@pytest.fixture
+def redis(compose_file):
+    def write(is_safe):
+        command = (
+            f"redis-server --appendonly yes --appendfsync {'always' if is_safe else 'everysec'}"
+        )
+        return compose_file(
+            {"redis": {"image": "redis:7-alpine", "working_dir": "/data", "command": command}},
+            **commands(write="redis-cli -e sadd ids $$ID", read="redis-cli -e smembers ids"),
+        )
+
+    return write
+
+
+@pytest.fixture
+def postgres(compose_file):
+    def write(is_safe):
+        base = {"file": str(ROOT / "tests/docker/rot/servers/postgres.yaml"), "service": "db"}
+        options = {"PGOPTIONS": f"-c synchronous_commit={'on' if is_safe else 'off'}"}
+        insert = "psql -c \"insert into ids values ('$$ID')\""
+        return compose_file(
+            {"db": {"extends": base, "environment": options}},
+            **commands(healthy="pg_isready", write=insert, read="psql -c 'table ids'"),
+        )
+
+    return write
+
+
+@pytest.fixture
+def etcd(compose_file):
+    def write(is_safe):
+        subprocess.run([ROOT / ".ci/store-image", "etcd"], check=True)
+        file = str(ROOT / "tests/docker/init/clusters/etcd.yaml")
+        setting = {"environment": {"ETCD_UNSAFE_NO_FSYNC": str(not is_safe)}}
+        return compose_file(
+            {name: {"extends": {"file": file, "service": name}, **setting} for name in "abc"},
+            healthy={"nodes": "etcdctl endpoint health --command-timeout=2s"},
+            write={"a": "etcdctl put $$ID 1"},
+            read={"nodes": "etcdctl get --prefix sb --consistency=s"},
+        )
+
+    return write
+
+
+@pytest.fixture
+def garage(monkeypatch):
+    def choose(is_safe):
+        monkeypatch.setenv("FSYNC", str(is_safe).lower())
+        return ROOT / "examples/garage/compose.yaml"
+
+    return choose
+
+
+def test_redis_survives_a_kill_but_no_power_failure(start, redis):
+    """It syncs once a second. The failure names the writes and the file."""
+    cluster = start(redis(is_safe=False))
+    for harmless in (Kill("redis"), PowerLoss("redis", control=True)):
+        cluster.trial(harmless).play()
+
+    def cut_a_few_times():  # a cut may come right after a sync
+        for watch_s in (0.3, 0.5, 0.7, 0.9, 1.1):
+            cluster.trial(PowerLoss("redis")).play(watch_s=watch_s)
+
+    with pytest.raises(TrialFailed, match=r"missing on redis.*\.aof lost .* never synced"):
+        cut_a_few_times()
+
+
+def test_redis_that_always_syncs_loses_nothing(start, redis):
+    """On a full disk, it exits, and is started again."""
+    cluster = start(redis(is_safe=True))
+    with cluster.trial(PowerLoss("redis", torn=True)) as trial:
+        trial.watch(1)
+    trial.expect_recovered(within_s=30)
+    with cluster.trial(FullDisk("redis")) as trial:
+        trial.expect_outcome("CRASH")
+    trial.expect_recovered(within_s=30)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("is_safe", [False, True], ids=["unsafe", "safe"])
+@pytest.mark.parametrize("store", ["redis", "postgres", "etcd", "garage"])
+def test_a_setting_shows_three_times_in_a_row(request, start, store, is_safe):
+    """All nodes lose power."""
+    cluster = start(request.getfixturevalue(store)(is_safe), budget_s=30 if is_safe else 5)
+    for _ in range(3):
+        with cluster.trial(PowerLoss("storage" if store == "garage" else "nodes")) as trial:
+            trial.watch(2)
+            if not is_safe:
+                trial.expect_outcome(*HARM)
+        print(trial.record.why)
+        if is_safe:
+            trial.expect_recovered()
+        elif store in ("etcd", "garage"):  # their files may be broken now
+            restore_volumes(cluster)
+
+
+@pytest.mark.long
+def test_minio_fills_an_emptied_disk_again(start, tmp_path):
+    """Reads succeed all the time, so only the files show that."""
+    subprocess.run([ROOT / ".ci/store-image", "minio"], check=True)
+    services = (ROOT / "tests/docker/init/clusters/minio.yaml").read_text()
+    file = tmp_path / "compose.yaml"
+    file.write_text(
+        services + "x-straybit: {s3: {nginx: {access_key: shop, secret_key: tulip-7Hq2}}}"
+    )
+    with start(file, budget_s=90).trial(EmptyDisk("minio2")) as trial:
+        pass
+    trial.expect_recovered()
+    print(trial.record.why)
+    assert any("minio2 lacks" in line for one in trial.history.probes for line in one.problems)
