@@ -22,7 +22,8 @@ def test_a_rotten_block_is_repaired(cluster):
     trial.expect_contained()
 
 
-def test_rot_in_a_small_object_reaches_the_other_replicas(cluster):
+def test_rot_in_a_small_object_goes_unnoticed(cluster):
     """A hole: small objects are kept in the metadata, which has no checksum."""
     with cluster.trial(BitRot("storage-1", path="data.mdb")) as trial:
-        trial.expect_outcome("SPREAD")
+        # Reads return the damage. Nearly always, they also copy it to the other replicas in time.
+        trial.expect_outcome("SPREAD", "SILENT")

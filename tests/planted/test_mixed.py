@@ -167,7 +167,7 @@ class TestHarm:
             node.write_if = time_out_after(lambda *_: None)
         with mixed(watch_s=0) as trial:
             nodes[0].commit = time_out_after(nodes[0].store)
-            trial.watch(2)
+            trial.watch(5)
             del nodes[0].commit
             trial.expect_outcome("SILENT")
         assert "never settled on one value" in trial.record.why

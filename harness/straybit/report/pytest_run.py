@@ -55,6 +55,8 @@ def describe_test(test: ReportedTest, *, verbose: bool, problem: str = "") -> It
     for check in test.data:
         if not any(f" {line}".endswith(f" {check.summary}") for line in lines):
             lines.append(check.summary)
+    for history in test.histories:
+        lines += [effect for effect in history.effects if effect not in "\n".join(lines)]
     promises = describe_promises(test.data)
     lines += promises
     if not problem:  # a failure has its own notes

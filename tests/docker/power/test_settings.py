@@ -1,5 +1,6 @@
 """Real stores, whose unsafe and safe settings must be told apart."""
 
+import os
 import subprocess
 from pathlib import Path
 
@@ -83,6 +84,8 @@ def test_redis_survives_a_kill_but_no_power_failure(start, redis):
 
     with pytest.raises(TrialFailed, match=r"missing on redis.*\.aof lost .* never synced"):
         cut_a_few_times()
+    if os.environ.get("STRAYBIT_NO_PROPAGATION"):
+        assert cluster._judged_system.disks.private.covers.by_links
 
 
 def test_redis_that_always_syncs_loses_nothing(start, redis):
@@ -128,3 +131,16 @@ def test_minio_fills_an_emptied_disk_again(start, tmp_path):
     trial.expect_recovered()
     print(trial.record.why)
     assert any("minio2 lacks" in line for one in trial.history.probes for line in one.problems)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("store", ["seaweedfs", "minio"])
+def test_an_object_store_loses_acknowledged_objects(start, store):
+    """It loses none if its disk is synced first. docs/results/power.md describes both."""
+    subprocess.run([ROOT / ".ci/store-image", "minio"], check=True)
+    cluster = start(Path(__file__).with_name("servers") / f"{store}.yaml", budget_s=20)
+    cluster.trial(PowerLoss("store", control=True)).play(watch_s=2)
+    with cluster.trial(PowerLoss("store")) as trial:
+        trial.watch(2)
+        trial.expect_outcome("SILENT", "NOTICED")
+    print(trial.record.why)

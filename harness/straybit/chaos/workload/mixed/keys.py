@@ -104,7 +104,7 @@ class KeyPool:
             self._writes_left[key] -= 1
             is_old = key.last_value and self._now() > self._hot_since[key] + MAX_HOT_S
             if is_old or not self._writes_left[key]:
-                del self._writes_left[key], self._hot_since[key]
+                self.retire(key)
             return key
 
     def for_read(self, dice: random.Random) -> HotKey:
@@ -122,6 +122,12 @@ class KeyPool:
         """Return the keys whose names differ from this one's only in their last character."""
         first = key.number - key.number % KEYS_PER_LISTING
         return self.all[first : first + KEYS_PER_LISTING]
+
+    def retire(self, key: HotKey) -> None:
+        """Begin no further write of a key."""
+        with self._lock:
+            self._writes_left.pop(key, None)
+            self._hot_since.pop(key, None)
 
     def retire_all(self) -> None:
         """Write none of the keys so far again."""

@@ -178,8 +178,12 @@ class _Client:
             size += PART_BYTES
 
         self.session.write_count += 1
-        self.can_write = False
-        with suppress(UnmetError):
-            self.requests.write(kind, key, size=size, expected=expected)
-            self.session.keys.last_written = key
-        self.can_write = True
+        could_write, self.can_write = self.can_write, False
+        try:
+            with suppress(UnmetError):
+                self.requests.write(kind, key, size=size, expected=expected)
+                self.session.keys.last_written = key
+            self.can_write = True
+        finally:
+            if could_write and not self.can_write:  # an interrupted write may leave damage
+                self.session.keys.retire(key)

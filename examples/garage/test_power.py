@@ -1,0 +1,16 @@
+"""Garage does not sync by default. With FSYNC=true in the environment, it does."""
+
+import os
+
+import pytest
+
+from straybit import PowerLoss, TrialFailed
+
+
+@pytest.mark.xfail(
+    os.environ.get("FSYNC") != "true", reason="no fsync", raises=TrialFailed, strict=True
+)
+def test_a_power_failure_loses_nothing(cluster):
+    with cluster.trial(PowerLoss("storage")) as trial:
+        trial.watch(3)  # the power fails at the end of the block
+    trial.expect_recovered(within_s=30)

@@ -1,0 +1,45 @@
+"""The parts of private disks that need no privileges."""
+
+import pytest
+
+from straybit_faults.disk.files import regular_files
+from straybit_faults.disk.private.agent import MAX_ROOM_BYTES, choose_sizes
+from straybit_faults.disk.private.pages import FilePages
+from straybit_faults.disk.private.protocol import FileLoss
+from straybit_faults.disk.protocol import DiskError
+
+pytestmark = pytest.mark.linux("the agent runs in a container")
+
+GB = 10**9
+PAGE = b"x" * 4096
+
+
+def test_full_disks_cannot_fill_the_engine():
+    """Too much data, or too little room, is refused."""
+    used = {"a": GB, "b": 0}
+    assert choose_sizes(used, free=100 * GB, limit=GB)["b"] == MAX_ROOM_BYTES
+    assert sum(choose_sizes(used, free=2 * GB, limit=GB).values()) < 1.8 * GB
+    with pytest.raises(DiskError, match="only 1,500 MB free"):
+        choose_sizes(used, free=3 * GB // 2, limit=GB)
+    with pytest.raises(DiskError, match="the limit is"):
+        choose_sizes(used, free=100 * GB, limit=GB - 1)
+
+
+@pytest.mark.parametrize(
+    ("after", "loss"),
+    [
+        (PAGE * 2 + b"tail", None),
+        (PAGE * 2 + b"t", FileLoss("/log", 3)),
+        (bytes(4096) + PAGE + b"tail", FileLoss("/log", 4096)),
+        (None, FileLoss("/log", 8196, is_gone=True)),
+    ],
+    ids=["same", "shorter", "torn", "gone"],
+)
+def test_a_loss_is_measured_by_content(tmp_path, after, loss):
+    """A file may keep its size."""
+
+    def stored(data):
+        (tmp_path / "log").write_bytes(data)
+        return next(regular_files(tmp_path, {"": "."}))
+
+    assert FilePages(stored(PAGE * 2 + b"tail")).loss_in(after and stored(after)) == loss
