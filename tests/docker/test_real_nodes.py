@@ -15,7 +15,7 @@ from botocore.config import Config
 from straybit import BitFlip, FaultyBalancer, InvalidTrial, TrialFailed
 from straybit.targets.reference.clusters import Clusters
 
-pytestmark = [pytest.mark.docker, pytest.mark.timeout(400)]
+pytestmark = [pytest.mark.docker, pytest.mark.timeout(900)]
 
 EXAMPLE = Path(__file__).parents[2] / "examples" / "real-cluster"
 TUTORIAL = Path(__file__).parents[2] / "docs" / "tutorial" / "first-suite.md"
@@ -75,7 +75,7 @@ class TestEachTestCanFail:
 
 
 def test_init_writes_a_suite_that_passes(folder, straybit, tmp_path):
-    """The tutorial's CI job passes with its one edit. Afterwards, straybit's bucket is gone."""
+    """The tutorial's CI job passes with its two edits. Afterwards, straybit's bucket is gone."""
     file = folder / "compose.yaml"
     services, _, _ = file.read_text().partition("x-straybit:")
     file.write_text(services)
@@ -88,6 +88,9 @@ def test_init_writes_a_suite_that_passes(folder, straybit, tmp_path):
     description = tmp_path / "chaos-tests" / "straybit.yaml"
     description.write_text(description.read_text().replace(f"# {permission}", permission))
     assert "chaos-secret" not in description.read_text()
+    mark, function = re.search(r"(@pytest.mark.xfail.*\n)(def \w+)", tutorial).groups()
+    suite = tmp_path / "chaos-tests" / "test_chaos.py"
+    suite.write_text(suite.read_text().replace(function, mark + function))
 
     job = re.search(r"- run: (timeout .* pytest .*)", tutorial)[1]
     assert job in (EXAMPLE.parent / "github-own-nodes.yml").read_text()
@@ -100,7 +103,7 @@ def test_init_writes_a_suite_that_passes(folder, straybit, tmp_path):
         words, cwd=tmp_path, env=environment, capture_output=True, text=True, check=False
     )
     assert done.returncode == 0, done.stdout
-    assert " 7 passed" in done.stdout, done.stdout
+    assert " 7 passed, 1 xfailed" in done.stdout, done.stdout
 
     url = f"http://{compose(folder, 'port', 'lb', '80').strip()}"
     session = boto3.Session("chaos", "chaos-secret", region_name="us-east-1")

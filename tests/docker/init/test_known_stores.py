@@ -18,6 +18,7 @@ KILL = "test_a_killed_node_comes_back"
 CUT = "test_a_partition_heals"
 MIXED = "test_overwrites_and_deletes_survive"
 ROT = "test_bit_rot_reaches_no_client"
+POWER = "test_a_power_failure_loses_nothing"
 WRITE = "test_a_changed_write_is_not_stored"
 
 # Each pattern is for the status of a test, the outcome of its trial, and the reason for that.
@@ -64,6 +65,12 @@ VERDICTS = {
         WRITE: INTACT,
     },
 }
+# Stores that sync on a timer may just have done so. Without any sync, files may also be broken.
+AFTER_POWER_LOSS = {
+    **dict.fromkeys(["etcd", "postgres", "mongodb", "consul"], INTACT),
+    **dict.fromkeys(["redis", "sentinel", "valkey-cluster", "minio"], f"{INTACT}|{LOST}"),
+    **dict.fromkeys(["garage", "seaweedfs"], "failed"),
+}
 QUICK = ("redis", "etcd", "garage")
 """These are part of every CI run, and run already when `init` comes. straybit starts the others."""
 
@@ -107,8 +114,9 @@ def test_the_drafted_suite_tells_the_truth(project, store):
     output = project.run("pytest chaos-tests --straybit-report=$PWD/report", exit_codes=[0, 1])
     result = json.loads((project.folder / "report" / "result.json").read_text())
     tests = {test["id"].partition("::")[2]: test for test in result["tests"]}
-    assert tests.keys() == VERDICTS[store].keys()
-    for name, expected in VERDICTS[store].items():
+    verdicts = VERDICTS[store] | {POWER: AFTER_POWER_LOSS[store]}
+    assert tests.keys() == verdicts.keys()
+    for name, expected in verdicts.items():
         test = tests[name]
         assert test["trials"], output
         trial = result["trials"][test["trials"][0]]

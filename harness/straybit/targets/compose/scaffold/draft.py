@@ -77,6 +77,14 @@ def test_bit_rot_reaches_no_client{suffix}(cluster):
     with cluster.trial({fault}) as trial:
         {body}
 """
+_POWER_TEST = """
+def test_a_power_failure_loses_nothing{suffix}(cluster):
+    if reason := cluster.missing_permission():
+        pytest.skip(reason)
+    with cluster.trial(PowerLoss("{nodes}")) as trial:
+        trial.watch(3)  # the power fails at the end of the block
+    trial.expect_recovered()
+"""
 _FLUSH_FIRST = """\
 # Move the data into the file before that step begins.
         cluster.exec(node, {command})
@@ -105,11 +113,12 @@ _ORDER = (
     _PARTITION_TEST,
     _MIXED_TEST,
     _ROT_TEST,
+    _POWER_TEST,
     _MESSAGE_TEST,
     _WRITE_TEST,
 )
 """A cluster that fails one of the last two may stay damaged."""
-_FAULTS = ("BitFlip", "BitRot", "FaultyBalancer", "Isolate", "Kill", "Step")
+_FAULTS = ("BitFlip", "BitRot", "FaultyBalancer", "Isolate", "Kill", "PowerLoss", "Step")
 _NO_WORKLOAD = "it has neither `s3` nor a working `write` and `read`"
 _NO_KEYS = "it has neither `s3` nor a working `put` and `get`"
 _NO_KNOWN_LINE = 'trial.watch(1)  # to require a line of `checks`: trial.expect_detected(by="NAME")'
@@ -127,7 +136,7 @@ class SuiteDraft:
         self._add_upload()
         for cluster in seen.clusters:
             self._add_outages(cluster)
-            self._add_rot(cluster)
+            self._add_disk_faults(cluster)
             if len(seen.nodes_of(cluster.services)) > 1:
                 self._add_message(cluster)
                 self._add_write(cluster)
@@ -149,7 +158,7 @@ class SuiteDraft:
         if not functions:
             return ""
         tests = "\n".join(functions)
-        imports = "import pytest\n\n" if self._tests[_ROT_TEST] else ""
+        imports = "import pytest\n\n" if "pytest." in tests else ""
         faults = ", ".join(name for name in _FAULTS if f"{name}(" in tests)
         return f"{_HEAD}\n{imports}from straybit import {faults}\n\n{tests}"
 
@@ -178,7 +187,7 @@ class SuiteDraft:
         seen = self._seen
         in_clusters = {service for cluster in seen.clusters for service in cluster.services}
         if others := sorted(set(seen.with_volumes) - in_clusters):
-            self._add_rot(SeenCluster(tuple(others)))
+            self._add_disk_faults(SeenCluster(tuple(others)))
         if seen.clusters:
             return
         if seen.calls:
@@ -233,20 +242,36 @@ class SuiteDraft:
             return _NO_KNOWN_PROMISE
         return _LINEARIZABLE.format(store=cluster.store.name)
 
-    def _add_rot(self, cluster: SeenCluster) -> None:
+    def _add_disk_faults(self, cluster: SeenCluster) -> None:
+        faults = "a power failure or bit rot"
         seen = self._seen
         holders = [node for node in seen.nodes_of(_with_data(cluster)) if node in seen.holders]
         without_volume = set(self._with_command("read", cluster)).difference(seen.with_volumes)
         if seen.why_no_rot:
-            self._omit("bit rot", cluster, seen.why_no_rot)
+            self._omit(faults, cluster, seen.why_no_rot)
         elif not (seen.s3 or self._description.services_with("write")):
-            self._omit("bit rot", cluster, _NO_WORKLOAD)
+            self._omit(faults, cluster, _NO_WORKLOAD)
         elif not holders:
-            self._omit("bit rot", cluster, "no data of `s3` or `write` was found in a volume")
+            self._omit(faults, cluster, "no data of `s3` or `write` was found in a volume")
         elif without_volume:
-            self._omit("bit rot", cluster, f"{min(without_volume)} has no volume to roll back")
+            self._omit(faults, cluster, f"{min(without_volume)} has no volume to roll back")
         else:
             self._add_rot_among(holders, cluster)
+            self._add_power_loss(cluster)
+
+    def _add_power_loss(self, cluster: SeenCluster) -> None:
+        """All nodes with data fail together, since any one of them could hide the others' loss."""
+        with_volumes = set(self._seen.with_volumes)
+        services = with_volumes.intersection(_with_data(cluster))
+        group = self._description.group_of(services)
+        if len(services) == 1:
+            self._add(_POWER_TEST, cluster, nodes=services.pop())
+        elif group and with_volumes.issuperset(self._description.groups[group]):
+            self._add(_POWER_TEST, cluster, nodes=group)
+        else:
+            self._omit(
+                "a power failure", cluster, "no entry of `groups` has just its nodes with data"
+            )
 
     def _add_rot_among(self, holders: Sequence[str], cluster: SeenCluster) -> None:
         service = service_of(holders[-1])
