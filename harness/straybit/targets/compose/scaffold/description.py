@@ -252,7 +252,7 @@ class DescriptionDraft:
 
     def _permission_lines(self) -> Iterator[str]:
         if self._seen.with_volumes and not self._seen.why_no_rot:
-            yield "# After a fault of a disk, these services' volumes are rolled back, which discards"
+            yield "# Faults of disks end with a rollback of these services' volumes, which discards"
             yield "# whatever was written during the test. To allow that, remove the next `#`."
             yield "# straybit needs no permission for volumes that it has created itself."
             yield f"# may_restore: {_sequence(self._seen.with_volumes)}"

@@ -284,6 +284,12 @@ def test_a_single_server_beside_a_cluster_gets_bit_rot():
     assert 'node = "blobs"\n    with cluster.trial(BitRot(node))' in drafts.tests
 
 
+def test_all_nodes_with_data_lose_power():
+    """A replica that kept running would hide the loss."""
+    assert 'PowerLoss("postgres")' in postgres_pair(with_volumes=["a", "b"], holders=["a"]).tests
+    assert "No test of a power failure" in postgres_pair(why_no_rot="a bind mount").omissions
+
+
 def test_bit_rot_prefers_the_leader():
     """A standby of PostgreSQL would overwrite the page from its log, and pass without checksums."""
     drafts = postgres_pair(with_volumes=["a", "b"], holders=["a", "b"])
