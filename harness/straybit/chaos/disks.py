@@ -99,8 +99,8 @@ class NodeDisks(ABC):
         """Start those that do not run."""
 
     @abstractmethod
-    def start_crashed(self) -> None:
-        """Start the users of these disks that have exited by themselves."""
+    def start_crashed(self) -> bool:
+        """Start the users of these disks that have exited by themselves; return whether any had."""
 
     @abstractmethod
     def cut_power(self, *, is_torn: bool, is_control: bool) -> dict[str, CutResult]:
@@ -119,8 +119,11 @@ class NodeDisks(ABC):
         """Undo `fill`."""
 
     @abstractmethod
-    def sign_of_no_space(self, since: float) -> str:
-        """Describe a log line or an exit that shows that a disk was full, or return ""."""
+    def sign_of_no_space(self, since: float, *, is_alone: bool) -> str:
+        """Describe a log line or an exit that shows that a disk was full, or return "".
+
+        `is_alone` means that no other fault could have caused a complaint.
+        """
 
     @abstractmethod
     def usage(self, node: str) -> DiskUsage:

@@ -55,6 +55,20 @@ def test_a_store_that_ignores_a_full_disk_fails(start, compose_file):
         cluster.trial(FullDisk("a")).play()
 
 
+def test_a_node_that_exits_late_on_a_full_disk_is_started_again(start, compose_file):
+    """It also gets its time to save before it moves to the private disk."""
+    script = (
+        "trap 'sleep 4; echo saved >/data/state; exit' TERM; rm -f /tmp/sick; "
+        "while date >/data/$$(date +%N); do sleep 0.2; done; touch /tmp/sick; sleep 3; exit 1"
+    )
+    node = NODE | {"command": ["sh", "-c", script]}
+    cluster = start(compose_file({"a": node}, healthy={"a": "test ! -e /tmp/sick"}), budget_s=20)
+    with cluster.trial(FullDisk("a")) as trial:
+        trial.expect_outcome("CRASH")
+    trial.expect_recovered()
+    assert cluster.exec("a", "cat /data/state") == "saved\n"
+
+
 def test_an_emptied_replica_must_get_its_data_again(start, compose_file):
     """This one forgets its primary with its disk, unless the test lets it rejoin."""
     first_start = (

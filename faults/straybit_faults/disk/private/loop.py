@@ -112,6 +112,7 @@ class LoopDisk:
                     if error.errno != errno.ENOSPC:
                         raise
                     blocks //= 2
+            os.fsync(ballast)  # the disk stays full after a power failure
             return _free_bytes(ballast)
 
     def make_room(self) -> None:

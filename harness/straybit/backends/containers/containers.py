@@ -314,12 +314,12 @@ class Containers(ExitTracker):
         )
         self.set_paused(name, False)
 
-    def terminate(self, name: str) -> None:
+    def terminate(self, name: str, *, grace_s: int = GRACE_S) -> None:
         """See Services.terminate."""
         if self.ended(name) is not None:
             return
         id = self._prepare_stop(name)
-        self._engine.ask(lambda api: api.stop(id, timeout=GRACE_S), f"{name} cannot be stopped")
+        self._engine.ask(lambda api: api.stop(id, timeout=grace_s), f"{name} cannot be stopped")
         self._wait_for_exit(name)
 
     def start(self, name: str, *, wait: bool = False) -> None:

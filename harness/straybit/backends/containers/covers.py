@@ -1,6 +1,6 @@
-"""The record of the volumes that private disks cover, and the one way to uncover them.
+"""The record of the volumes that private disks cover, and the cleanup after a killed run.
 
-A teardown, the guardian and `straybit sweep` all remove the run of the disks, which leads here.
+The guardian and `straybit sweep` both remove the run of the disks, which leads here.
 The record is a label of a volume, so it outlasts all processes and containers.
 """
 
@@ -10,7 +10,6 @@ from pathlib import PurePosixPath
 
 import msgspec
 
-from straybit.backends.containers.containers import GRACE_S
 from straybit.backends.containers.engine import Engine, EngineError, ask_docker
 from straybit.backends.containers.revival import Revival, revive
 from straybit_faults.disk.private.protocol import UNCOVER
@@ -70,18 +69,17 @@ _DECODER = msgspec.json.Decoder(Covers)
 
 
 def uncover(engine: Engine, label: str) -> None:
-    """Return all volumes to their own files together, and restart the containers that ran on them.
+    """Return all volumes to their own files together, and restart their containers.
 
     Raises EngineError.
     """
     covers = _DECODER.decode(label)
     filters = [f"--filter=volume={volume}" for volume in covers.volumes]
     users = ask_docker(["ps", "--format={{.Names}}", *filters]).split()
-    if users:
-        ask_docker(["stop", "-t", str(GRACE_S), *users])
+    in_order = tuple(dict.fromkeys([*covers.containers, *users]))
+    if running := set(ask_docker(["ps", "--format={{.Names}}"]).split()).intersection(in_order):
+        ask_docker(["stop", *running])
     if arguments := covers.agent_arguments(engine):
         ask_docker(["run", "--rm", *arguments, UNCOVER], what="the private disks cannot be removed")
-    # If any node ran, the one that a fault had taken down belongs to the cluster, too.
-    in_order = dict.fromkeys([*covers.containers, *users]) if users else {}
-    if errors := revive(engine, Revival(running=tuple(in_order))):
+    if errors := revive(engine, Revival(running=in_order)):
         raise EngineError("; ".join(errors))

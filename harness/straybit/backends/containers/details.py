@@ -115,6 +115,7 @@ class Config(_Record, frozen=True):
     entrypoint: tuple[str, ...] | str = ()
     cmd: tuple[str, ...] | str = ()
     shell: tuple[str, ...] = ()
+    stop_timeout: int | None = None
     stop_signal: str | int = ""
     exposed_ports: dict[str, object] = {}
     healthcheck: Healthcheck = Healthcheck()

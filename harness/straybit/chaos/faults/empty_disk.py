@@ -92,6 +92,10 @@ class _Holding:
             self._not_in_files -= self._search()
         had = set(map(key_of, self._owed_to_files))
         lacks = set(map(key_of, self._not_in_files))
+        for session in self._sessions:
+            store, now = session.so_far(), session.clock.now()
+            lacks -= session.store.quota.deleted
+            lacks -= {key for key in store.puts if store.may_have_expired(key, now)}
         for session, keys in self._shown.items():
             had |= keys
             lacks |= keys & self._lacked(session)

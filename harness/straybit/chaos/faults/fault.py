@@ -56,7 +56,7 @@ class Fault(ABC):
     damage: FileDamage | None = None
     """The file that it damages. A trial leads the node to that damage."""
     own_probe: HealthProbe | None = None
-    """Tells what its nodes still lack because of it, if no other probe can know that."""
+    """Comes first in each round of the recovery, for what only this fault can know or do."""
     first_symptom: ProbeResult | None = None
     """How the health probe of its service failed when it began."""
 
@@ -138,7 +138,7 @@ class FaultLog:
             is_disruptive=fault.is_disruptive,
             is_outage=fault.is_outage,
             only_delays=fault.only_delays,
-            comes_last=fault.comes_last,
+            is_momentary=fault.comes_last or fault.ends_at_once,
         )
         with self.without_workload() if fault.selects_messages else nullcontext():
             fault.apply()

@@ -11,6 +11,7 @@ import itertools
 from straybit.chaos.checkers.availability import find_symptoms
 from straybit.chaos.faults.disk_outage import format_size
 from straybit.chaos.faults.fault import Fault
+from straybit.chaos.instruments import HealthProbe
 from straybit.chaos.site import Site
 from straybit.chaos.workload.runner import Workload
 from straybit_faults.flip import FlipIdError
@@ -38,6 +39,8 @@ class NoSpace(Fault):
         self._began = 0.0
         self._receipt = ""
         self._sign = ""
+        self._starts_left = 0
+        self.own_probe = HealthProbe("exits", self._start_crashed)
 
     def prepare(self) -> None:
         """See Fault."""
@@ -56,7 +59,7 @@ class NoSpace(Fault):
         """See Fault. Failed writes are only a sign if no other fault explains them."""
 
         def has_sign() -> bool:
-            self._sign = self._disks.sign_of_no_space(self._began)
+            self._sign = self._disks.sign_of_no_space(self._began, is_alone=is_alone)
             if is_alone and not self._sign:
                 self._sign = self._find_symptom()
             if not self._sign:
@@ -99,4 +102,11 @@ class NoSpace(Fault):
     def revert(self) -> None:
         """See Fault."""
         self._disks.make_room()
-        self._disks.start_crashed()
+        self._starts_left = len(self.services)
+        self._start_crashed()
+
+    def _start_crashed(self) -> list[str]:
+        """A node that has met the full disk may take a while to exit."""
+        if self._starts_left and self._disks.start_crashed():
+            self._starts_left -= 1
+        return []

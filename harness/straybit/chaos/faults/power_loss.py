@@ -54,9 +54,13 @@ class _Cut(DiskEvent):
         for node, result in self.results.items():
             self.receipts[node] = _describe(node, result, MAX_NAMED_FILES)
 
-        if not any(result.was_written for result in self.results.values()):
+        # A group may include nodes that store nothing, such as a coordinator.
+        idle = [node for node, result in self.results.items() if not result.was_written]
+        if len(idle) < len(self.results):
+            idle = [node for node in idle if self._is_replica(node)]
+        if idle:
             self.doubt = (
-                f"{self.value.host} wrote nothing to its volumes during the trial, so the power "
+                f"{idle[0]} wrote nothing to its volumes during the trial, so the power "
                 "failure could lose nothing. Check that it keeps its data there"
             )
         # A store may compress or encrypt its data, so only finding it elsewhere proves anything.
@@ -66,6 +70,10 @@ class _Cut(DiskEvent):
                     f"{node} keeps the workload's data in {path}, which is in no volume, "
                     "and so survives every power failure. Give that folder a volume"
                 )
+
+    def _is_replica(self, node: str) -> bool:
+        own_copies = (session for session in self.sessions if not session.store.reads_singly)
+        return any(node in session.layout.replicas for session in own_copies)
 
 
 class _Powerless(DiskOutage):

@@ -39,7 +39,8 @@ class FaultPeriod(msgspec.Struct, kw_only=True):
     is_disruptive: bool = False
     is_outage: bool = False
     only_delays: bool = False
-    comes_last: bool = False
+    is_momentary: bool = False
+    """Whether a trial does not hold it during its block."""
     receipts: tuple[Receipt | str, ...] = ()
     why_missed: str = ""
     """Why there is no receipt."""

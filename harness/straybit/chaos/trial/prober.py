@@ -168,7 +168,7 @@ class Prober:
         probes = self._subject.system.health_probes(is_disrupted=is_disrupted)
         if probes[0].name != TESTS_OWN_PROBE:
             probes = [*probes, *write_probes(self._observer)]
-        return [*probes, *self._observer.probes_of_faults()]
+        return [*self._observer.probes_of_faults(), *probes]
 
     def _was_disrupted(self) -> bool:
         return any(period.is_disruptive for period in self._history.periods)

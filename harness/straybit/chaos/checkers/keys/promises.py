@@ -52,7 +52,10 @@ def check_fresh_reads(history: TrialHistory) -> PromiseFindings:
     promise = _Promise("fresh reads", history)
     if stale := _find_stale(promise.keys, _GETS):
         return promise.broken(stale, len(stale))
-    return promise.broken_by_new_key() or promise.held(_GETS, "reads")
+    names = {layout.name for layout in history.hot_keys}
+    lagging = {store.layout.name for store in store_logs(history) if stale_reads(store)} - names
+    remark = "".join(f"; the stale reads of {name} do not count" for name in sorted(lagging))
+    return promise.broken_by_new_key() or promise.held(_GETS, "reads", remark)
 
 
 def check_fresh_listings(history: TrialHistory) -> PromiseFindings:
@@ -183,7 +186,7 @@ def _telling_spans(store: HotKeyLog, history: TrialHistory) -> list[_Span]:
     for period in history.periods:
         ended = math.inf if period.ended is None else period.ended
         results = {get.is_ok for get in gets if period.applied <= get.began and get.ended <= ended}
-        shows_later = results == {False} or period.comes_last
+        shows_later = results == {False} or period.is_momentary
         spans.append((period.applied, math.inf if shows_later else ended))
     return spans or [(history.start, math.inf)]
 

@@ -81,12 +81,15 @@ def start_clients(
     """Run clients until `pacer` is closed."""
     clients = list(_connect_clients(session, has_fault))
     pace = Pace(session.usual_read_s, clients=len(clients) * slowdown)
+    times_full = session.store.quota.times_full
 
     def take_turn(client: _Client) -> float:
         if session.write_count >= max_writes:
             session.layout.why_stopped = (
                 f"the mixed workload stopped at its limit of {max_writes:,} writes"
             )
+        if session.store.quota.times_full > times_full:
+            session.layout.why_stopped = "the mixed workload stopped at the store's quota"
         if session.layout.why_stopped or must_wait():
             return pace.draw_pause_s(client.dice)
 

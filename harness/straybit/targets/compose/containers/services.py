@@ -18,7 +18,7 @@ from typing import Literal
 
 from straybit.backends.clock import LIVE
 from straybit.backends.containers.command_run import COMMAND_TIMEOUT_S
-from straybit.backends.containers.containers import Containers, service_of
+from straybit.backends.containers.containers import GRACE_S, Containers, service_of
 from straybit.backends.containers.details import ContainerDetails, ContainerSummary
 from straybit.backends.containers.engine import EngineError
 from straybit.backends.containers.ports import PortKeeper
@@ -325,7 +325,7 @@ class ComposeServices(Containers):
                 f"{service} cannot be {action}, because {refusal.reason}. {refusal.advice}."
             )
 
-    def _with_guests(self, names: Collection[str]) -> list[str]:
+    def with_guests(self, names: Collection[str]) -> list[str]:
         """Add the containers in the namespaces of these, except for finished jobs."""
         group = self._stop_rules.with_guests(names) if names else []
         return [name for name in group if name in names or name in self.names]
@@ -336,16 +336,18 @@ class ComposeServices(Containers):
         Raises FlipIdError first if killing any container of its service would destroy something.
         """
         self._require_stoppable(service_of(name), "killed")
-        for victim in reversed(self._with_guests([name])):
+        for victim in reversed(self.with_guests([name])):
             if self.ended(victim) is None:
                 super().kill(victim)
+                if victim in self._paused_ids:
+                    self._paused_ids[victim] = ""
                 self._keepers[victim].update()
 
-    def terminate(self, name: str) -> None:
+    def terminate(self, name: str, *, grace_s: int = GRACE_S) -> None:
         """Stop a container. Raises FlipIdError if that would destroy something."""
         if self.ended(name) is None:
             self._require_stoppable(service_of(name), "stopped")
-            super().terminate(name)
+            super().terminate(name, grace_s=grace_s)
             self._keepers[name].update()
 
     def start(self, name: str, *, wait: bool = False) -> None:
@@ -375,7 +377,7 @@ class ComposeServices(Containers):
         self._paused_ids[name] = self.id_of(name)
 
     def unpause(self, name: str) -> None:
-        """Resume a container, unless the paused one has been replaced."""
+        """Resume a container, unless the paused one has been killed or replaced."""
         if self._paused_ids.get(name) in (None, self.id_of(name)):
             super().unpause(name)
         self._paused_ids.pop(name, None)
@@ -412,7 +414,7 @@ class ComposeServices(Containers):
 
     def stop_together(self, names: Collection[str]) -> None:
         """Do the first half of `restart`: stop containers, and those in their namespaces."""
-        to_stop = [name for name in self._with_guests(names) if self.ended(name) is None]
+        to_stop = [name for name in self.with_guests(names) if self.ended(name) is None]
         for name in to_stop:
             self._require_stoppable(service_of(name), "restarted")
         for name in reversed(to_stop):
@@ -420,7 +422,7 @@ class ComposeServices(Containers):
 
     def start_together(self, names: Collection[str]) -> None:
         """Start what `stop_together` has stopped, without waiting for health or proxies."""
-        for name in self._with_guests(names):
+        for name in self.with_guests(names):
             if self.ended(name) is not None:  # its restart policy may have been faster
                 self.start(name)
 
@@ -447,7 +449,7 @@ class ComposeServices(Containers):
         others = sorted(set(services).difference(callers))
         permitted = filter(self.may_restart, [*others, *callers])
         names = [name for service in permitted for name in self._containers_of(service)]
-        return self._with_guests(names)
+        return self.with_guests(names)
 
     def engine_names(self, names: Iterable[str]) -> tuple[str, ...]:
         """Return the names that the engine has for these containers."""
@@ -460,18 +462,18 @@ class ComposeServices(Containers):
         restarted: list[str] = []
         for name in self.restartable(services):
             if name not in restarted:
-                group = self._with_guests([name])
+                group = self.with_guests([name])
                 self._say(f"Restarting {', '.join(group)}: {reason}.")
                 self._restart(group)
                 restarted += group
 
     def _restart(self, names: Collection[str]) -> None:
-        names = self._with_guests(names)
+        names = self.with_guests(names)
         to_stop = [name for name in names if self.ended(name) is None]
         for name in to_stop:
             self._require_stoppable(service_of(name), "restarted")
         for name in names:
-            for member in reversed(self._with_guests([name])):
+            for member in reversed(self.with_guests([name])):
                 if member in to_stop:
                     self.terminate(member)
             if self.ended(name) is not None:  # its restart policy may have been faster

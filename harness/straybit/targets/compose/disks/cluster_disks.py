@@ -31,6 +31,8 @@ from straybit_faults.disk.protocol import NodeMounts, StoredFile
 
 PAUSE_ATTEMPTS = 3
 """On a busy machine, the engine may be "unable to freeze" a container."""
+DEFAULT_GRACE_S = 10
+MAX_STOPS_AT_ONCE = 8
 _UNDO_KEY = "disks"
 _ONE_KIND = "one test cannot have both BitRot and a fault of whole disks. Split it"
 
@@ -163,7 +165,8 @@ class ClusterDisks:
         names = volumes.volumes_in(*self.nodes().values())
         users = sorted(self.users_of(names), key=self._addresses)
         self._require_restartable(users)
-        covers = Covers(self._image, tuple(sorted(names)), services.engine_names(users))
+        restarted = services.engine_names(services.with_guests(users))
+        covers = Covers(self._image, tuple(sorted(names)), restarted)
         with DeferredSignals(), ExitStack() as on_error:
             may_link = names <= self._created.names
             self._private = PrivateDisks(
@@ -176,11 +179,22 @@ class ClusterDisks:
                 f"Restarting {', '.join(sorted(users))} on copies of their volumes. "
                 "One container gets SYS_ADMIN and loop devices for that."
             )
-            services.stop_together(users)
+            self._stop_gracefully(users)
             self._private.cover()
             self.start(users)
             on_error.pop_all()
         return True
+
+    def _stop_gracefully(self, names: Collection[str]) -> None:
+        """These are still on the user's own files, so each gets the time of a `docker stop`."""
+        services = self._services
+
+        def stop(name: str) -> None:
+            grace_s = services.details[name].config.stop_timeout or DEFAULT_GRACE_S
+            services.terminate(name, grace_s=grace_s)
+
+        LIVE.together([partial(stop, name) for name in names], at_once=MAX_STOPS_AT_ONCE)
+        services.stop_together(names)
 
     def _require_restartable(self, names: Iterable[str]) -> None:
         for name in names:
@@ -216,7 +230,7 @@ class ClusterDisks:
         announce(f"Restoring the volumes of {', '.join(sorted(self._start_order))}.")
         try:
             with closing(private.agent):
-                self._kill(self._start_order)
+                self._kill(self._start_order if private.may_cover else ())
             private.remove()
         except BackendError as error:
             message = f"The volumes were not restored: {error}. Run `straybit sweep` afterwards."

@@ -90,10 +90,13 @@ class ContainerDisks(NodeDisks):
         """See NodeDisks."""
         self._disks.start(self._containers)
 
-    def start_crashed(self) -> None:
+    def start_crashed(self) -> bool:
         """See NodeDisks."""
-        users = self._disks.users_of(self._volumes)
-        self._disks.start([name for name in users if not self._services.is_down_on_purpose(name)])
+        services = self._services
+        exited = filter(services.ended, self._disks.users_of(self._volumes))
+        crashed = [name for name in exited if not services.is_down_on_purpose(name)]
+        self._disks.start(crashed)
+        return bool(crashed)
 
     def cut_power(self, *, is_torn: bool, is_control: bool) -> dict[str, CutResult]:
         """See NodeDisks."""
@@ -151,13 +154,15 @@ class ContainerDisks(NodeDisks):
         with self._explaining():
             return find_in_layer(engine, id, pattern, skip=self._mounts[container_of(node)])
 
-    def sign_of_no_space(self, since: float) -> str:
-        """See NodeDisks. A pattern in `checks` or `notices` counts, too."""
+    def sign_of_no_space(self, since: float, *, is_alone: bool) -> str:
+        """See NodeDisks. A pattern in `checks` or `notices` counts, unless it matches anyway."""
         hints = self._services.hints
         for name in self._disks.users_of(self._volumes):
-            own = filter(None, [*hints.checks.values(), hints.notices.get(service_of(name))])
-            patterns = [NO_SPACE, *map(re.compile, own)]
-            for _, line in self._host.split_log(name, since=since)[1]:
+            usual, new = self._host.split_log(name, since=since)
+            own = [*hints.checks.values(), hints.notices.get(service_of(name))] if is_alone else []
+            candidates = [NO_SPACE, *map(re.compile, filter(None, own))]
+            patterns = [pattern for pattern in candidates if not any(map(pattern.search, usual))]
+            for _, line in new:
                 if any(pattern.search(line) for pattern in patterns):
                     return f'{name} logged "{gate.mask(line)[-MAX_BRIEF_LENGTH:].strip()}"'
             for exit in self._host.exits():

@@ -45,6 +45,8 @@ class PrivateDisks:
         self._labels = {RUN: self._run, OWNER: this_owner()}
         self._links: dict[str, str] = {}
         self.covers = covers
+        self.may_cover = False
+        """Whether `cover` has begun."""
         guardian.set_undo(_UNDO_KEY, [Removal(self._run)])
         try:
             self._create()
@@ -78,6 +80,7 @@ class PrivateDisks:
         """Copy the volumes, and take their place. Their containers must have stopped."""
         record = msgspec.json.encode(self.covers).decode()
         self._create_volume(self._run, f"--label={COVERS}={record}")
+        self.may_cover = True
         self.agent.do(protocol.CoverVolumes())
 
     def cut_power(self, request: protocol.CutPower) -> dict[str, protocol.CutResult]:
@@ -89,8 +92,12 @@ class PrivateDisks:
         return results
 
     def remove(self) -> None:
-        """Uncover the volumes, and free the disks."""
+        """Uncover the volumes, and free the disks. The caller stops and starts their containers."""
         self.agent.close()
+        if self.may_cover:
+            arguments = self.covers.agent_arguments(self._engine)
+            self._call(["run"], ["--rm", *arguments, protocol.UNCOVER])
+            self._guardian.do(DockerCall(("volume", "rm", self._run)))
         self._guardian.do(Removal(self._run))
 
     def _hold(self) -> None:
