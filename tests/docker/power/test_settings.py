@@ -85,7 +85,7 @@ def test_redis_survives_a_kill_but_no_power_failure(start, redis):
     with pytest.raises(TrialFailed, match=r"missing on redis.*\.aof lost .* never synced"):
         cut_a_few_times()
     if os.environ.get("STRAYBIT_NO_PROPAGATION"):
-        assert cluster._judged_system.disks.private.covers.by_links
+        assert cluster._site.disks.system.disks.private.covers.by_links
 
 
 def test_redis_that_always_syncs_loses_nothing(start, redis):
