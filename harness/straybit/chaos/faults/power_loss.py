@@ -2,15 +2,24 @@
 
 from __future__ import annotations
 
+import itertools
+from collections.abc import Iterator, Sequence
+from contextlib import ExitStack, closing, contextmanager
+from functools import partial
+
 import msgspec
 
 from straybit.chaos.disks import NodeDisks
 from straybit.chaos.faults.disk_outage import DiskEvent, DiskOutage, format_size
 from straybit.chaos.faults.fault import Fault
 from straybit.chaos.site import Site
+from straybit.chaos.workload.pacer import Pacer
+from straybit.chaos.workload.session import StoreSession
 from straybit.chaos.workload.values import digits_of
 from straybit_faults.disk.private.protocol import CutResult, FileLoss
 
+HURRIED_WRITERS = 3
+HURRIED_PAUSE_S = 0.005
 MAX_NAMED_FILES = 20
 MAX_FILES_IN_REASON = 2
 
@@ -44,7 +53,8 @@ class _Cut(DiskEvent):
     def happen(self) -> None:
         disks = self.disks
         pattern = "|".join(digits_of(session.run) for session in self.sessions)
-        disks.halt()
+        with _hurrying(self.sessions):
+            disks.halt()
         without_data = [
             node
             for node in disks.nodes
@@ -74,6 +84,32 @@ class _Cut(DiskEvent):
     def _is_replica(self, node: str) -> bool:
         own_copies = (session for session in self.sessions if not session.store.reads_singly)
         return any(node in session.layout.replicas for session in own_copies)
+
+
+@contextmanager
+def _hurrying(sessions: Sequence[StoreSession]) -> Iterator[None]:
+    """Write without pauses. In the time that a kill takes, a store's timer could sync the rest.
+
+    Objects are left alone: their syncs would commit the names of all files before them.
+    """
+    with ExitStack() as stack:
+        for session in sessions:
+            if not (session.store.has_own_probe or session.layout.why_stopped):
+                _hurry(session, stack.enter_context(closing(Pacer(session.clock))))
+        yield
+
+
+def _hurry(session: StoreSession, pacer: Pacer) -> None:
+    def write(node: str) -> float:
+        session.write(node)
+        return HURRIED_PAUSE_S
+
+    latest = {write.node: write for write in session.so_far().writes}
+    nodes = [node for node, write in latest.items() if write.is_ok]
+    under_way = len(session.acknowledged) + HURRIED_WRITERS
+    for node in itertools.islice(itertools.cycle(nodes), max(HURRIED_WRITERS, len(nodes))):
+        pacer.repeat(partial(write, node), after_s=0)
+    session.clock.wait_until(lambda: len(session.acknowledged) >= under_way, 1.0, every_s=0.01)
 
 
 class _Powerless(DiskOutage):
