@@ -119,7 +119,7 @@ def test_the_drafted_suite_tells_the_truth(project, store):
     for name, expected in verdicts.items():
         test = tests[name]
         assert test["trials"], output
-        trial = result["trials"][test["trials"][0]]
+        trial = result["trials"][test["trials"][-1]]
         assert re.match(expected, f"{test['status']} {trial['outcome']} {trial['why']}"), output
     assert "no data was checked" not in output
     assert PASSWORD not in output

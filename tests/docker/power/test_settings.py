@@ -12,7 +12,12 @@ from straybit.chaos.cluster import restore_volumes
 pytestmark = [pytest.mark.docker, pytest.mark.timeout(900)]
 
 ROOT = Path(__file__).parents[3]
-HARM = ("SILENT", "NOTICED", "CRASH")
+
+
+def cut_three_times(cluster, fault):
+    """One cut may come right after a sync."""
+    for watch_s in (1, 1.3, 1.6):
+        cluster.trial(fault).play(watch_s=watch_s)
 
 
 def commands(**by_key):
@@ -78,12 +83,8 @@ def test_redis_survives_a_kill_but_no_power_failure(start, redis):
     for harmless in (Kill("redis"), PowerLoss("redis", control=True)):
         cluster.trial(harmless).play()
 
-    def cut_a_few_times():  # a cut may come right after a sync
-        for watch_s in (0.3, 0.5, 0.7, 0.9, 1.1):
-            cluster.trial(PowerLoss("redis")).play(watch_s=watch_s)
-
     with pytest.raises(TrialFailed, match=r"missing on redis.*\.aof lost .* never synced"):
-        cut_a_few_times()
+        cut_three_times(cluster, PowerLoss("redis"))
     if os.environ.get("STRAYBIT_NO_PROPAGATION"):
         assert cluster._site.disks.system.disks.private.covers.by_links
 
@@ -103,17 +104,19 @@ def test_redis_that_always_syncs_loses_nothing(start, redis):
 @pytest.mark.parametrize("is_safe", [False, True], ids=["unsafe", "safe"])
 @pytest.mark.parametrize("store", ["redis", "postgres", "etcd", "garage"])
 def test_a_setting_shows_three_times_in_a_row(request, start, store, is_safe):
-    """All nodes lose power."""
+    """All nodes lose power. A safe store must survive three cuts, as in a drafted test."""
     cluster = start(request.getfixturevalue(store)(is_safe), budget_s=30 if is_safe else 5)
+    fault = PowerLoss("storage" if store == "garage" else "nodes")
     for _ in range(3):
-        with cluster.trial(PowerLoss("storage" if store == "garage" else "nodes")) as trial:
-            trial.watch(2)
-            if not is_safe:
-                trial.expect_outcome(*HARM)
-        print(trial.record.why)
         if is_safe:
+            with cluster.trial(fault) as trial:
+                trial.watch(2)
             trial.expect_recovered()
-        elif store in ("etcd", "garage"):  # their files may be broken now
+            continue
+        with pytest.raises(TrialFailed, match=r"SILENT|NOTICED|CRASH") as failure:
+            cut_three_times(cluster, fault)
+        print(failure.value)
+        if store in ("etcd", "garage"):  # their files may be broken now
             restore_volumes(cluster)
 
 
@@ -140,7 +143,5 @@ def test_an_object_store_loses_acknowledged_objects(start, store):
     subprocess.run([ROOT / ".ci/store-image", "minio"], check=True)
     cluster = start(Path(__file__).with_name("servers") / f"{store}.yaml", budget_s=20)
     cluster.trial(PowerLoss("store", control=True)).play(watch_s=2)
-    with cluster.trial(PowerLoss("store")) as trial:
-        trial.watch(2)
-        trial.expect_outcome("SILENT", "NOTICED")
-    print(trial.record.why)
+    with pytest.raises(TrialFailed, match="missing on store"):
+        cut_three_times(cluster, PowerLoss("store"))

@@ -81,9 +81,10 @@ _POWER_TEST = """
 def test_a_power_failure_loses_nothing{suffix}(cluster):
     if reason := cluster.missing_permission():
         pytest.skip(reason)
-    with cluster.trial(PowerLoss("{nodes}")) as trial:
-        trial.watch(3)  # the power fails at the end of the block
-    trial.expect_recovered()
+    for _ in range(3):  # a store that syncs on a timer may survive one by luck
+        with cluster.trial(PowerLoss("{nodes}")) as trial:
+            trial.watch(1)  # the power fails at the end of the block
+        trial.expect_recovered()
 """
 _FLUSH_FIRST = """\
 # Move the data into the file before that step begins.
