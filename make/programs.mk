@@ -16,7 +16,7 @@ DRIVERS_NODE := $(DRIVERS)/node/.ready-$(call checksum,node/package.json)
 DRIVERS_GO := $(DRIVERS)/go/.ready-$(call checksum,go/go.mod go/*/*.go)
 DRIVERS_JAVA := $(DRIVERS)/java/.ready-$(JDBC)-$(call checksum,java/*.java)
 DRIVERS_SERVERS := $(DRIVERS)/servers/.ready
-PORCUPINE := $(CACHE)/porcupine/oracle-$(shell cat tests/oracle/go.mod tests/oracle/main.go | cksum | cut -d' ' -f1)
+PORCUPINE := $(CACHE)/porcupine/oracle
 
 ### Programs for tests
 .PHONY: s3-programs client-programs
@@ -55,9 +55,9 @@ $(DRIVERS_NODE):
 	cd $(@D) && npm install --loglevel error --no-audit --no-fund
 	@touch $@
 
-$(PORCUPINE):
+$(PORCUPINE): tests/oracle/go.mod tests/oracle/main.go
 	@command -v go >/dev/null || { echo "the oracle is built with Go, and there is none on the path: install Go 1.23 or newer" >&2; exit 2; }
-	rm -rf $(@D) && mkdir -p $(@D) && cp tests/oracle/go.mod tests/oracle/main.go $(@D)
+	rm -rf $(@D) && mkdir -p $(@D) && cp $^ $(@D)
 	cd $(@D) && go mod tidy && CGO_ENABLED=0 go build -buildvcs=false -o $@ .
 
 $(DRIVERS_GO):

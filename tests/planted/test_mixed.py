@@ -267,6 +267,13 @@ class TestPromises:
             pass
         assert set(verdicts(trial)) == {"not checked"}
 
+    def test_a_slow_store_is_watched_until_there_is_a_verdict(self, mixed, monkeypatch):
+        """It has taken a write during the fault."""
+        monkeypatch.setitem(globals(), "LATENCY_S", 0.2)
+        with mixed(watch_s=1.5) as trial:
+            trial.expect_linearizable()
+        assert trial.history.reverted - trial.history.faults[0].applied > 2.5
+
     def test_a_store_without_listings_has_no_verdict_on_them(self, mixed):
         """That is no pass."""
         with pytest.raises(InvalidTrial, match="no listings"), mixed() as trial:

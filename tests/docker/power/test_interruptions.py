@@ -96,12 +96,12 @@ def test_an_interrupted_run_leaves_nothing(running, step, number):
     interrupt(running, step, number)
 
 
-def test_sweep_cleans_up_after_a_dead_guardian(running, start):
+def test_sweep_cleans_up_after_a_dead_guardian(running, start, straybit):
     """Until then, no run starts."""
     interrupt(running, "CutPower", signal.SIGKILL, kills_guardian=True)
     with pytest.raises(EngineError, match="straybit sweep"):
         start(running)
-    subprocess.run([sys.executable, "-m", "straybit", "sweep"], check=True)
+    assert straybit("sweep").returncode == 0
 
 
 def test_a_refusal_comes_before_any_change(running, start, project, monkeypatch):

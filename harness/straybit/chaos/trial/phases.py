@@ -8,6 +8,7 @@ from contextlib import ExitStack, contextmanager, suppress
 import msgspec
 
 from straybit.chaos.checkers.findings import TrialFindings
+from straybit.chaos.checkers.keys.promises import needs_more_reads
 from straybit.chaos.checkers.record import judge_history, make_record
 from straybit.chaos.checkers.recovery import check_recovery
 from straybit.chaos.checkers.symptoms import active_unnoticed
@@ -45,6 +46,7 @@ from straybit_faults.client import ProxyError
 from straybit_faults.flip import Flip
 
 POLL_INTERVAL_S = 0.02
+READS_POLL_S = 0.5
 
 
 class _Options(msgspec.Struct, frozen=True, kw_only=True):
@@ -357,6 +359,8 @@ class Phases:
         history = self.history
         self._finish_plan()
         self._rot_watch.settle()
+        if history.hot_keys:
+            self._await_telling_reads()
         history.delivery_timed_out = not self.wait_delivered(self._system.sent_within_s)
         if history.delivery_timed_out or not history.receipts:
             return
@@ -366,6 +370,16 @@ class Phases:
                 self._observer.drive(link)
         self.wait_felt(self._timeout_s("detected"))
         self.go_on()
+
+    def _await_telling_reads(self) -> None:
+        """Hold the faults for a slow store, until its promises can have a verdict."""
+
+        def is_enough() -> bool:
+            self._observer.fetch_log()
+            return not needs_more_reads(self.history)
+
+        timeout_s = Prober(self._observer).symptom_timeout_s
+        self._clock.wait_until(is_enough, timeout_s, every_s=READS_POLL_S)
 
     def _hold(self, seconds: float) -> None:
         """Wait for the flips to be delivered, then keep the faults and observe for this long."""

@@ -97,6 +97,18 @@ def check_linearizability(history: TrialHistory) -> PromiseFindings:
     return promise.held(_GETS, "reads", _count_conditions(promise.keys))
 
 
+def needs_more_reads(history: TrialHistory) -> bool:
+    """Return whether stores take writes during a lasting fault, but too few reads could tell."""
+    began = [period.applied for period in history.faults if period.ended is None]
+    if not began or not history.hot_keys:
+        return False
+    for store in hot_key_logs(history):
+        writes = (write for log in store.keys.values() for write in log.writes if write.is_ok)
+        if store.layout.why_stopped or all(write.began < min(began) for write in writes):
+            return False
+    return check_fresh_reads(history).verdict is PromiseVerdict.UNCHECKED
+
+
 def _gets_and_conditions(log: KeyLog) -> list[Operation]:
     return log.gets + [one for one in log.writes if one.is_ok and isinstance(one.request, PutIf)]
 
