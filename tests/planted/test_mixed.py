@@ -269,10 +269,10 @@ class TestPromises:
 
     def test_a_slow_store_is_watched_until_there_is_a_verdict(self, mixed, monkeypatch):
         """It has taken a write during the fault."""
-        monkeypatch.setitem(globals(), "LATENCY_S", 0.2)
-        with mixed(watch_s=1.5) as trial:
+        monkeypatch.setitem(globals(), "LATENCY_S", 0.5)
+        with mixed(watch_s=3) as trial:
             trial.expect_linearizable()
-        assert trial.history.reverted - trial.history.faults[0].applied > 2.5
+        assert trial.history.reverted - trial.history.faults[0].applied > 3.9
 
     def test_a_store_without_listings_has_no_verdict_on_them(self, mixed):
         """That is no pass."""
