@@ -100,8 +100,9 @@ class NoSpace(Fault):
         )
 
     def revert(self) -> None:
-        """See Fault."""
+        """After a failed expectation, nobody has waited for a sign."""
         self._disks.make_room()
+        self._sign = self._sign or self._disks.sign_of_no_space(self._began, is_alone=False)
         self._starts_left = len(self.services)
         self._start_crashed()
 
