@@ -35,7 +35,7 @@ s3 shop/old --request PUT --data-binary old "${patiently[@]}"
 sync --file-system "$FOLDER"
 
 for number in {1..20}; do
-    s3 "shop/$number" --request PUT --data-binary "order $number"
+    s3 "shop/$number" --request PUT --data-binary "order $number" "${patiently[@]}"
 done
 compose kill
 [ -z "${SYNC:-}" ] || sync --file-system "$FOLDER"
