@@ -11,12 +11,16 @@ from importlib.resources import files
 from pathlib import Path
 from tempfile import TemporaryFile
 
+from tenacity import retry, retry_if_exception, stop_after_attempt
+
 from straybit.backends.containers.engine import Engine, EngineError, ask_docker
 
 MAX_ERROR_LINES = 3
 """Lines of a failed build's output to include in the error."""
 BUILD_S = 1200.0
 """Time limit for one build, which may have to download its base image."""
+MAX_BUILD_ATTEMPTS = 3
+"""Number of attempts if other processes create an image of the same name at the same moment."""
 
 _BUILD_SETTINGS = {
     "BUILDKIT_PROGRESS": "plain",
@@ -85,6 +89,15 @@ def engine_architecture(engine: Engine) -> str:
     return str(version["Arch"])
 
 
+def _is_name_conflict(error: BaseException) -> bool:
+    return isinstance(error, EngineError) and "already exists" in str(error)
+
+
+@retry(
+    retry=retry_if_exception(_is_name_conflict),
+    stop=stop_after_attempt(MAX_BUILD_ATTEMPTS),
+    reraise=True,
+)
 def build_image(
     engine: Engine,
     name: str,
@@ -97,6 +110,9 @@ def build_image(
 
     The docker client builds it. The SDK has no BuildKit, and fails if any of the user's logins has
     expired, even one that the build does not need (docker-py issue 3379).
+
+    If two builds of one name finish together, the engine may refuse one. That build is repeated
+    from the cache, because the other image may have different content.
     """
     failure = f"the image {name} cannot be built"
     # Otherwise the engine would use a base image that was once pulled for another architecture.
