@@ -24,6 +24,19 @@ from straybit_faults.descriptors import raise_descriptor_limit
 TESTS = Path(__file__).parent
 SLOW_FOLDERS = {"docs", "plugin", "quality", "released"}
 """Folders whose tests are all marked `slow`."""
+WORKER_GROUPS = {
+    # The tests in power/ check that no loop device is left on the whole machine.
+    "loop-devices": ("docker/power/", "docker/init/test_known_stores.py"),
+    # These build one image tag.
+    "serf-image": (
+        "docker/test_real_nodes.py",
+        "docker/test_upstream_keepalive.py",
+        "docker/protection/test_maps.py::test_serf",
+    ),
+    # These use one compose project.
+    "shop": ("docker/test_compose_target.py", "docker/test_follow.py"),
+}
+"""Tests of containers that must not overlap. `--dist loadgroup` gives each group to one worker."""
 REQUIRED = "STRAYBIT_REQUIRE_DOCKER"
 """Set by `make test-docker` and CI: there a missing engine is a failure, and no skip."""
 
@@ -108,8 +121,19 @@ def pytest_collection_modifyitems(items):
             item.add_marker("slow")
         if item.get_closest_marker("docker") and item.get_closest_marker("long_in_containers"):
             item.add_marker("proof")
+        if item.get_closest_marker("docker") and item.config.getoption("loadgroup", False):
+            item.add_marker(pytest.mark.xdist_group(_worker_group(item)))
         if sys.platform != "linux" and (mark := item.get_closest_marker("linux")):
             item.add_marker(pytest.mark.skip(reason=f"it needs Linux's {mark.args[0]}"))
+
+
+def _worker_group(item):
+    """Return a test's group. By default that is its file, whose tests may share containers."""
+    file = item.path.relative_to(TESTS).as_posix()
+    for group, prefixes in WORKER_GROUPS.items():
+        if f"{file}::{item.name}".startswith(prefixes):
+            return group
+    return file.removesuffix(".py").replace("/", "-")
 
 
 def _judged():

@@ -10,7 +10,7 @@ import pytest
 from tenacity import retry, retry_if_result, stop_after_delay, wait_fixed
 
 from straybit.backends.containers.engine import find_engine
-from straybit.backends.containers.owner import RUN
+from straybit.backends.containers.owner import OWNER, RUN, this_owner
 from straybit.targets.reference.on_containers import DockerBackend
 
 ROOT = Path(__file__).parents[2]
@@ -33,11 +33,16 @@ def engine(docker_engine):
 
 @pytest.fixture
 def things(engine):
-    """Names of all containers, networks and volumes with a label of ours, or of one run."""
+    """Names of all containers, networks and volumes with a label of ours, or of one run.
 
-    def named(run=""):
-        label = f"{RUN}={run}" if run else RUN
-        filters = {"label": label}
+    `own` leaves out those of other processes, such as another worker.
+    """
+
+    def named(run="", *, own=False):
+        labels = [f"{RUN}={run}" if run else RUN]
+        if own:
+            labels.append(f"{OWNER}={this_owner()}")
+        filters = {"label": labels}
         api = engine.api
         volumes = api.volumes(filters=filters)["Volumes"] or []
         found = [*(c["Names"][0] for c in api.containers(all=True, filters=filters))]
@@ -98,5 +103,5 @@ def shop(docker_engine):
             yield folder
         finally:
             subprocess.run(
-                ["docker", "compose", "down", "--volumes", "--timeout", "1"], cwd=folder, check=True
+                ["docker", "compose", "down", "--volumes", "--timeout", "0"], cwd=folder, check=True
             )

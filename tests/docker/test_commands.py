@@ -27,16 +27,17 @@ def assert_met_behind_toxiproxy(folder):
 
 def test_a_scenario_runs_in_containers_and_leaves_nothing(backend, things, tmp_path):
     """A flip is detected on a link that Toxiproxy slows down, and all is taken down."""
-    before, two = things(), Topology.gossip_only(2)
+    before, two = things(own=True), Topology.gossip_only(2)
     settings = Settings(
         defences=parse_defences("2008"), backend="docker", topology=two, budgets=budgets_with()
     )
     perform_attempts(find_scenario("flip-under-latency"), settings, backend, tmp_path)
     assert_met_behind_toxiproxy(tmp_path)
-    assert set(things()) <= set(before)
+    assert set(things(own=True)) <= set(before)
 
 
 @pytest.mark.proof
+@pytest.mark.alone  # the default cluster needs most of the machine
 def test_the_command_runs_it_on_the_default_cluster(straybit, things, tmp_path):
     """`straybit run` exits with 0, and all is taken down."""
     before = things()

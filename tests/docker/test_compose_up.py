@@ -75,7 +75,7 @@ def project_in(folder, name, **settings):
     try:
         yield shell
     finally:
-        shell("docker compose down -v --timeout 1")
+        shell("docker compose down -v --timeout 0")
 
 
 @pytest.fixture(scope="module")

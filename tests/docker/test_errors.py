@@ -3,7 +3,6 @@ one clear line, exit 2, and nothing is left of what was started.
 """
 
 import contextlib
-import os
 import secrets
 import socket
 import threading
@@ -14,6 +13,7 @@ import pytest
 
 from straybit import BitFlip
 from straybit.backends import BackendError
+from straybit.backends.containers.images import images
 from straybit.outcome import Outcome
 from straybit.targets.reference import containers
 from straybit.targets.reference.on_containers import DockerBackend
@@ -81,10 +81,7 @@ def image(engine):
     made = []
 
     def make(name, *lines):
-        ours = (
-            os.environ.get("STRAYBIT_IMAGE")
-            or engine.api.images(filters={"label": "straybit.version"})[0]["Id"]
-        )
+        ours = images()["STRAYBIT_IMAGE"]
         file = io.BytesIO("\n".join([f"FROM {ours}", *lines]).encode())
         for _ in engine.api.build(fileobj=file, tag=name, rm=True, decode=True):
             pass
@@ -96,6 +93,7 @@ def image(engine):
         engine.api.remove_image(name, force=True)
 
 
+@pytest.mark.alone  # it compares all runs of the engine
 def test_an_image_that_is_missing_is_named(straybit, things):
     """A missing image gives exit code 2 and a line that names it and says how to build it."""
     before = things()
@@ -131,12 +129,12 @@ def test_a_container_that_never_gets_ready_is_reported_with_its_last_words(
         "straybit-test:mute", 'ENTRYPOINT ["sh", "-c", "echo I would rather not; exec sleep 60"]'
     )
     monkeypatch.setenv("STRAYBIT_IMAGE", name)
-    before = things()
+    before = things(own=True)
     with DockerBackend() as backend:
         backend.start_s = 5.0  # also for the proxy, which does start
         with pytest.raises(BackendError, match=r"(?s)was not ready within 5 s.*rather not"):
             backend.start(GOSSIP)
-    assert things() == before
+    assert things(own=True) == before
 
 
 def test_a_container_that_ends_at_once_is_reported_with_its_last_words(image, monkeypatch, things):
@@ -145,15 +143,16 @@ def test_a_container_that_ends_at_once_is_reported_with_its_last_words(image, mo
     """
     name = image("straybit-test:dead", 'ENTRYPOINT ["sh", "-c", "echo no heart to go on; exit 3"]')
     monkeypatch.setenv("STRAYBIT_IMAGE", name)
-    before = things()
+    before = things(own=True)
     with (
         DockerBackend() as backend,
         pytest.raises(BackendError, match=r"(?s)(exited with status 3|publish).*no heart to go on"),
     ):
         backend.start(GOSSIP)
-    assert things() == before
+    assert things(own=True) == before
 
 
+@pytest.mark.alone  # a sweep would hide what other tests' killed runs leave
 def test_an_engine_that_dies_makes_the_trial_invalid(
     tmp_path, monkeypatch, engine, things, straybit
 ):
@@ -177,11 +176,12 @@ def test_an_engine_that_dies_makes_the_trial_invalid(
         cluster.close()
     backend.close()
     monkeypatch.undo()
-    assert len(things(cluster.run)) == 2 + 2 + 2 + 1
+    assert len(things(cluster.run, own=True)) == len(things(cluster.run)) == 2 + 2 + 2 + 1
     assert straybit("sweep", "--run", cluster.run).returncode == 0
     assert things(cluster.run) == []
 
 
+@pytest.mark.alone  # a sweep would hide what other tests' killed runs leave
 def test_what_a_user_runs_beside_is_not_touched(backend, engine, straybit, monkeypatch):
     """A user's container, network and volume outlive a sweep,
     and a cluster that skips the subnet of that network.

@@ -71,7 +71,7 @@ def application(docker_engine, tmp_path):
 
     yield start
     for env in started:
-        compose("down", "--volumes", "--timeout", "1", env=env)
+        compose("down", "--volumes", "--timeout", "0", env=env)
 
 
 def follow(env, *options, test=ORDER, folder=APPLICATION):

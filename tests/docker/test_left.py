@@ -52,6 +52,7 @@ def harness():
         process.communicate(timeout=30)  # a run that is still alive ends with its input
 
 
+@pytest.mark.alone  # a sweep would hide what other tests' killed runs leave
 def test_sweep_removes_a_killed_run_and_no_other(harness, straybit, things, engine):
     """Sweep removes what a killed run left and nothing else.
 

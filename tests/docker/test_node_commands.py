@@ -20,7 +20,7 @@ services:
   web:
     <<: *node
     healthcheck:
-      {test: "test ! -e /tmp/hang || exec sleep 99", timeout: 2s, interval: 2s, retries: 99}
+      {test: "test ! -e /tmp/hang || exec sleep 99", timeout: 2s, interval: 1s, retries: 99}
 networks: {default: {internal: true}}
 x-straybit:
   checks: {crc: bad checksum}

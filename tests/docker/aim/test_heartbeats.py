@@ -1,12 +1,21 @@
 """The advice for nodes that have no traffic apart from a rare heartbeat."""
 
+from contextlib import closing
 from pathlib import Path
 
 import pytest
 
 from straybit import BitFlip, InvalidTrial
+from straybit.targets.reference.clusters import Clusters
 
 pytestmark = [pytest.mark.docker, pytest.mark.long, pytest.mark.timeout(400)]
+
+
+@pytest.fixture(scope="module")
+def straybit_systems(docker_engine):
+    """Stop the containers after this module, and not only at the end of the session."""
+    with closing(Clusters()) as systems:
+        yield systems
 
 
 @pytest.fixture

@@ -157,6 +157,7 @@ def test_containers_without_compose(app):
     assert f"No container '{web}x' is running" in errors
 
 
+@pytest.mark.alone  # it would see the containers of another test's doctor
 def test_the_doctor_attaches(app, altered_image):
     """It names what is missing, and removes its container."""
     output, _ = app.straybit("doctor")

@@ -98,7 +98,7 @@ def start_application(docker_engine, tmp_path, until):
 
     yield start
     for application in started:
-        application.compose("down", "--volumes", "--rmi", "local", "--timeout", "1")
+        application.compose("down", "--volumes", "--rmi", "local", "--timeout", "0")
 
 
 @pytest.fixture(scope="module")

@@ -96,6 +96,7 @@ def test_an_interrupted_run_leaves_nothing(running, step, number):
     interrupt(running, step, number)
 
 
+@pytest.mark.alone  # a sweep would hide what other tests' killed runs leave
 def test_sweep_cleans_up_after_a_dead_guardian(running, start, straybit):
     """Until then, no run starts."""
     interrupt(running, "CutPower", signal.SIGKILL, kills_guardian=True)
