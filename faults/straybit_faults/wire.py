@@ -287,6 +287,9 @@ class Wire(Protocol):
     # It may also have `recognises_datagram(data: bytes) -> bool`, the counterpart of `opening`.
     # That never raises, and returns False for anything that could belong to another protocol.
 
+    # With `has_short_connections = True`, a proxy reads the first messages of a connection only
+    # if a toxic comes, or many more follow. Until then, it reports nothing as unreadable.
+
 
 def __getattr__(name: str) -> object:
     """Find a name that only earlier wires import."""

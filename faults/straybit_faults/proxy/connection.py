@@ -11,6 +11,7 @@ from collections.abc import Callable
 from contextlib import suppress
 from dataclasses import dataclass, field
 
+from straybit_faults.proxy.backlog import Backlog
 from straybit_faults.proxy.editor import Editor
 from straybit_faults.proxy.loop import Loop
 from straybit_faults.proxy.proxy import Proxy
@@ -84,6 +85,7 @@ class TcpConnection:
     """Whether to choose the wire by the first request."""
     greeting: bytes = b""
     """What the upstream has sent before the first request, if the wire is not chosen yet."""
+    backlog: Backlog | None = None
 
     def __post_init__(self) -> None:
         self.loop = self.proxy.server.loop
@@ -91,7 +93,11 @@ class TcpConnection:
         self.up = TcpStream(self, _UP, self.client, self.upstream)
         self.down = TcpStream(self, _DOWN, self.upstream, self.client)
         self.up.back, self.down.back = self.down, self.up
-        if self.proxy.armed or self.proxy.wire is not None or self.guesses:
+        if self.proxy.armed or self.guesses:
+            self.arm()
+        elif getattr(self.proxy.wire, "has_short_connections", False):
+            self.backlog = Backlog((self.up, self.down), self.arm)
+        elif self.proxy.wire is not None:
             self.arm()
         self.loop.add(self.client.fileno(), self.up.ready, self.up.wants)
         self.loop.add(self.upstream.fileno(), self.down.ready, self.down.wants)
@@ -155,22 +161,15 @@ class TcpConnection:
 
     def arm(self) -> None:
         """Apply the proxy's toxics to both directions."""
-        server, streams = self.proxy.server, (self.up, self.down)
+        streams = (self.up, self.down)
         self.up.leave_relay()
+        self._read_backlog()
         matchers = {stream: self.proxy.matchers_for(self, stream.direction) for stream in streams}
         wires = {matcher.attributes.wire for both in matchers.values() for matcher in both} - {None}
         if self.proxy.wire is not None:
             wires.add(self.proxy.wire.name)
         if wires or self.guesses or any(matchers.values()):
-            for stream in streams:
-                stream.record = stream.record or Recorder(
-                    stream, server.book, server.events, self.proxy.name
-                )
-                stream.editor = stream.editor or Editor(stream.record, stream.received)
-            if self.up.editor is not None:
-                self.up.editor.back = (
-                    self.down.editor
-                )  # only callers wait for an answer in the middle of a message
+            self._add_editors()
         self._seek(wires)
         for stream in streams:
             editor = stream.editor
@@ -185,6 +184,27 @@ class TcpConnection:
                 else editor,
                 self.proxy.timing_for(self, stream.direction),
             )
+
+    def _add_editors(self) -> tuple[Editor, Editor]:
+        server = self.proxy.server
+        editors = []
+        for stream in (self.up, self.down):
+            if stream.record is None:
+                stream.record = Recorder(stream, server.book, server.events, self.proxy.name)
+            stream.editor = stream.editor or Editor(stream.record, stream.received)
+            editors.append(stream.editor)
+        up, down = editors
+        up.back = down  # only callers wait for an answer in the middle of a message
+        return up, down
+
+    def _read_backlog(self) -> None:
+        backlog, self.backlog = self.backlog, None
+        if backlog is None or self.proxy.wire is None:
+            return
+        for editor in self._add_editors():
+            editor.base = editor.start = editor.out = 0
+        self._follow(self.proxy.wire)
+        backlog.replay()
 
     def hang_up(self) -> None:
         """Pass on nothing more, and close both ends once they have got what was passed on."""

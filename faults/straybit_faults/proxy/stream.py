@@ -252,7 +252,9 @@ class TcpStream:
             return False
         if self.watch is not None and (self.watch.unsent or self.watch.flying):
             return False
-        return self.editor is None or self.editor.only_reads
+        if self.editor is None:
+            return self.first is self  # a backlog must get every byte
+        return self.editor.only_reads
 
     def _enter_relay(self) -> None:
         if not (self.back._can_relay and self._can_relay):

@@ -221,6 +221,8 @@ class TcpProxy(Proxy):
             self.connections[number] = connection
             certificate = self.server.tls.certificate_for(self.name, self.target[0])
             if certificate is not None and not self._tls.refusal:
+                if connection.backlog is not None:
+                    connection.arm()
                 TlsNegotiation(connection, certificate, self._tls)
         if self.server.verbose:
             self.event("connected", connection=number, reason=f"from {source}")

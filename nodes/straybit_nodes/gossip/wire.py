@@ -55,6 +55,7 @@ class GossipWire:
     kinds: ClassVar[dict[str, Direction | None]] = {body.kind: body.way for body in BODIES.values()}
     identity = None
     opening = MAGIC + bytes([PROTOCOL])
+    has_short_connections = True
 
     def open(self) -> Conversation:
         """Return a conversation for a new connection."""

@@ -14,6 +14,7 @@ import pytest
 import requests
 
 from straybit_faults.client import NewProxy
+from straybit_faults.proxy.backlog import MAX_READS
 from straybit_faults.wires import find_wire
 from straybit_nodes.gossip import messages as gossip
 from straybit_nodes.gossip.codec import encode
@@ -146,6 +147,30 @@ def test_toxics_come_and_go_under_requests(open_link: Any, wire: str, declared: 
         assert link.down(reply) == reply
     assert flipped == list(range(6, 400, 20))
     assert len(link.proxy.receipts(link.name)) == 20
+
+
+@pytest.mark.parametrize(("reads", "each"), [(0, 0), (3, 1), (MAX_READS, 1), (1, 2_000)])
+def test_a_short_connection_is_read_when_a_toxic_comes(open_link, reads, each):
+    """The next message is hit, although no reply shows where it begins, and has its true offset."""
+    request, _, aim = PROTOCOLS["gossip"]
+    link = open_link("gossip")
+    for data in [request * each] * reads + [request[:-1]]:
+        assert link.up(data) == data
+    link.flip(aim)
+    sent = request[-1:] + request
+    (changed,) = [at for at, byte in enumerate(link.up(sent)) if byte != sent[at]]
+    (receipt,) = link.proxy.receipts(link.name)
+    assert changed == len(request)
+    assert receipt.offset == (reads * each + 2) * len(request) - 1
+
+
+def test_a_short_connection_is_not_read_without_a_toxic(open_link):
+    """Bytes of another protocol are reported once they matter."""
+    link = open_link("gossip")
+    link.up(put(b"x" * 99))
+    assert events(link.proxy, link.name, "lost") == []
+    link.flip(PROTOCOLS["gossip"][2])
+    assert len(events(link.proxy, link.name, "lost")) == 1
 
 
 @pytest.mark.parametrize("size", [1_000, 60_000, 200_000])
