@@ -14,6 +14,8 @@ from straybit_nodes.edges import Edges
 from straybit_nodes.topology import ServiceKind
 
 _PR_SET_PDEATHSIG = 1
+_M_TRIM_THRESHOLD = -1
+_M_MMAP_THRESHOLD = -3
 
 
 class RunningNode:
@@ -69,7 +71,16 @@ def run_node(config: NodeConfig, *, on_renew: Callable[[Ask], None] | None = Non
     """
     with contextlib.suppress(OSError, AttributeError):
         ctypes.CDLL(None).prctl(_PR_SET_PDEATHSIG, signal.SIGKILL)
+    _reuse_read_buffers()
     return asyncio.run(_run(config, on_renew))
+
+
+def _reuse_read_buffers() -> None:
+    """Keep glibc from mapping asyncio's 256 KiB anew, which makes a read ten times as slow."""
+    with contextlib.suppress(OSError, AttributeError):
+        mallopt = ctypes.CDLL(None).mallopt
+        mallopt(_M_MMAP_THRESHOLD, 1 << 20)
+        mallopt(_M_TRIM_THRESHOLD, 4 << 20)
 
 
 async def _run(config: NodeConfig, on_renew: Callable[[Ask], None] | None) -> bool:
