@@ -147,9 +147,16 @@ class Prober:
 
     def _await_steady(self, since: float, timeout_s: float, *, due: float) -> None:
         time_scale = self._subject.traits.time_scale
+
+        def check() -> tuple[str, ...]:
+            problems = self.check_recovered()
+            self._let_workload_rest(not problems)
+            return problems
+
+        self._let_workload_rest(not self._was_disrupted())
         with suppress(NotSteadyError):  # the history has its problems
             await_steady(
-                self.check_recovered,
+                check,
                 self._clock,
                 budget_s=math.inf,
                 probes=self._subject.steady_rounds,
@@ -160,6 +167,11 @@ class Prober:
             )
         if self._history.probes[-1].results[-1].name != self._state.name:
             self._observer.read_state()
+
+    def _let_workload_rest(self, is_healthy: bool) -> None:
+        """Do not send the same requests twice while probes confirm that all is well."""
+        if (workload := self._observer.workload) is not None:
+            workload.is_resting = is_healthy and self._subject.system.is_transparent
 
     def check_recovered(self) -> tuple[str, ...]:
         """Run one round of all probes, and return its problems."""

@@ -55,6 +55,8 @@ class Workload:
         self.sessions = [StoreSession(store, clock) for store in stores if not store.is_only_mixed]
         self.mixed: list[MixedSession] = []
         self.must_wait = must_wait
+        self.is_resting = False
+        """Whether probes write and read in place of the steady operations, until `stop`."""
         self._has_fault = has_fault
         self._clock = clock
         self._slow_motion = slow_motion
@@ -147,6 +149,7 @@ class Workload:
         pacer, self._pacer = self._pacer, None
         if pacer is not None:
             pacer.close()
+        self.is_resting = False
 
     def _on_each(self, work: Callable[[StoreSession], T]) -> list[T]:
         """Work on all stores at once, unless one's requests could upset another's rotation."""
@@ -169,7 +172,7 @@ class Workload:
         readers = {node: pacer.lane(1) for node in session.store.readers}
 
         def tick(number: int) -> None:
-            if self.must_wait():
+            if self.must_wait() or (self.is_resting and session.store.has_own_probe):
                 return
             session.check_limits(self._max_writes)
             now = self._clock.now()

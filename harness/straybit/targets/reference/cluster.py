@@ -403,14 +403,19 @@ class ReferenceCluster(Cluster, ClusterMethods):
 
     @compares_versions
     def disagreements(
-        self, names: Collection[str] | None = None, *, tolerate_away: bool = False
+        self,
+        names: Collection[str] | None = None,
+        *,
+        tolerate_away: bool = False,
+        seen: Mapping[str, View | ControlError] | None = None,
     ) -> tuple[str, ...]:
         """Return a line for each unresponsive service, and for each wrong or outdated value.
 
         `names` are the services to check and to expect in views (default: all).
         If `tolerate_away` is true, the services that `away()` lists are ignored.
+        `seen` is as in `wrong`.
         """
-        views = self.views(names)
+        views = self.views(names) if seen is None else seen
         return self._inspector.find_disagreements(views, names, tolerate_away=tolerate_away)
 
     def away(self) -> tuple[str, ...]:
@@ -430,12 +435,13 @@ class ReferenceCluster(Cluster, ClusterMethods):
                 reasons += self.network.doubts()
         except ProxyError as error:
             return (*reasons, str(error))
-        return (*reasons, *self.marks(), *self.disagreements())
+        views = self.views()
+        return (*reasons, *self.marks(views), *self.disagreements(seen=views))
 
-    def marks(self) -> tuple[str, ...]:
+    def marks(self, seen: Mapping[str, View | ControlError] | None = None) -> tuple[str, ...]:
         """Return a line for each member that another one has marked as failed."""
         lines = []
-        for view in without_errors(self.views()).values():
+        for view in without_errors(self.views() if seen is None else seen).values():
             for peer in view.marked:
                 lines.append(f"{view.name} has marked {peer} as failed")
         return tuple(lines)

@@ -86,6 +86,7 @@ class ClusterSystem(OperatedSystem):
         self._custom_traffic = today(traffic)
         self._custom_probe = steady
         self.has_tests_own_probe = steady is not None
+        self.is_transparent = steady is None and traffic is None
         self._key_prefix = keys
         self.checksum = checksum
 
@@ -125,9 +126,13 @@ class ClusterSystem(OperatedSystem):
         if not is_disrupted:
             return [HealthProbe("uploads and views", self.steady)]
         return [
-            HealthProbe("views", lambda: (*cluster.disagreements(), *cluster.marks())),
+            HealthProbe("views", self._check_views),
             HealthProbe("uploads", lambda: probe_uploads(cluster)),
         ]
+
+    def _check_views(self) -> tuple[str, ...]:
+        views = self._cluster.views()
+        return (*self._cluster.disagreements(seen=views), *self._cluster.marks(views))
 
     def is_tampered_with(self) -> bool:
         """See InstrumentedSystem."""

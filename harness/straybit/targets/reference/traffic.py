@@ -60,7 +60,8 @@ def key_space(
     """Return new keys for unmodified boto3, which uses the given balancers in turn.
 
     `name` is the prefix of every key, and must be used only once in a cluster's life.
-    The clients send `checksum`. Each `client` number has its own connections.
+    The clients send `checksum`. Each `client` number has its own connections;
+    the first one creates the bucket.
     """
     clients = {}
     for balancer in balancers:
@@ -68,7 +69,8 @@ def key_space(
         s3 = cluster.keep(f"trial:{balancer}:{checksum}:{client}", connect)
         clients[str(Link(CLIENT, balancer))] = s3
     space = KeySpace(clients, BUCKET, prefix=name, seed=cluster.spec.seed)
-    clients[space.link].create_bucket(BUCKET)
+    if client == 0:
+        clients[space.link].create_bucket(BUCKET)
     return space
 
 
