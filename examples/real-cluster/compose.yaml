@@ -24,6 +24,7 @@ services:
     environment:
       AWS_ACCESS_KEY_ID: chaos
       AWS_SECRET_ACCESS_KEY: chaos-secret
+      WEED_MASTER_VOLUME_GROWTH_COPY_1: 1 # a young master makes uploads wait 15 s for more volumes
     healthcheck:
       test: [CMD, wget, -q, -O, /dev/null, "http://127.0.0.1:8333/healthz"]
       interval: 1s

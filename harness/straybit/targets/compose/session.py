@@ -148,6 +148,8 @@ def behind_proxies(
                 created,
             )
             with setup.attach_or_fall_back(run_test) as session:
+                if isinstance(application, Application) and not session.disks.may_keep_data():
+                    ownership.skip_shutdown(application, guardian)
                 yield session
     guardian.close()
 

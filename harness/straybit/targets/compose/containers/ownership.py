@@ -25,6 +25,8 @@ STOP_TIMEOUT = ("--timeout", "3")
 LOCK_TIMEOUT_S = 15.0
 """How long to wait for another run, which may be cleaning up after it was killed."""
 
+_STOP_UNDO = "application"
+
 
 @dataclass(frozen=True)
 class CreatedVolumes:
@@ -72,9 +74,13 @@ def start(application: Application, guardian: Guardian) -> CreatedVolumes:
         undo = ["down"]
     else:
         undo = ["down", "--volumes"]
-    guardian.do(
-        application.compose("up", "--detach"), undo=[application.compose(*undo, *STOP_TIMEOUT)]
-    )
+    guardian.set_undo(_STOP_UNDO, [application.compose(*undo, *STOP_TIMEOUT)])
+    guardian.do(application.compose("up", "--detach"))
     application.adopt_running_files()
     created = frozenset(list_volumes(application.engine).keys() - existing)
     return CreatedVolumes(created, are_temporary="--volumes" in undo)
+
+
+def skip_shutdown(application: Application, guardian: Guardian) -> None:
+    """Let the cleanup kill an application whose data is all removed anyway."""
+    guardian.set_undo(_STOP_UNDO, [application.compose("down", "--volumes", "--timeout", "0")])
