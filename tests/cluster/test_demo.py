@@ -70,6 +70,7 @@ def test_the_demo_ends_well_and_says_where_the_report_is(demo):
     assert demo["done"].returncode == 0, demo["done"].stdout + demo["done"].stderr
     lines = demo["done"].stdout.strip().splitlines()
     assert lines[-1].endswith("report.html")
+    assert not any("steady state" in line for line in lines if "no verdict" not in line)
     verdicts = [line.split()[0] for line in lines if line.startswith(("PASSED ", "REPRODUCED "))]
     assert verdicts == ["REPRODUCED", "PASSED", "REPRODUCED", "PASSED", "PASSED"]
     assert (demo["folder"] / "report.html").stat().st_size > 10_000

@@ -34,10 +34,12 @@ class Screen:
         self.console = Console(stderr=as_json, highlight=False)
 
     @contextmanager
-    def live(self, title: str, budgets: Mapping[str, float]) -> Iterator[Callable[[str], None]]:
+    def live(
+        self, title: str, budgets: Mapping[str, float], *, is_brief: bool = False
+    ) -> Iterator[Callable[[str], None]]:
         """Yield a function that shows a phase and its budget.
 
-        A terminal has one live line. Elsewhere, each phase is a new line.
+        A terminal has one live line. Elsewhere, each phase is a new line, unless `is_brief`.
         """
 
         def describe(phase: str) -> str:
@@ -47,7 +49,7 @@ class Screen:
             return f"{title}: {phase}, budget {facts.seconds(budget_s)}"
 
         if not self.console.is_terminal:
-            yield lambda phase: self.say(describe(phase))
+            yield lambda phase: None if is_brief else self.say(describe(phase))
             return
         columns = (TextColumn("{task.description}", markup=False), BarColumn(), TimeElapsedColumn())
         with Progress(*columns, console=self.console, transient=True) as progress:

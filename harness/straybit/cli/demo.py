@@ -155,7 +155,7 @@ def _finish_run(
 ) -> RunResult:
     """Wait for a run that a worker has started, or else perform it here."""
     title = f"{run.scenario}, defences {run.defences}"
-    with screen.live(title, settings.budgets) as show_phase:
+    with screen.live(title, settings.budgets, is_brief=True) as show_phase:
         if future is not None:
             return future.result()
         return perform_attempts(
