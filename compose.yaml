@@ -56,18 +56,22 @@ x-ours: &ours
 
 x-node: &node
   <<: *ours
-  depends_on: [toxiproxy, proxy]
   volumes: ["data:/data"]
+  depends_on: [toxiproxy, proxy]
   ports: ["127.0.0.1::8002"]
 
 services:
   toxiproxy:
     <<: *bounds
     image: ${STRAYBIT_TOXIPROXY_IMAGE:-ghcr.io/shopify/toxiproxy:2.12.0}
-    command: ["-host=0.0.0.0", "-config=/links.json"]
+    command: ["-host=0.0.0.0", "-port=8474", "-config=/links.json"]
     configs: [{source: links, target: /links.json}]
     user: "65534:65534"
-    environment: {LOG_LEVEL: error} # it has up to eight lines for a connection, and each request makes a dozen
+    environment:
+      LOG_LEVEL: error # it has up to eight lines for a connection, and each request makes a dozen
+      GOMAXPROCS: 1 # with more threads, much of its time goes to waking them
+      GOGC: 400 # each connection allocates several buffers
+      GOMEMLIMIT: 384MiB
     mem_limit: 512m
     pids_limit: 256
     ports: ["127.0.0.1::8474", "127.0.0.1:${STRAYBIT_S3_PORT:-2008}:20000", "127.0.0.1::20001", "127.0.0.1::20002"]
@@ -86,7 +90,7 @@ services:
     entrypoint: ["sh", "-c"]
     command:
       - python3 -P -m straybit_nodes links >/tmp/links.json &&
-        exec python3 -P -m straybit_faults.proxy --host 0.0.0.0 --allow-host proxy --config /tmp/links.json
+        exec python3 -P -m straybit_faults.proxy --host 0.0.0.0 --port 8474 --allow-host proxy --config /tmp/links.json
     volumes: ["data:/data:ro"] # keeps the volume mounted while all nodes are down
     ports: ["127.0.0.1::8474"]
     networks: {cluster: {ipv4_address: "${STRAYBIT_NET:-10.208.0}.3"}, control: {}}

@@ -2,6 +2,7 @@
 the commands in the file's header, and straybit's commands on that cluster.
 """
 
+import itertools
 import json
 import os
 import re
@@ -9,7 +10,7 @@ import shutil
 import socket
 import subprocess
 import sys
-from contextlib import closing, contextmanager
+from contextlib import contextmanager
 from pathlib import Path
 from textwrap import dedent
 from types import SimpleNamespace
@@ -17,8 +18,6 @@ from types import SimpleNamespace
 import msgspec
 import pytest
 
-from straybit.backends.containers.engine import find_engine
-from straybit.backends.containers.subnets import free_subnets
 from straybit_nodes.defences import DEFENCES
 from straybit_nodes.gossip.rules import Rules
 
@@ -45,6 +44,9 @@ def header_commands():
     return dedent("".join(re.findall(r"^#(   .*\n)", header, re.MULTILINE)))
 
 
+NETWORK_NUMBERS = itertools.count()
+
+
 @contextmanager
 def project_in(folder, name, **settings):
     """Yield a function that runs shell commands in `folder`,
@@ -52,14 +54,12 @@ def project_in(folder, name, **settings):
     """
     with socket.create_server(("127.0.0.1", 0)) as free:
         port = free.getsockname()[1]
-    with closing(find_engine()) as engine:
-        net = free_subnets(engine)[0]
     environment = {
         **os.environ,
         **settings,
         "COMPOSE_PROJECT_NAME": name,
         "STRAYBIT_S3_PORT": str(port),
-        "STRAYBIT_NET": net,
+        "STRAYBIT_NET": f"10.209.{next(NETWORK_NUMBERS)}",
         "PATH": f"{Path(sys.executable).parent}{os.pathsep}{os.environ['PATH']}",
         "no_proxy": "127.0.0.1",
     }

@@ -66,6 +66,15 @@ def test_every_node_has_its_log_and_an_empty_error_file(gossip):
     assert {path.read_text() for path in gossip.logs.glob("*.err")} == {""}
 
 
+def test_one_container_publishes_all_ports_on_loopback(gossip, engine):
+    """Nodes and proxies share its network, so the host tracks none of their connections."""
+    pod = container(engine, gossip, "pod")
+    others = [one for one in engine.containers(f"{RUN}={gossip.run}") if one.id != pod]
+    assert [one.host_config.network_mode for one in others] == [f"container:{pod}"] * 5
+    ports = engine.api.inspect_container(pod)["NetworkSettings"]["Ports"]
+    assert [binding["HostIp"] for (binding,) in ports.values()] == ["127.0.0.1"] * 5
+
+
 def test_toxics_of_the_network_are_on_real_toxiproxy(gossip):
     """Toxiproxy's own API lists them while they are on, straybit's proxy knows nothing of them."""
     assert gossip.network.version() == "2.12.0"
@@ -161,9 +170,7 @@ def test_logs_come_whole_over_restarts(gossip, until):
 
 
 def test_a_restarted_container_is_reached_where_it_is_now(gossip, until):
-    """An existing control client still works after a restart,
-    although the engine publishes a new port.
-    """
+    """An existing control client still works after a restart."""
     control = gossip.control("gossip-3")
     gossip.restart("gossip-3")
     assert control.healthz().state == "running"

@@ -15,7 +15,6 @@ from straybit import BitFlip
 from straybit.backends import BackendError
 from straybit.backends.containers.images import images
 from straybit.outcome import Outcome
-from straybit.targets.reference import containers
 from straybit.targets.reference.on_containers import DockerBackend
 from straybit_nodes.topology import Topology
 
@@ -182,16 +181,12 @@ def test_an_engine_that_dies_makes_the_trial_invalid(
 
 
 @pytest.mark.alone  # a sweep would hide what other tests' killed runs leave
-def test_what_a_user_runs_beside_is_not_touched(backend, engine, straybit, monkeypatch):
-    """A user's container, network and volume outlive a sweep,
-    and a cluster that skips the subnet of that network.
-    """
+def test_what_a_user_runs_beside_is_not_touched(backend, engine, straybit):
+    """A user's container, network and volume outlive a cluster and a sweep."""
     name = f"users-{secrets.token_hex(4)}"
     labels = {"com.docker.compose.project": name, "com.docker.compose.service": "gossip-1"}
     api = engine.api
-    network = api.create_network(
-        name, labels=labels, ipam={"Config": [{"Subnet": "10.206.0.0/24"}]}
-    )
+    network = api.create_network(name, labels=labels)
     volume = api.create_volume(name, labels=labels)
     host = api.create_host_config(binds=[f"{name}:/mine"], network_mode=name)
     image = f"straybit:{version('straybit')}"
@@ -206,7 +201,6 @@ def test_what_a_user_runs_beside_is_not_touched(backend, engine, straybit, monke
     )
     try:
         api.start(mine["Id"])
-        monkeypatch.setattr(containers, "free_subnets", lambda _: ["10.206.0", "10.206.1"])
         with backend.start(GOSSIP) as cluster:
             assert cluster.prove_clean()
         assert straybit("sweep").returncode == 0

@@ -40,7 +40,9 @@ def command(runs: tuple[str, ...], dry_run: bool, as_json: bool) -> None:
         is_removed = is_removable and not dry_run
         if is_removed:
             failures += remove(engine, leftover)
-        rows.append({**msgspec.structs.asdict(leftover), "removed": is_removed})
+        row = msgspec.structs.asdict(leftover)
+        del row["guests"]
+        rows.append({**row, "removed": is_removed})
 
         counts = (
             f"{len(leftover.containers)} containers, {len(leftover.networks)} networks, "

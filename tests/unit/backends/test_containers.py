@@ -1,7 +1,5 @@
 """Steering and following containers, with an engine whose answers the test gives."""
 
-import ipaddress
-import socket
 import threading
 from contextlib import closing
 from types import SimpleNamespace
@@ -10,7 +8,7 @@ from unittest.mock import MagicMock
 import pytest
 
 from straybit.backends import BackendError, StillRunningError, clean_up_on_error
-from straybit.backends.containers import leftovers, subnets
+from straybit.backends.containers import leftovers
 from straybit.backends.containers.containers import KILL_TIMEOUT_S, ONE_OFF, SERVICE, Containers
 from straybit.backends.containers.details import ContainerSummary
 from straybit.backends.containers.engine import Engine, EngineError
@@ -350,40 +348,20 @@ def test_a_removal_may_take_longer_than_other_calls(engine):
     assert limits == [120]
 
 
-ROUTES = """\
-Iface\tDestination\tGateway \tFlags\tRefCnt\tUse\tMetric\tMask\t\tMTU\tWindow\tIRTT
-eth0\t00000000\t010200C0\t0003\t0\t0\t0\t00000000\t0\t0\t0
-tun0\t0000DA0A\t00000000\t0001\t0\t0\t0\t0000FEFF\t0\t0\t0
-"""
+def test_containers_without_their_own_network_are_removed_first_and_together(engine):
+    """Only those that leave a network must take turns."""
+    both = threading.Barrier(2, timeout=10)
+    removed = []
 
+    def remove_container(name, **_):
+        if name != "a":
+            both.wait()
+        removed.append(name)
 
-def test_the_hosts_own_routes_are_left_alone(tmp_path):
-    """Subnets that the host routes, as behind a VPN, are chosen last,
-    and the engine's own are never chosen.
-    """
-    table = tmp_path / "route"
-    table.write_text(ROUTES)
-    vpn, engines = ipaddress.ip_network("10.218.0.0/15"), ipaddress.ip_network("10.220.0.0/16")
-    assert subnets._routes(ROUTES) == [vpn]
-    engine = SimpleNamespace(ask=lambda *_: [{"IPAM": {"Config": [{"Subnet": "10.220.0.9/16"}]}}])
-    for _ in range(20):
-        nets = [
-            ipaddress.ip_network(f"{net}.0/24") for net in subnets.free_subnets(engine, table=table)
-        ]
-        assert len(nets) == subnets.ATTEMPTS
-        assert not any(net.subnet_of(vpn) or net.subnet_of(engines) for net in nets)
-    table.write_text(ROUTES + "tun1\t0000000A\t00000000\t0001\t0\t0\t0\t000000FF\t0\t0\t0\n")
-    assert ipaddress.ip_network("10.0.0.0/8") in subnets._routes(table.read_text())
-    assert len(subnets.free_subnets(engine, table=table)) == subnets.ATTEMPTS
-
-
-def test_without_a_routing_table_the_interfaces_are_avoided(tmp_path, monkeypatch):
-    """macOS has no /proc/net/route."""
-    vpn = SimpleNamespace(family=socket.AF_INET, address="10.209.0.1", netmask="255.255.255.0")
-    monkeypatch.setattr("psutil.net_if_addrs", lambda: {"utun0": [vpn]})
-    monkeypatch.setattr("random.SystemRandom.sample", lambda *_: [0, 1])
-    engine = SimpleNamespace(ask=lambda *_: [])
-    assert subnets.free_subnets(engine, table=tmp_path / "none")[0] == "10.209.1"
+    engine.api.remove_container = remove_container
+    run = leftovers.Leftover("a-run", "", False, containers=("a", "b", "c"), guests=("b", "c"))
+    assert leftovers.remove(engine, run) == ()
+    assert removed[2:] == ["a"]
 
 
 @pytest.mark.parametrize(

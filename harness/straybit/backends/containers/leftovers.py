@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from contextlib import closing
 from functools import partial
 from typing import NamedTuple
 
@@ -12,6 +13,7 @@ from tenacity import retry, retry_if_result, stop_after_attempt, wait_exponentia
 from straybit.backends.containers.covers import COVERS, uncover
 from straybit.backends.containers.engine import Engine, EngineError
 from straybit.backends.containers.owner import OWNER, RUN, is_alive
+from straybit.backends.threads import Workers
 
 IN_USE = "has active endpoints"
 """Part of the engine's error message for a network that is in use.
@@ -28,6 +30,8 @@ REMOVAL_TIMEOUT_S = 120
 On a busy machine, the first after a cluster's stop took over 20 s.
 """
 
+MAX_CONCURRENT_REMOVALS = 8
+
 MAX_ATTEMPTS = 10
 """Number of attempts to remove one resource. They take about six seconds."""
 
@@ -37,6 +41,7 @@ class Leftover(msgspec.Struct, frozen=True):
 
     `alive` says whether the process that owns them is running;
     it is None if that cannot be determined.
+    `guests` are the containers that use the network namespace of another one.
     """
 
     run: str
@@ -45,6 +50,7 @@ class Leftover(msgspec.Struct, frozen=True):
     containers: tuple[str, ...] = ()
     networks: tuple[str, ...] = ()
     volumes: tuple[str, ...] = ()
+    guests: tuple[str, ...] = ()
 
 
 class _Resource(NamedTuple):
@@ -55,7 +61,12 @@ class _Resource(NamedTuple):
 def find_leftovers(engine: Engine) -> tuple[Leftover, ...]:
     """Return every run that has resources in the engine, sorted by name. Raises EngineError."""
     filters = {"label": RUN}
-    containers = [_Resource(summary.name, summary.labels) for summary in engine.containers(RUN)]
+    containers = []
+    guests = []
+    for summary in engine.containers(RUN):
+        containers.append(_Resource(summary.name, summary.labels))
+        if summary.host_config.network_mode.startswith("container:"):
+            guests.append(containers[-1])
     reply = engine.ask(lambda api: api.networks(filters=filters), "networks cannot be listed")
     networks = [_Resource(network["Name"], network["Labels"]) for network in reply]
     reply = engine.ask(lambda api: api.volumes(filters=filters), "volumes cannot be listed")
@@ -73,6 +84,7 @@ def find_leftovers(engine: Engine) -> tuple[Leftover, ...]:
             containers=_names_in_run(containers, run),
             networks=_names_in_run(networks, run),
             volumes=_names_in_run(volumes, run),
+            guests=_names_in_run(guests, run),
         )
         for run, owner in sorted(owners.items())
     )
@@ -86,18 +98,23 @@ def _names_in_run(resources: list[_Resource], run: str) -> tuple[str, ...]:
 def remove(engine: Engine, leftover: Leftover) -> tuple[str, ...]:
     """Remove all resources of one run, and return an error for each resource that remains.
 
-    Containers are removed one at a time:
+    Containers with a network of their own are removed one at a time:
     engine 20.10 may deadlock if many leave a network at once (moby 46661).
     `engine` keeps the longer time limit of a removal.
     """
     api = engine.api
     api.timeout = REMOVAL_TIMEOUT_S
+    remove_container = partial(api.remove_container, force=True, v=True)
+    remove_guest = partial(_remove_one, engine, "container", call=remove_container)
+    with closing(Workers(MAX_CONCURRENT_REMOVALS, "straybit-removal")) as workers:
+        errors = list(filter(None, workers.each(remove_guest, leftover.guests)))
+
+    others = tuple(name for name in leftover.containers if name not in leftover.guests)
     kinds: list[tuple[str, tuple[str, ...], Callable[[str], None]]] = [
-        ("container", leftover.containers, partial(api.remove_container, force=True, v=True)),
+        ("container", others, remove_container),
         ("network", leftover.networks, api.remove_network),
         ("volume", leftover.volumes, partial(_remove_volume, engine)),
     ]
-    errors = []
     for kind, names, remove_by_name in kinds:
         for name in names:
             if error := _remove_one(engine, kind, name, remove_by_name):

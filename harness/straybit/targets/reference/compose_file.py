@@ -11,6 +11,8 @@ from straybit.backends.containers.owner import OWNER, RUN
 from straybit_nodes import contained
 from straybit_nodes.topology import Topology
 
+_NET_VARIABLE = f"${{STRAYBIT_NET:-{contained.NET}}}"
+
 
 def compose_yaml(
     topology: Topology = Topology(),  # noqa: B008 - frozen
@@ -24,12 +26,19 @@ def compose_yaml(
     return _render("compose.yaml.j2", topology, links_file=links_file)
 
 
+def pod_yaml(topology: Topology) -> str:
+    """Like `compose_yaml`, but the containers form a pod; see `straybit_nodes.contained`."""
+    return _render("compose.yaml.j2", topology, net=contained.POD_NET, links_file="")
+
+
 def links_yaml(topology: Topology) -> str:
     """Return the text of a compose file that has only Toxiproxy's list of links."""
     return _render("links.yaml.j2", topology)
 
 
-def _render(template: str, topology: Topology, **variables: str) -> str:
+def _render(
+    template: str, topology: Topology, *, net: str = _NET_VARIABLE, **variables: str
+) -> str:
     environment = Environment(
         loader=PackageLoader("straybit.targets.reference", "."),
         undefined=StrictUndefined,
@@ -38,7 +47,7 @@ def _render(template: str, topology: Topology, **variables: str) -> str:
     )
     return environment.get_template(template).render(
         at=contained,
-        layout=contained.Layout(topology, f"${{STRAYBIT_NET:-{contained.NET}}}"),
+        layout=contained.Layout(topology, net),
         topology=msgspec.json.encode(topology).decode(),
         version=version("straybit"),
         RUN=RUN,

@@ -15,22 +15,17 @@ from straybit.backends.containers.engine import Engine, EngineError
 from straybit.backends.containers.followers import LogFollower
 from straybit.backends.containers.guardian import ComposeCall, Guardian, Removal
 from straybit.backends.containers.owner import RUN, this_owner
-from straybit.backends.containers.subnets import free_subnets
 from straybit.backends.threads import Workers
 from straybit.target import Exit
 from straybit.targets.reference.control import Control, ControlError
 from straybit.targets.reference.readiness import resume_restarted
-from straybit_nodes.contained import BACK, CONTROL, FRONT
+from straybit_nodes.contained import BACK, FRONT, POD
 
 LOG_FLUSH_TIMEOUT_S = 3.0
 """How long to wait for the last lines of all logs."""
 RESTART_TIMEOUT_S = 20.0
 """Time limit for a restarted node to answer on its control port."""
-MAX_CONCURRENT_STOPS = 2
-"""Maximum number of containers to stop at a time.
-
-Engine 20.10 may deadlock if many leave a network at once (moby 46661).
-"""
+MAX_CONCURRENT_STOPS = 8
 PROXIES = (FRONT, BACK)
 
 
@@ -53,51 +48,36 @@ class ClusterContainers(Containers):
         gone_s: float = KILL_TIMEOUT_S,
     ) -> None:
         self.run = f"straybit-{secrets.token_hex(4)}"
-        super().__init__(engine, f"{RUN}={self.run}", harness=PROXIES)
+        super().__init__(engine, f"{RUN}={self.run}", harness=(*PROXIES, POD))
         self.home = home
         self.controls: dict[str, Control] = {}
-        """The control ports of the nodes.
-
-        Their addresses are updated when a container is restarted.
-        """
+        """The control ports of the nodes."""
         self._guardian = guardian
         self._is_temporary = is_temporary
         self._gone_s = gone_s
         self._followers: dict[str, LogFollower] = {}
 
     def up(self, text: str, variables: Mapping[str, str]) -> None:
-        """Start the services of a compose file with this text, on a free network.
-
-        Raises EngineError and OSError.
-        """
+        """Start the services of a compose file with this text. Raises EngineError and OSError."""
         file = self.home / "compose.yaml"
         file.write_text(text)
-        for net in free_subnets(self._engine):
-            env = {
-                **variables,
-                "STRAYBIT_RUN": self.run,
-                "STRAYBIT_OWNER": this_owner(),
-                "STRAYBIT_NET": net,
-            }
-            up = ComposeCall(
-                ("up", "--detach", "--no-build"), env, options=("-p", self.run, f"--file={file}")
-            )
-            try:
-                self._guardian.do(up, undo=[Removal(self.run)])
-            except EngineError as error:
-                # Try the next network if another process has just taken these addresses.
-                if "overlaps" not in str(error):
-                    raise
-            else:
-                self.find()
-                return
-        raise EngineError("no free network of 256 addresses was found; remove unused networks")
+        env = {**variables, "STRAYBIT_RUN": self.run, "STRAYBIT_OWNER": this_owner()}
+        options = ("-p", self.run, f"--file={file}")
+        up = ComposeCall(("up", "--detach", "--no-build"), env, options=options)
+        self._guardian.do(up, undo=[Removal(self.run)])
+        self.find()
+
+    def port(self, name: str, inner: int) -> int:
+        """See Containers.port. One container publishes the ports of all, also during restarts."""
+        return super().port(POD, inner)
 
     def follow(self, on_exit: Callable[[Exit], None]) -> None:
         """Write every container's output to the log folder, and follow the engine's events."""
         self.on_exit = on_exit
         self.watch()
         for name, container_id in self._containers.items():
+            if name == POD:  # it has no output
+                continue
             self._followers[name] = LogFollower(self._engine, container_id, *self._log_files(name))
             self._follow_log(name)
 
@@ -124,9 +104,7 @@ class ClusterContainers(Containers):
     def start(self, name: str, *, wait: bool = False) -> None:
         """See Services.start."""
         self._start_container(name)
-        control = self.controls[name]
-        control.move((control.address[0], self.port(name, CONTROL)))
-        resume_restarted(control, self, budget_s=RESTART_TIMEOUT_S)
+        resume_restarted(self.controls[name], self, budget_s=RESTART_TIMEOUT_S)
 
     def _start_container(self, name: str) -> None:
         super().start(name)
@@ -153,11 +131,14 @@ class ClusterContainers(Containers):
         if self._events is not None and not self.lost:  # otherwise, `clean` stops the containers
             with closing(Workers(MAX_CONCURRENT_STOPS, "straybit-containers")) as workers:
                 workers.each(stop, names)
+        self._close_logs()
+        if errors:
+            raise BackendError("; ".join(errors[:3]))
+
+    def _close_logs(self) -> None:
         deadline = time.monotonic() + LOG_FLUSH_TIMEOUT_S
         for follower in self._followers.values():
             follower.close(max(0.0, deadline - time.monotonic()))
-        if errors:
-            raise BackendError("; ".join(errors[:3]))
 
     def _stop_traffic(self) -> None:
         """Tell all nodes to stop at once.

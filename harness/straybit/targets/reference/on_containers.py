@@ -29,14 +29,14 @@ from straybit.backends.services import Services
 from straybit.inputs.advice import backend_option
 from straybit.targets.reference.backends import ClusterBackend
 from straybit.targets.reference.cluster import ReferenceCluster, Spec
-from straybit.targets.reference.compose_file import compose_yaml
+from straybit.targets.reference.compose_file import pod_yaml
 from straybit.targets.reference.containers import ClusterContainers
 from straybit.targets.reference.control import Control, ControlError
 from straybit.targets.reference.readiness import make_ready
 from straybit.targets.reference.renewal import RenewableContainers
 from straybit.targets.reference.service_names import service_names
 from straybit_faults.client import ProxyServer
-from straybit_nodes.contained import API, BACK, CONTROL, FRONT, Layout
+from straybit_nodes.contained import BACK, FRONT, POD_NET, Layout
 from straybit_nodes.topology import CLIENT
 
 EXPECTED_RESTART_S = 5.0
@@ -44,7 +44,7 @@ EXPECTED_RESTART_S = 5.0
 
 The estimate is for two cores, under the load of the July scenario.
 """
-POLL_INTERVAL_S = 0.2
+POLL_INTERVAL_S = 0.1
 """Polling interval during the start. Polling a container costs more than polling a process."""
 
 
@@ -85,7 +85,7 @@ class DockerBackend(ClusterBackend):
     def _launch(self, spec: Spec, folder: Path | None) -> ReferenceCluster:
         token = secrets.token_hex(16)
         try:
-            text = compose_yaml(spec.topology)
+            text = pod_yaml(spec.topology)
         except ValueError as error:
             raise BackendError(f"the cluster's compose.yaml cannot be written: {error}") from None
         variables = _environment(spec, token)
@@ -185,8 +185,9 @@ def _environment(spec: Spec, token: str) -> dict[str, str]:
 
 def _connect(spec: Spec, containers: ClusterContainers, token: str) -> ReferenceCluster:
     """Connect to started containers."""
+    layout = Layout(spec.topology, POD_NET)
     containers.controls = {
-        name: Control(name, (HOST, containers.port(name, CONTROL)), token)
+        name: Control(name, (HOST, containers.port(name, layout.published[name])), token)
         for name in service_names(spec.topology)
     }
     cluster = connect_cluster(
@@ -194,7 +195,7 @@ def _connect(spec: Spec, containers: ClusterContainers, token: str) -> Reference
         containers.home,
         services=containers,
         controls=containers.controls,
-        port=containers.port,
+        port=lambda container, listener: containers.port(container, layout.published[listener]),
     )
     cluster.run = containers.run
     return cluster
@@ -206,23 +207,22 @@ def connect_cluster(
     *,
     services: Services,
     controls: Mapping[str, Control],
-    port: Callable[[str, int], int],
+    port: Callable[[str, str], int],
 ) -> ReferenceCluster:
     """Return a cluster that runs in containers.
 
-    `port(name, container_port)` returns the host port on which a container's port is published.
+    `port(container, listener)` returns the host's port for a key of `Layout.published`.
     """
-    link_ports = Layout(spec.topology).ports
     cluster = ReferenceCluster(
         spec,
         folder,
         backend=DockerBackend.name,
         services=services,
         controls=controls,
-        proxy=ProxyServer(HOST, port(BACK, API)),
-        network=ToxiproxyServer(HOST, port(FRONT, API)),
+        proxy=ProxyServer(HOST, port(BACK, BACK)),
+        network=ToxiproxyServer(HOST, port(FRONT, FRONT)),
         endpoints={
-            link.callee: f"http://{HOST}:{port(FRONT, link_ports[link.name])}"
+            link.callee: f"http://{HOST}:{port(FRONT, link.name)}"
             for link in spec.topology.links(CLIENT)
         },
     )

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from straybit.backends import BackendError
+from straybit.backends.clock import LIVE
 from straybit.backends.readiness import POLL_S, Watched, await_call
 from straybit.chaos.steady import await_no_problems
 from straybit.targets.reference.cluster import ReferenceCluster
@@ -104,8 +105,8 @@ def resume_all(cluster: ReferenceCluster, *, budget_s: float) -> None:
     """
     names = service_names(cluster.topology)
     cluster.side_by_side(lambda name: cluster.control(name).resume(), names)
-    if not cluster.spec.ticks:
-        # Without timers, members do not contact each other by themselves.
+    if not cluster.spec.ticks or cluster.clock is LIVE:
+        # Without timers, members do not contact each other. With them, it takes several rounds.
         for caller, peer in introductions(member_names(cluster.topology)):
             cluster.control(caller).exchange(peer)
     await_agreement(cluster, budget_s=budget_s)

@@ -3,10 +3,9 @@
 Creating and removing containers takes longer than most tests. Nothing else is reused:
 
 1. Both proxies are killed, with their toxics, receipts and the bytes that they held back.
-   Nodes reach each other only through them, so no old node can talk to a new one.
 2. Each container replaces its node and removes its data; see `straybit_nodes.renewal`.
 3. Each log continues in the new cluster's folder, from the first line of the new node.
-4. The proxies start again.
+4. Meanwhile, the proxies start again. Old nodes have been stopped, and new ones are still held.
 """
 
 from __future__ import annotations
@@ -54,12 +53,12 @@ class RenewableContainers(ClusterContainers):
             on_idle()
 
     def remove(self) -> None:
-        """Stop and remove idle containers. Raises BackendError."""
+        """Remove idle containers, whose nodes have nothing left to say. Raises BackendError."""
         with DeferredSignals():
             try:
-                self.end()
-            finally:
                 self.clean(keep=False)
+            finally:
+                self._close_logs()
 
     def renew(self, variables: Mapping[str, str], home: Path, *, is_temporary: bool) -> None:
         """Start new nodes with these variables of compose.yaml, and new proxies.
@@ -70,10 +69,16 @@ class RenewableContainers(ClusterContainers):
         self._is_temporary = is_temporary
         if not self._is_intact():
             raise BackendError("a container has exited since its cluster ended")
+
+        def replace(name: str) -> None:
+            if name in PROXIES:
+                self._start_proxy(name)
+            else:
+                self._renew_node(name, variables)
+
         with closing(Workers(len(self._containers), "straybit-containers")) as workers:
             workers.each(self.kill, PROXIES)
-            workers.each(lambda name: self._renew_node(name, variables), list(self.controls))
-            workers.each(self._start_proxy, PROXIES)
+            workers.each(replace, [*PROXIES, *self.controls])
 
     def _is_intact(self) -> bool:
         if self.exits() or not all(map(self.running, self)):

@@ -8,7 +8,7 @@ from click.testing import CliRunner
 
 from straybit.cli.compose import command
 from straybit.targets.reference.compose_file import compose_yaml
-from straybit_nodes.contained import Layout
+from straybit_nodes.contained import POD_NET, Layout
 from straybit_nodes.topology import Topology
 
 ROOT = Path(__file__).parents[4]
@@ -73,6 +73,18 @@ def test_who_dials_reaches_the_callee_through_both():
         "8000",
         "8001",
     )
+
+
+def test_no_two_listeners_of_a_pod_collide():
+    """Only published ports listen beyond loopback, and nothing else has their numbers."""
+    layout = Layout(Topology(), POD_NET)
+    published = set(layout.published.values())
+    assert len(published) == 2 + 19 + 3
+    listeners = [listen for _, listen, _ in layout.in_front()]
+    listeners += [link["listen"] for link in layout.behind()]
+    assert len(set(listeners)) == len(listeners)
+    for host, _, port in (listener.partition(":") for listener in listeners):
+        assert host.startswith("127.") != (int(port) in published)
 
 
 def test_nothing_is_published_beyond_loopback():

@@ -168,8 +168,13 @@ def _connect(containers: ProjectContainers, folder: Path) -> ReferenceCluster:
         name: Control(name, containers.control_address(name), token) for name in names
     }
     _copy_logs(containers, names, folder / "logs")
+    published = layout_from(environment).published
     cluster = connect_cluster(
-        spec, folder, services=containers, controls=containers.controls, port=containers.port
+        spec,
+        folder,
+        services=containers,
+        controls=containers.controls,
+        port=lambda container, listener: containers.port(container, published[listener]),
     )
     cluster.proxy.follow_clock()
     cluster.system = ClusterSystem(cluster)
