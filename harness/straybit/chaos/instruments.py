@@ -53,8 +53,6 @@ class InstrumentedSystem(System):
     """How to make a fault visible to the probes."""
     has_tests_own_probe = False
     """Whether the fixture `straybit_steady` has replaced all probes."""
-    is_transparent = False
-    """Whether `state` shows all that the nodes believe, and probes write through every endpoint."""
     checksum = DEFAULT_CHECKSUM
     """What the trial's uploads carry."""
     tainted_baseline = ""

@@ -1,58 +1,67 @@
-"""A trial on the model waits and sends only as much as its verdict needs."""
+"""Where a trial on the model may save time and requests, and where it must not."""
+
+import asyncio
 
 import pytest
 
-from straybit import BitFlip, Kill
-from straybit.chaos.checkers.ledger import check_ledger, store_logs
+from straybit import BitFlip, Toxic, TrialFailed
 from straybit.chaos.cluster import with_workload
-from straybit.chaos.history.operations import Origin, TrialStage
-from straybit.chaos.steady import PROBES
-from straybit.target import QUIET_S
-from straybit_nodes.gossip.checks import Checks
+from straybit.chaos.history.operations import Origin, Put
+from straybit.targets.reference.system import ClusterSystem
+from straybit_nodes.gossip.core import Core
+from straybit_nodes.topology import Topology
 
-FLIP = BitFlip("gossip-1:gossip-2", message="state", field="version", bit=62)
-
-
-def run_flip(model):
-    """Return a finished trial, and for how long it has kept its flip."""
-    with model.trial(FLIP) as trial:
-        trial.expect_outcome("DETECTED", "NOTICED", "SPREAD")
-    return trial, trial.history.reverted - trial.history.start
+LINK = "gossip-1:gossip-2"
+FLIP = BitFlip(LINK, message="state", field="version", bit=62)
 
 
-def test_a_refused_flip_needs_no_time_to_spread(cluster):
-    """The views are still compared in each round of the recovery."""
-    trial, held_s = run_flip(cluster(defences=["gossip-crc"]))
-    assert held_s < QUIET_S
-    stages = [reading.stage for reading in trial.history.states]
-    assert stages.count(TrialStage.RECOVERY) >= PROBES
+def test_one_refused_message_does_not_end_a_toxic(cluster):
+    """A later one passes the check."""
+    model = cluster(Topology.gossip_only(3), defences=["value-bounds"], recovered_s=0.5)
+    toxic = Toxic("bitflip", LINK, message="state", field="version", every=1)
+    with pytest.raises(TrialFailed), model.trial(toxic) as trial:
+        pass
+    assert trial.record.detected_by == ("value-bounds",)
+    assert trial.record.outcome == "SPREAD"
 
 
-def test_a_flip_that_is_logged_and_believed_gets_its_time(cluster, monkeypatch):
-    """A notice alone rules nothing out."""
-    filter_state = Checks.filter_state
+def test_a_refused_flip_still_gets_time_to_spread(cluster, monkeypatch):
+    """This node logs a refusal, and believes the entry most of a second later."""
+    merge = Core._merge
 
-    def only_log(self, entries, *rest):
-        filter_state(self, entries, *rest)
-        return entries
+    def believe_later(self, entries, *rest):
+        is_whole = merge(self, entries, *rest)
+        for entry in () if is_whole else entries:
+            asyncio.get_running_loop().call_later(0.8, self.view.put, entry)
+        return is_whole
 
-    monkeypatch.setattr(Checks, "filter_state", only_log)
-    trial, held_s = run_flip(cluster(defences=["entry-digest"], recovered_s=0.5))
-    assert trial.record.detected_by == ("entry-digest",)
-    assert trial.record.blast_radius > 1
-    assert held_s >= QUIET_S
+    monkeypatch.setattr(Core, "_merge", believe_later)
+    model = cluster(Topology.gossip_only(3), defences=["entry-digest"], recovered_s=0.5)
+    with pytest.raises(TrialFailed), model.trial(FLIP) as trial:
+        trial.expect_detected(by="entry-digest")
+    assert trial.record.outcome == "NOTICED"
 
 
-@pytest.mark.parametrize("fault", [FLIP, Kill("lb-1")], ids=["flip", "kill"])
-def test_the_workload_rests_while_probes_pass(cluster, fault):
-    """It writes once more afterwards, and then reads every write through every balancer."""
+def count_late_writes(model, monkeypatch, *, probe_s, problems=()):
+    """Return how often the workload writes through one balancer after a flip is removed."""
+    results = iter(problems)
+
+    def probe(_):
+        model.clock.pause(probe_s)
+        return next(results, ())
+
+    monkeypatch.setattr(ClusterSystem, "steady", probe)
+    with with_workload(model), model.trial(FLIP) as trial:
+        pass
+    late = [one for one in trial.history.log if one.began >= trial.history.reverted]
+    writes = [one for one in late if one.origin is Origin.WORKLOAD and isinstance(one.request, Put)]
+    return sum(write.node == "lb-1" for write in writes)
+
+
+def test_slow_probes_do_not_multiply_the_writes(cluster, monkeypatch):
+    """There are as many as beside quick probes. They go on after a probe has failed."""
     model = cluster(defences=["gossip-crc"])
-    with with_workload(model), model.trial(fault) as trial:
-        trial.watch(1)
-    rounds = [one for one in trial.history.rounds(TrialStage.RECOVERY) if not one.is_audit]
-    since, until = rounds[1 - PROBES].began, rounds[-1].began
-    origins = {one.origin for one in trial.history.log if since <= one.began <= until}
-    assert origins == {Origin.PROBE}
-    for store in store_logs(trial.history):
-        assert store.writes[-1].began > until
-        assert check_ledger(store).read_through == store.layout.writers
+    quick = count_late_writes(model, monkeypatch, probe_s=0)
+    slow = count_late_writes(model, monkeypatch, probe_s=0.4)
+    relapsing = count_late_writes(model, monkeypatch, probe_s=0.4, problems=[(), (), ["down"]])
+    assert 3 <= quick <= slow <= quick + 1 < relapsing

@@ -41,7 +41,6 @@ from straybit.chaos.trial.subject import LOOK_INTERVAL_S, Subject
 from straybit.chaos.trial.workloads import Workloads, WorkloadStart
 from straybit.compat.clusters import accepts_cluster
 from straybit.journal import records
-from straybit.outcome import LUCK
 from straybit.target import System
 from straybit_faults.client import ProxyError
 from straybit_faults.flip import Flip
@@ -372,16 +371,7 @@ class Phases:
                 self.look()  # compare first, because more traffic may overwrite the damage
                 self._observer.drive(link)
         self.wait_felt(self._timeout_s("detected"))
-        if not self._is_damage_ruled_out():
-            self.go_on()
-
-    def _is_damage_ruled_out(self) -> bool:
-        """Return whether checks have refused all changed messages, and no node believes one."""
-        if not self._system.is_transparent or self.history.host_faults:
-            return False
-        notices = self._ask_receivers().detection.by_receipt.values()
-        are_refused = all(any(one.by not in LUCK for one in about) for about in notices)
-        return are_refused and not self._observer.read_state().problems
+        self.go_on()
 
     def _await_telling_reads(self) -> None:
         """Hold the faults for a slow store, until its promises can have a verdict."""

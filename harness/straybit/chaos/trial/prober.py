@@ -150,10 +150,9 @@ class Prober:
 
         def check() -> tuple[str, ...]:
             problems = self.check_recovered()
-            self._let_workload_rest(not problems)
+            self._limit_workload(self._history.probes[-1])
             return problems
 
-        self._let_workload_rest(not self._was_disrupted())
         with suppress(NotSteadyError):  # the history has its problems
             await_steady(
                 check,
@@ -168,10 +167,18 @@ class Prober:
         if self._history.probes[-1].results[-1].name != self._state.name:
             self._observer.read_state()
 
-    def _let_workload_rest(self, is_healthy: bool) -> None:
-        """Do not send the same requests twice while probes confirm that all is well."""
-        if (workload := self._observer.workload) is not None:
-            workload.is_resting = is_healthy and self._subject.system.is_transparent
+    def _limit_workload(self, latest: ProbeRound) -> None:
+        """Let the model's workload go on for as long as a series of good probes should take.
+
+        If processors are short, the probes take longer, and more writes would slow them further.
+        """
+        workload = self._observer.workload
+        if workload is None or not self._subject.traits.collapses_under_load:
+            return
+        if latest.problems:
+            workload.rests_from = math.inf
+        elif workload.rests_from == math.inf:
+            workload.rests_from = latest.began + self._subject.steady_rounds * self._every_s
 
     def check_recovered(self) -> tuple[str, ...]:
         """Run one round of all probes, and return its problems."""

@@ -55,8 +55,8 @@ class Workload:
         self.sessions = [StoreSession(store, clock) for store in stores if not store.is_only_mixed]
         self.mixed: list[MixedSession] = []
         self.must_wait = must_wait
-        self.is_resting = False
-        """Whether probes write and read in place of the steady operations, until `stop`."""
+        self.rests_from = math.inf
+        """When the steady writes and reads pause, until the next `start`."""
         self._has_fault = has_fault
         self._clock = clock
         self._slow_motion = slow_motion
@@ -130,6 +130,7 @@ class Workload:
     def start(self) -> None:
         """Begin to work in the background; safe to call twice."""
         if self._pacer is None:
+            self.rests_from = math.inf
             self._pacer = Pacer(self._clock)
             for session in self.sessions:
                 self._pace(session, self._pacer)
@@ -149,7 +150,6 @@ class Workload:
         pacer, self._pacer = self._pacer, None
         if pacer is not None:
             pacer.close()
-        self.is_resting = False
 
     def _on_each(self, work: Callable[[StoreSession], T]) -> list[T]:
         """Work on all stores at once, unless one's requests could upset another's rotation."""
@@ -172,10 +172,10 @@ class Workload:
         readers = {node: pacer.lane(1) for node in session.store.readers}
 
         def tick(number: int) -> None:
-            if self.must_wait() or (self.is_resting and session.store.has_own_probe):
+            now = self._clock.now()
+            if self.must_wait() or now >= self.rests_from:
                 return
             session.check_limits(self._max_writes)
-            now = self._clock.now()
             if self._has_fault():
                 self._last_fault_at = now
             hangs_if_begun_by = min(self._last_fault_at, now - slow_s)

@@ -86,7 +86,6 @@ class ClusterSystem(OperatedSystem):
         self._custom_traffic = today(traffic)
         self._custom_probe = steady
         self.has_tests_own_probe = steady is not None
-        self.is_transparent = steady is None and traffic is None
         self._key_prefix = keys
         self.checksum = checksum
 
