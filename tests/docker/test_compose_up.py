@@ -44,7 +44,7 @@ def header_commands():
     return dedent("".join(re.findall(r"^#(   .*\n)", header, re.MULTILINE)))
 
 
-NETWORK_NUMBERS = itertools.count()
+NETWORK_NUMBERS = itertools.count(os.getpid() % 200)
 
 
 @contextmanager

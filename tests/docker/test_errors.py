@@ -175,7 +175,7 @@ def test_an_engine_that_dies_makes_the_trial_invalid(
         cluster.close()
     backend.close()
     monkeypatch.undo()
-    assert len(things(cluster.run, own=True)) == len(things(cluster.run)) == 2 + 2 + 2 + 1
+    assert len(things(cluster.run, own=True)) == len(things(cluster.run)) == 2 + 3 + 1 + 1
     assert straybit("sweep", "--run", cluster.run).returncode == 0
     assert things(cluster.run) == []
 

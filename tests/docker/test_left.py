@@ -67,9 +67,9 @@ def test_sweep_removes_a_killed_run_and_no_other(harness, straybit, things, engi
             guardian.kill()
         dead.kill()
         dead.wait()
-        assert len(things(gone)) == 2 + 2 + 2 + 1
+        assert len(things(gone)) == 2 + 3 + 1 + 1
         assert gone in straybit("sweep", "--dry-run").stdout
-        assert len(things(gone)) == 2 + 2 + 2 + 1
+        assert len(things(gone)) == 2 + 3 + 1 + 1
         swept = straybit("sweep", "--json")
         assert swept.returncode == 0, swept.stderr
         told = {each["run"]: each["removed"] for each in json.loads(swept.stdout)}

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import AbstractContextManager, closing, contextmanager
+from contextlib import AbstractContextManager, closing, contextmanager, suppress
 from dataclasses import dataclass
 from typing import TypeVar
 
@@ -148,9 +148,10 @@ def behind_proxies(
                 created,
             )
             with setup.attach_or_fall_back(run_test) as session:
-                if isinstance(application, Application) and not session.disks.may_keep_data():
-                    ownership.skip_shutdown(application, guardian)
                 yield session
+                with suppress(EngineError):  # then the services get their time
+                    if isinstance(application, Application) and not session.disks.may_keep_data():
+                        ownership.skip_shutdown(application, guardian)
     guardian.close()
 
 

@@ -140,19 +140,21 @@ class ClusterContainers(Containers):
         for follower in self._followers.values():
             follower.close(max(0.0, deadline - time.monotonic()))
 
-    def _stop_traffic(self) -> None:
-        """Tell all nodes to stop at once.
+    def _stop_traffic(self) -> bool:
+        """Tell all nodes to stop at once, and return whether they have.
 
         Otherwise, the remaining nodes waste CPU time calling nodes that have already stopped.
         """
 
-        def stop(control: Control) -> None:
-            with suppress(ControlError):  # its container is stopped anyway
+        def stop(control: Control) -> bool:
+            with suppress(ControlError):
                 control.stop()
+                return True
+            return False
 
         running = [control for name, control in self.controls.items() if self.running(name)]
         with closing(Workers(len(running) or 1, "straybit-containers")) as workers:
-            workers.each(stop, running)
+            return all(workers.each(stop, running))
 
     def clean(self, keep: bool) -> None:
         """See Services.clean.

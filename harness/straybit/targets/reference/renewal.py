@@ -37,9 +37,8 @@ class RenewableContainers(ClusterContainers):
 
     def end(self) -> None:
         """See Services.end."""
-        if self.on_idle is not None and self._is_intact():
-            self._stop_traffic()
-        else:
+        can_idle = self.on_idle is not None and self._is_intact() and self._stop_traffic()
+        if not can_idle:
             self.on_idle = None
             super().end()
 

@@ -37,7 +37,7 @@ CALL_TIMEOUT_S = 60.0
 """Time limit for the slowest calls.
 
 A restart takes up to 13 s to stop a container, and up to 20 s to start it again.
-Stopping 21 containers takes 5 s, and much longer on a busy machine.
+Stopping 22 containers takes 5 s, and much longer on a busy machine.
 """
 
 
