@@ -1,6 +1,7 @@
 """Where a trial on the model may save time and requests, and where it must not."""
 
 import asyncio
+from types import SimpleNamespace
 
 import pytest
 
@@ -56,6 +57,17 @@ def count_late_writes(model, monkeypatch, *, probe_s, problems=()):
     late = [one for one in trial.history.log if one.began >= trial.history.reverted]
     writes = [one for one in late if one.origin is Origin.WORKLOAD and isinstance(one.request, Put)]
     return sum(write.node == "lb-1" for write in writes)
+
+
+def test_a_store_that_only_the_workload_probes_gets_no_rest(cluster, monkeypatch):
+    """Each round waits for new writes through a test's own clients."""
+    model = cluster(Topology.gossip_only(3), defences=["gossip-crc"])
+    monkeypatch.setattr(ClusterSystem, "steady", lambda _: model.clock.pause(0.4) or ())
+    data = {}
+    client = SimpleNamespace(write=data.__setitem__, read=lambda _: dict(data))
+    with with_workload(model, {"gossip-1": client}), model.trial(FLIP) as trial:
+        pass
+    trial.expect_recovered()
 
 
 def test_slow_probes_do_not_multiply_the_writes(cluster, monkeypatch):

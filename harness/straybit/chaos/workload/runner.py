@@ -56,7 +56,7 @@ class Workload:
         self.mixed: list[MixedSession] = []
         self.must_wait = must_wait
         self.rests_from = math.inf
-        """When the steady writes and reads pause, until the next `start`."""
+        """When stores with probes of their own get no more steady work, until the next `start`."""
         self._has_fault = has_fault
         self._clock = clock
         self._slow_motion = slow_motion
@@ -173,7 +173,7 @@ class Workload:
 
         def tick(number: int) -> None:
             now = self._clock.now()
-            if self.must_wait() or now >= self.rests_from:
+            if self.must_wait() or (now >= self.rests_from and session.store.has_own_probe):
                 return
             session.check_limits(self._max_writes)
             if self._has_fault():
