@@ -26,7 +26,34 @@ def make_read_only(*nodes):
         node.is_read_only = True
 
 
+def refuse_reads(*nodes):
+    def refuse(keys):
+        raise OSError("not readable")
+
+    for node in nodes:
+        node.read = refuse
+
+
 class TestANodeIsBackWhenItWorks:
+    def test_a_node_that_refuses_reads_for_good_fails(self, simulated):
+        """Its probes pass, and the others have every write."""
+        nodes = replicas(simulated.clock)
+        message = "gossip-1 cannot be read: .*not readable"
+        with as_workload(simulated, nodes), pytest.raises(TrialFailed, match=message):
+            during(simulated, lambda: refuse_reads(nodes[0]))
+
+    def test_reads_may_move_to_a_new_leader(self, simulated):
+        """Followers refused them before, too."""
+        nodes = replicas(simulated.clock)
+        refuse_reads(*nodes[1:])
+
+        def fail_over():
+            refuse_reads(nodes[0])
+            del nodes[1].read
+
+        with as_workload(simulated, nodes):
+            during(simulated, fail_over).expect_outcome("MASKED")
+
     def test_a_node_that_refuses_writes_for_good_fails(self, simulated):
         """All nodes took writes before."""
         nodes = replicas(simulated.clock)

@@ -217,9 +217,13 @@ def test_load_stretches_a_longer_budget_only_once(start):
 
 
 def test_a_failed_read_is_named_and_is_no_loss(start):
-    """But if no node can be read, the cluster has not recovered."""
+    """But the cluster has not recovered."""
     running, nodes = start()
-    trial = during(running, lambda: vars(nodes[2]).update(is_readable=False), Kill("gossip-1"))
+    with (
+        pytest.raises(TrialFailed, match="did not recover: gossip-3 cannot be read"),
+        running.trial(Kill("gossip-1")) as trial,
+    ):
+        nodes[2].is_readable = False
     assert describe_data(trial.history).endswith("2 nodes; gossip-3 was not read: still loading")
     with pytest.raises(TrialFailed, match=r"did not recover: .* are unreadable \(still loading\)"):
         during(running, lambda: [vars(node).update(is_readable=False) for node in nodes])

@@ -191,11 +191,18 @@ def without_data(
 
 
 def unseen_returns(history: TrialHistory, stores: Sequence[StoreLog]) -> list[str]:
-    """Describe the nodes that still cannot be read, if no other probe would notice that."""
-    if history.away or not has_only_workload_noticed(history):
+    """Describe the nodes that still cannot be read, and so may have lost everything.
+
+    Other probes can vouch for a node that may have a reason: a damaged file, or a new role
+    in a store where some nodes refused reads before the fault, too.
+    """
+    if history.away:
         return []
     lines = []
     for store in stores:
+        may_refuse = bool(history.rot) or not store.audit.keys() <= set(store.layout.readers)
+        if may_refuse and not has_only_workload_noticed(history):
+            continue
         for node, read in store.audit.items():
             if read.unread and node in store.layout.readers:
                 lines.append(f"{node} cannot be read: {read.error}")
