@@ -13,6 +13,7 @@ from pathlib import Path
 
 import pytest
 from hypothesis import HealthCheck, settings
+from xdist.scheduler import LoadFileScheduling
 
 from straybit.backends import BackendError
 from straybit.backends.processes.host import STALL_S
@@ -36,7 +37,7 @@ WORKER_GROUPS = {
     # These use one compose project.
     "shop": ("docker/test_compose_target.py", "docker/test_follow.py"),
 }
-"""Tests of containers that must not overlap. `--dist loadgroup` gives each group to one worker."""
+"""Tests of containers that must not overlap."""
 REQUIRED = "STRAYBIT_REQUIRE_DOCKER"
 """Set by `make test-docker` and CI: there a missing engine is a failure, and no skip."""
 
@@ -121,19 +122,27 @@ def pytest_collection_modifyitems(items):
             item.add_marker("slow")
         if item.get_closest_marker("docker") and item.get_closest_marker("long_in_containers"):
             item.add_marker("proof")
-        if item.get_closest_marker("docker") and item.config.getoption("loadgroup", False):
-            item.add_marker(pytest.mark.xdist_group(_worker_group(item)))
         if sys.platform != "linux" and (mark := item.get_closest_marker("linux")):
             item.add_marker(pytest.mark.skip(reason=f"it needs Linux's {mark.args[0]}"))
 
 
-def _worker_group(item):
-    """Return a test's group. By default that is its file, whose tests may share containers."""
-    file = item.path.relative_to(TESTS).as_posix()
-    for group, prefixes in WORKER_GROUPS.items():
-        if f"{file}::{item.name}".startswith(prefixes):
-            return group
-    return file.removesuffix(".py").replace("/", "-")
+class GroupScheduling(LoadFileScheduling):
+    """Keeps each file on one worker, and also each of `WORKER_GROUPS`.
+
+    xdist's own `loadgroup` has no effect with pytest 9.2.
+    """
+
+    def _split_scope(self, nodeid):
+        for group, prefixes in WORKER_GROUPS.items():
+            if nodeid.removeprefix("tests/").startswith(prefixes):
+                return group
+        return super()._split_scope(nodeid)
+
+
+@pytest.hookimpl(optionalhook=True)
+def pytest_xdist_make_scheduler(config, log):
+    """Replace `--dist loadfile`."""
+    return GroupScheduling(config, log) if config.getoption("dist") == "loadfile" else None
 
 
 def _judged():
