@@ -14,9 +14,9 @@ import pytest
 
 ROOT = Path(__file__).parents[2]
 FOLDERS = ("faults", "nodes", "harness")
-ARCHITECTURE = (ROOT / "docs" / "contributing" / "tour.md").read_text()
-EXAMPLES = dict(re.findall(r"```python\n# (\S+)\n(.*?)```", ARCHITECTURE, re.DOTALL))
-"""The files that the page on the architecture shows, by their paths."""
+RECIPES = (ROOT / "docs" / "contributing" / "recipes.md").read_text()
+EXAMPLES = dict(re.findall(r"```python\n# (\S+)\n(.*?)```", RECIPES, re.DOTALL))
+"""The files that the page of recipes shows, by their paths."""
 
 
 class Row(NamedTuple):
@@ -239,7 +239,7 @@ def test_one_file_and_one_line_are_enough(row, code, tmp_path):
     assert done.stdout.splitlines()[-1:] == ["works"], done.stdout + done.stderr
 
 
-def test_the_examples_of_the_architecture_pass(code, tmp_path):
+def test_the_examples_of_the_recipes_pass(code, tmp_path):
     """The tests that the page shows for its faults, client, checker and wire pass."""
     for path, text in EXAMPLES.items():
         if path.startswith("tests/"):

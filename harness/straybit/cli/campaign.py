@@ -1,4 +1,4 @@
-"""`straybit campaign`: flip the bits of one message, and draw a map of the dangerous ones."""
+"""`straybit campaign`: flip the bits of one message, and report the dangerous ones."""
 
 from __future__ import annotations
 
@@ -108,7 +108,7 @@ from straybit.targets.start import find_target
     "--baseline",
     type=click.Path(path_type=Path),
     metavar="MAP",
-    help="Fail only for dangerous bits that this map does not list.",
+    help="Fail only for dangerous bits that this map.json does not list.",
 )
 @rebuild_option
 @out_option
@@ -134,7 +134,7 @@ def command(
     out: Path | None,
     as_json: bool,
 ) -> None:
-    """Flip the bits of one message, one per trial, and draw a map of the dangerous ones.
+    """Flip the bits of one message, one per trial, and report the dangerous ones.
 
     TARGET is your own system: a compose file, MODULE:ATTR, or the name of an entry point.
     The default is the reference cluster.

@@ -1,4 +1,4 @@
-"""`straybit diff`: compare two pytest runs or two maps, and report what got worse."""
+"""`straybit diff`: compare two pytest runs or two campaigns, and report what got worse."""
 
 from __future__ import annotations
 
@@ -50,13 +50,13 @@ _RUN_FOLDER = f"the folder of --straybit-report, with its {JOURNAL}"
 def command(
     old: Path, new: Path, *, bits: bool, markdown: bool, factor: float, margin: float, as_json: bool
 ) -> None:
-    """Compare two pytest runs, or two maps of the same kind of message.
+    """Compare two pytest runs, or two campaigns on the same kind of message.
 
     For runs, OLD and NEW are folders of --straybit-report, or a report in them.
     The exit code is 1 if a verdict got worse or a recovery got slower.
     Otherwise it is 2 if something could not be compared.
 
-    For maps, they are folders of campaigns, or their map.json.
+    For campaigns, they are their folders, or their map.json.
     The exit code is 1 if a bit became dangerous.
     Otherwise it is 2 if one of the campaigns ended early.
     """

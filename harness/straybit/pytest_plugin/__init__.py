@@ -279,8 +279,9 @@ def straybit_target(
 
 @pytest.fixture
 def straybit_workload() -> None:
-    """Traffic during a trial: None for the default, or a `Traffic`.
+    """The traffic that carries a flip: None for the default, or a `Traffic`.
 
+    Despite its name, this does not configure the workload.
     That class is in `straybit.targets.reference.traffic`.
     """
 
