@@ -13,7 +13,6 @@ from pathlib import Path
 
 import pytest
 from hypothesis import HealthCheck, settings
-from xdist.scheduler import LoadFileScheduling
 
 from straybit.backends import BackendError
 from straybit.backends.processes.host import STALL_S
@@ -25,19 +24,6 @@ from straybit_faults.descriptors import raise_descriptor_limit
 TESTS = Path(__file__).parent
 SLOW_FOLDERS = {"docs", "plugin", "quality", "released"}
 """Folders whose tests are all marked `slow`."""
-WORKER_GROUPS = {
-    # The tests in power/ check that no loop device is left on the whole machine.
-    "loop-devices": ("docker/power/", "docker/init/test_known_stores.py"),
-    # These build one image tag.
-    "serf-image": (
-        "docker/test_real_nodes.py",
-        "docker/test_upstream_keepalive.py",
-        "docker/protection/test_maps.py::test_serf",
-    ),
-    # These use one compose project.
-    "shop": ("docker/test_compose_target.py", "docker/test_follow.py"),
-}
-"""Tests of containers that must not overlap."""
 REQUIRED = "STRAYBIT_REQUIRE_DOCKER"
 """Set by `make test-docker` and CI: there a missing engine is a failure, and no skip."""
 
@@ -124,25 +110,6 @@ def pytest_collection_modifyitems(items):
             item.add_marker("proof")
         if sys.platform != "linux" and (mark := item.get_closest_marker("linux")):
             item.add_marker(pytest.mark.skip(reason=f"it needs Linux's {mark.args[0]}"))
-
-
-class GroupScheduling(LoadFileScheduling):
-    """Keeps each file on one worker, and also each of `WORKER_GROUPS`.
-
-    xdist's own `loadgroup` has no effect with pytest 9.2.
-    """
-
-    def _split_scope(self, nodeid):
-        for group, prefixes in WORKER_GROUPS.items():
-            if nodeid.removeprefix("tests/").startswith(prefixes):
-                return group
-        return super()._split_scope(nodeid)
-
-
-@pytest.hookimpl(optionalhook=True)
-def pytest_xdist_make_scheduler(config, log):
-    """Replace `--dist loadfile`."""
-    return GroupScheduling(config, log) if config.getoption("dist") == "loadfile" else None
 
 
 def _judged():
