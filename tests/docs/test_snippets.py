@@ -107,7 +107,7 @@ def test_a_section_does_what_it_says(page, blocks, tmp_path, warm_pytest):
 
 
 def test_every_block_of_the_readme_is_run():
-    """The exceptions are the test of examples/sentinel and the two commands, which tests/docker runs."""
+    """tests/docker runs the exceptions: the test of examples/sentinel, and the two commands."""
     in_containers = (ROOT / "examples/sentinel/test_sentinel.py").read_text()
     in_containers += "straybit init --file compose.yaml\npytest chaos-tests\n"
     for blocks in sections(README).values():
