@@ -23,6 +23,7 @@ from straybit.chaos.cluster import with_workload
 from straybit.chaos.errors import UnsupportedError
 from straybit.chaos.faults.fault import Fault
 from straybit.chaos.storm.coverage import describe_storm
+from straybit.chaos.storm.source import PlanSource, write_test
 from straybit.chaos.trial.late_harm import LateHarmWatch
 from straybit.chaos.trial.storm_watcher import StormWatcher
 from straybit.targets.reference.system import ClusterSystem
@@ -389,6 +390,16 @@ def test_a_named_flip_joins_and_is_printed(simulated):
     with pytest.raises(TrialFailed, match="Round 2"), trial:
         pass
     assert f"Flip.parse({str(flip)!r})" in trial.record.failing_test
+
+
+def test_the_printed_test_imports_a_fault_that_is_not_exported():
+    """A maintainer tries a new fault before adding it to the package's names."""
+    freeze = type("Freeze", (), {"__module__": "straybit.chaos.faults.freeze"})()
+    plan = PlanSource([Step(freeze, for_s=1), *KILL])
+    assert write_test(plan, 1, budget_s=5, expectations=(), options="").splitlines()[:2] == [
+        "from straybit import Kill, Step, Storm",
+        "from straybit.chaos.faults.freeze import Freeze",
+    ]
 
 
 def test_the_printed_test_follows_the_leader(simulated, nodes, monkeypatch):

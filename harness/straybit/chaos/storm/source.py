@@ -6,6 +6,7 @@ import textwrap
 from collections.abc import Collection, Sequence
 from dataclasses import dataclass
 
+import straybit
 from straybit.chaos.faults.plan import Step
 from straybit_faults.flip import Flip
 
@@ -86,7 +87,7 @@ def _write_imports(steps: Sequence[Step]) -> str:
     names = {"Step", "Storm"}
     lines = []
     for value_type in dict.fromkeys(type(step.fault) for step in steps):
-        if value_type.__module__.startswith("straybit."):
+        if getattr(straybit, value_type.__name__, None) is value_type:
             names.add(value_type.__name__)
         else:
             lines.append(f"from {value_type.__module__} import {value_type.__name__}")
