@@ -92,6 +92,8 @@ class ClusterSupply:
             return "straybit has created this cluster, and removes it at the end."
         if self._restorable:
             return f"To undo that, straybit rolls back and restarts {', '.join(self._restorable)}."
+        if self._hints.reset:
+            return "To undo that, straybit runs `reset`. Any damage that it leaves will stay."
         return f"Wrong values will stay in your containers. {HOW_TO_RENEW}"
 
     def renew(self) -> None:

@@ -43,24 +43,24 @@ class KeyClient(ABC):
 
     def delete(self, key: str) -> None:
         """Remove a key, if it exists."""
-        raise NotImplementedError
+        raise NotImplementedError("optional: a client lists what it implements in `kinds`")
 
     def put_if(self, key: str, value: bytes, expected: bytes | None) -> None:
         """Store a value if the key has the `expected` one, which was read or acknowledged before.
 
         None stands for an absent key. Raises UnmetError if the key has another one.
         """
-        raise NotImplementedError
+        raise NotImplementedError("optional: a client lists what it implements in `kinds`")
 
     def list_sizes(self, prefix: str) -> Mapping[str, int]:
         """Return the size of each value whose key has this prefix."""
-        raise NotImplementedError
+        raise NotImplementedError("optional: a client lists what it implements in `kinds`")
 
     def staged(
         self, kind: Kind, key: str, value: bytes
     ) -> AbstractContextManager[Callable[[], None]]:
         """Upload the parts or the source of a copy, and yield the one step that changes the key."""
-        raise NotImplementedError
+        raise NotImplementedError("optional: a client lists what it implements in `kinds`")
 
     def close(self) -> None:  # noqa: B027 - most clients have nothing to close
         """Close any connection."""
