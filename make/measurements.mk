@@ -6,7 +6,13 @@ SAMPLE ?= 1000
 LANES ?= 2
 
 ### Measurements
-.PHONY: recall verdicts agree census july-24 bench bench-sim sim size bench-proxy bench-scale bench-check bench-s3
+.PHONY: compare-stores recall verdicts agree census july-24 bench bench-sim sim size bench-proxy bench-scale bench-check bench-s3
+compare-stores: $(VENV)/.dev ## write the table of real stores in docs/results/clusters.md; STORE repeats only one; run it under .ci/engine
+	rm -rf "straybit-out/stores/$(notdir $(STORE))"
+	STRAYBIT_REQUIRE_DOCKER=1 $(PYTEST) -v -m docker tests/docker/init/test_known_stores.py \
+		-k 'not without-storm$(if $(STORE), and $(STORE))' $(PYTEST_ARGS); \
+	status=$$?; $(BIN)/python benchmarks/comparison.py $(STORE) && exit $$status
+
 recall: $(VENV)/.dev ## run straybit on published bugs; PAIRS chooses; run it as `.ci/engine make recall`
 	$(BIN)/python benchmarks/recall/run.py --jobs $(or $(JOBS),1) $(PAIRS)
 

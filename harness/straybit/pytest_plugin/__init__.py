@@ -46,7 +46,7 @@ FLAGS = (
         "forbid-skip",
         (
             "Fail if a test that uses straybit is skipped, "
-            "for example because there is no container engine."
+            "for example because it may not damage a volume."
         ),
     ),
 )

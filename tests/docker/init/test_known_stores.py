@@ -1,9 +1,14 @@
-"""Two commands give true verdicts on each store that `init` knows."""
+"""Two commands give true verdicts on each store that `init` knows.
+
+`make compare-stores` runs these tests, and writes a table from the reports that they keep.
+"""
 
 import json
 import re
+import shlex
 import shutil
 import subprocess
+import tomllib
 from pathlib import Path
 
 import pytest
@@ -11,6 +16,8 @@ import pytest
 pytestmark = [pytest.mark.docker, pytest.mark.timeout(900)]
 
 ROOT = Path(__file__).parents[3]
+REPORTS = ROOT / "straybit-out" / "stores"
+STORES = tomllib.loads(Path(__file__).with_name("stores.toml").read_text())
 PASSWORD = "tulip-7Hq2"
 
 MD5 = "test_md5_rejects_a_changed_upload"
@@ -21,6 +28,8 @@ ROT = "test_bit_rot_reaches_no_client"
 POWER = "test_a_power_failure_loses_nothing"
 STORM = "test_a_storm_does_no_harm"
 WRITE = "test_a_changed_write_is_not_stored"
+UPLOAD = "test_an_upload_with_default_checksums"
+FULL_DISK = "test_a_full_disk"
 
 # Each pattern is for the status of a test, the outcome of its trial, and the reason for that.
 INTACT = "passed (MASKED|DETECTED)"
@@ -70,12 +79,33 @@ VERDICTS = {
 AFTER_POWER_LOSS = {
     **dict.fromkeys(["etcd", "postgres", "mongodb", "consul"], INTACT),
     **dict.fromkeys(["redis", "sentinel", "valkey-cluster", "minio"], f"{INTACT}|{LOST}"),
-    **dict.fromkeys(["garage", "seaweedfs"], "failed"),
+    **dict.fromkeys(["garage", "seaweedfs"], "failed [A-Z]+"),
 }
+ON_FULL_DISKS = dict.fromkeys(VERDICTS, f"{INTACT}|failed CRASH")
+WITH_DEFAULT_CHECKSUMS = {"minio": DETECTED, "garage": DETECTED, "seaweedfs": "failed SILENT"}
 MAY_FAIL_A_STORM = ("sentinel", "valkey-cluster", "minio", "garage")
 """A short storm may get as far as the losses of these stores. All others must pass."""
 QUICK = ("redis", "etcd", "garage")
 """These are part of every CI run, and run already when `init` comes. straybit starts the others."""
+
+OTHER_IMPORTS = """\
+from contextlib import suppress
+
+from straybit import BitFlip, CommandError, FaultyBalancer, FullDisk
+"""
+UPLOAD_TEST = """
+def test_an_upload_with_default_checksums(cluster):
+    cluster.trial({fault}).play()
+"""
+FULL_DISK_TEST = """
+def test_a_full_disk(cluster):
+    with cluster.trial(FullDisk({nodes})) as trial:
+        if command := {grow!r}:
+            with suppress(CommandError):
+                cluster.exec(cluster.leader(), command)
+        trial.watch(3)
+    trial.expect_recovered()
+"""
 
 
 def prepare(project, store):
@@ -92,41 +122,91 @@ def prepare(project, store):
     return text
 
 
+def draft_suite(project, store, *, is_running):
+    """The only edits are the permission for volumes that exist already, and Garage's keys."""
+    text = prepare(project, store)
+    project.compose_file.write_text(text)
+    if is_running:
+        project.start(text)
+    output = project.init()
+    assert "COMMAND" not in output
+    assert PASSWORD not in output + project.description.read_text()
+    if is_running:
+        project.edit("# may_restore", "may_restore")
+    if store == "garage":
+        project.edit("KEY", re.search(r"&key (\w+)", text)[1])
+        project.edit("SECRET", re.search(r"&secret (\w+)", text)[1])
+
+
+def run_suite(project, report, *options):
+    """Return the output, and each test's status with the outcome and reason of its last trial."""
+    shutil.rmtree(report, ignore_errors=True)
+    command = ["pytest", "chaos-tests", f"--straybit-report={report}", *options]
+    output = project.run(shlex.join(command), exit_codes=[0, 1])
+    assert "no data was checked" not in output
+    assert PASSWORD not in output
+
+    result = json.loads((report / "result.json").read_text())
+    verdicts = {}
+    for test in result["tests"]:
+        verdict = test["status"]
+        if test["trials"]:
+            trial = result["trials"][test["trials"][-1]]
+            verdict += f" {trial['outcome']} {trial['why']}"
+        verdicts[test["id"].partition("::")[2]] = verdict
+    return output, verdicts
+
+
+def assert_verdicts(verdicts, patterns, output):
+    assert verdicts.keys() == patterns.keys(), output
+    for name, pattern in patterns.items():
+        assert re.match(pattern, verdicts[name]), f"{name}: {verdicts[name]}\n{output}"
+
+
+def keep_version(project, store):
+    service, program, option = STORES[store]["version"].split()
+    run = "docker compose --progress=quiet run --rm --no-deps --no-TTY"
+    output = project.run(f"{run} --entrypoint={program} {service} {option}")
+    (REPORTS / store / "version.txt").write_text(output)
+
+
 @pytest.mark.parametrize(
     ("store", "has_storm"),
     [
         *((store, store == "redis") for store in QUICK),  # a storm takes a minute or two
         *(pytest.param(one, True, marks=pytest.mark.long) for one in VERDICTS if one != "redis"),
     ],
+    ids={True: "with-storm", False: "without-storm"}.get,
 )
 def test_the_drafted_suite_tells_the_truth(project, store, has_storm):
-    """The only edits are the permission for volumes that exist already, and Garage's keys."""
-    text = prepare(project, store)
-    project.compose_file.write_text(text)
-    if store in QUICK:
-        project.start(text)
-    output = project.init()
-    assert "COMMAND" not in output
-    assert PASSWORD not in output + project.description.read_text()
-    if store in QUICK:
-        project.edit("# may_restore", "may_restore")
-    if store == "garage":
-        project.edit("KEY", re.search(r"&key (\w+)", text)[1])
-        project.edit("SECRET", re.search(r"&secret (\w+)", text)[1])
-
-    command = "pytest chaos-tests --straybit-report=$PWD/report"
-    output = project.run(command if has_storm else f"{command} -k 'not {STORM}'", exit_codes=[0, 1])
-    result = json.loads((project.folder / "report" / "result.json").read_text())
-    tests = {test["id"].partition("::")[2]: test for test in result["tests"]}
+    """Each test passes or fails as the store deserves."""
+    draft_suite(project, store, is_running=store in QUICK)
+    patterns = VERDICTS[store] | {POWER: AFTER_POWER_LOSS[store]}
     if has_storm:
-        allowed = ("passed", "failed") if store in MAY_FAIL_A_STORM else ("passed",)
-        assert tests.pop(STORM)["status"] in allowed, output
-    verdicts = VERDICTS[store] | {POWER: AFTER_POWER_LOSS[store]}
-    assert tests.keys() == verdicts.keys()
-    for name, expected in verdicts.items():
-        test = tests[name]
-        assert test["trials"], output
-        trial = result["trials"][test["trials"][-1]]
-        assert re.match(expected, f"{test['status']} {trial['outcome']} {trial['why']}"), output
-    assert "no data was checked" not in output
-    assert PASSWORD not in output
+        patterns[STORM] = "passed|failed" if store in MAY_FAIL_A_STORM else "passed"
+    options = [] if has_storm else ["-k", f"not {STORM}"]
+
+    output, verdicts = run_suite(project, REPORTS / store / "drafted", *options)
+
+    assert_verdicts(verdicts, patterns, output)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("store", STORES)
+def test_the_drafted_description_serves_other_faults(project, store):
+    """The disks of all nodes fill up, and an upload has only boto3's default checksums."""
+    draft_suite(project, store, is_running=False)
+    drafted = project.tests.read_text()
+    source = OTHER_IMPORTS
+    patterns = {FULL_DISK: ON_FULL_DISKS[store]}
+    if store in WITH_DEFAULT_CHECKSUMS:
+        source += UPLOAD_TEST.format(fault=re.search(r"fault = (.*)", drafted)[1])
+        patterns[UPLOAD] = WITH_DEFAULT_CHECKSUMS[store]
+    nodes = re.search(r'PowerLoss\((".*")\)', drafted)[1]
+    source += FULL_DISK_TEST.format(nodes=nodes, grow=STORES[store].get("grow"))
+    project.tests.write_text(source)
+
+    output, verdicts = run_suite(project, REPORTS / store / "other")
+    keep_version(project, store)
+
+    assert_verdicts(verdicts, patterns, output)

@@ -1,4 +1,4 @@
-"""The known anomalies of Garage and MinIO. docs/results/promises.md describes them."""
+"""The known anomalies of Garage and MinIO. docs/results/clusters.md describes them."""
 
 import re
 

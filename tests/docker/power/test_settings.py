@@ -139,7 +139,7 @@ def test_minio_fills_an_emptied_disk_again(start, tmp_path):
 @pytest.mark.long
 @pytest.mark.parametrize("store", ["seaweedfs", "minio"])
 def test_an_object_store_loses_acknowledged_objects(start, store):
-    """It loses none if its disk is synced first. docs/results/power.md describes both."""
+    """It loses none if its disk is synced first. docs/results/clusters.md describes both."""
     subprocess.run([ROOT / ".ci/store-image", "minio"], check=True)
     cluster = start(Path(__file__).with_name("servers") / f"{store}.yaml", budget_s=20)
     cluster.trial(PowerLoss("store", control=True)).play(watch_s=2)

@@ -1,0 +1,204 @@
+"""Write the table of real stores in docs/results/clusters.md. `make compare-stores` runs this.
+
+It reads the reports that tests/docker/init/test_known_stores.py keeps in straybit-out/stores.
+If one of them is missing or incomplete, the page stays as it is.
+"""
+
+from __future__ import annotations
+
+import argparse
+import re
+import sys
+import tomllib
+from collections.abc import Collection, Iterable, Mapping
+from dataclasses import dataclass
+from pathlib import Path
+
+from straybit.journal.data_checks import PromiseVerdict
+from straybit.journal.records import SuiteTest, Trial
+from straybit.outcome import Outcome
+from straybit.report.write import load_result
+
+ROOT = Path(__file__).resolve().parents[1]
+PAGE = ROOT / "docs/results/clusters.md"
+REPORTS = ROOT / "straybit-out/stores"
+PARTS = ("drafted/journal.ndjson", "other/journal.ndjson", "version.txt")
+STORES = tomllib.loads((ROOT / "tests/docker/init/stores.toml").read_text())
+TABLE = re.compile(r"(?<=<!-- stores -->\n).*(?=<!-- /stores -->)", re.DOTALL)
+VERSION = re.compile(r"\d{4}-\d\d-\d\d|\d+(\.\d+)+")
+
+COLUMNS = (
+    "store",
+    "what it promises",
+    "a changed upload",
+    "a changed write",
+    "bit rot",
+    "failover",
+    "power failure",
+    "full disks",
+    "promises in a partition",
+)
+NO_VERDICT = Outcome.INVALID.words
+
+
+@dataclass(frozen=True)
+class Measurement:
+    """A test and its last trial, which is the one that failed, if any did."""
+
+    test: SuiteTest
+    trial: Trial | None
+
+    @property
+    def outcome(self) -> Outcome:
+        if self.trial is None or self.test.status not in ("passed", "failed"):
+            return Outcome.INVALID
+        return self.trial.outcome
+
+    @property
+    def has_recovered(self) -> bool:
+        return self.trial is not None and self.trial.phases.recovered_s is not None
+
+
+def describe_outcome(measurement: Measurement) -> str:
+    """Return the outcome in the words of a report, in bold if the test failed."""
+    outcome = measurement.outcome
+    if outcome is Outcome.INVALID or measurement.test.status == "passed":
+        return outcome.words
+    if outcome in (Outcome.MASKED, Outcome.DETECTED):
+        return f"**{outcome.words}, but the test failed**"
+    return f"**{outcome.words}**"
+
+
+def describe_outage(measurement: Measurement) -> str:
+    """Say what became of the acknowledged writes, and of the cluster."""
+    outcome = measurement.outcome
+    if outcome is Outcome.INVALID or not measurement.test.data:
+        return NO_VERDICT
+    data = measurement.test.data[-1]
+    if lost := sum(lane.lost for lane in data.lanes):
+        acknowledged = sum(lane.acknowledged for lane in data.lanes)
+        return f"**loses {lost} of {acknowledged} writes**"
+    if measurement.test.status == "passed":
+        return "intact" if data.intact else NO_VERDICT
+    if outcome in (Outcome.CRASH, Outcome.DEGRADED) and not measurement.has_recovered:
+        return "**does not recover**"
+    if outcome is Outcome.CRASH and data.intact:
+        return "exits; intact after a restart"
+    return describe_outcome(measurement)
+
+
+def describe_promises(measurement: Measurement) -> str:
+    """List the promises that held and those that broke, after any harm."""
+    data = measurement.test.data
+    keys = data[-1].hot_keys if data else None
+    if keys is None or measurement.outcome is Outcome.INVALID:
+        return NO_VERDICT
+    parts = []
+    if keys.harmed:
+        parts.append(f"**{keys.harmed} of {keys.harmed + keys.intact} keys end up wrong**")
+    elif measurement.test.status == "failed":
+        parts.append(describe_outage(measurement))
+    for verdict in (PromiseVerdict.HELD, PromiseVerdict.BROKEN):
+        if names := [promise.name for promise in keys.promises if promise.verdict is verdict]:
+            parts.append(f"{verdict}: {', '.join(names)}")
+    return "; ".join(parts) or NO_VERDICT
+
+
+def join_cases(by_case: Mapping[str, str]) -> str:
+    """Return one cell for several tests. It names them only if their results differ."""
+    results = set(by_case.values())
+    if len(results) == 1:
+        return results.pop()
+    return "; ".join(f"{case}: {result}" for case, result in by_case.items())
+
+
+def describe_uploads(tests: Mapping[str, Measurement]) -> str:
+    if "test_md5_rejects_a_changed_upload" not in tests:
+        return "no S3"
+    with_md5 = describe_outcome(tests["test_md5_rejects_a_changed_upload"])
+    with_defaults = describe_outcome(tests["test_an_upload_with_default_checksums"])
+    return join_cases({"MD5": with_md5, "boto3's defaults": with_defaults})
+
+
+def describe_rot(tests: Mapping[str, Measurement]) -> str:
+    """A store with several kinds of files has a test for each, whose name ends with the kind."""
+    by_kind = {}
+    for name, measurement in tests.items():
+        if name.startswith("test_bit_rot_reaches_no_client"):
+            by_kind[name.rpartition("_")[2]] = describe_outcome(measurement)
+    return join_cases(by_kind) or NO_VERDICT
+
+
+def describe_failover(tests: Mapping[str, Measurement]) -> str:
+    kill = describe_outage(tests["test_a_killed_node_comes_back"])
+    partition = describe_outage(tests["test_a_partition_heals"])
+    return join_cases({"kill": kill, "partition": partition})
+
+
+def read_tests(folder: Path) -> dict[str, Measurement]:
+    """Return the tests of a report by name. Exit unless its run was complete."""
+    result = load_result(folder)
+    if result.incomplete:
+        sys.exit(f"The run in {folder} is incomplete: {result.incomplete}")
+    tests = {}
+    for test in result.tests:
+        trial = result.trials[test.trials[-1]] if test.trials else None
+        tests[test.id.partition("::")[2]] = Measurement(test, trial)
+    return tests
+
+
+def read_row(store: Mapping[str, str], folder: Path) -> list[str]:
+    """Return the cells of one store, in the order of `COLUMNS`."""
+    tests = read_tests(folder / "drafted") | read_tests(folder / "other")
+    version = VERSION.search((folder / "version.txt").read_text())
+    if version is None:
+        sys.exit(f"There is no version in {folder / 'version.txt'}.")
+    return [
+        f"{store['name']} {version[0]}: {store['settings']}",
+        store["promise"],
+        describe_uploads(tests),
+        describe_outcome(tests["test_a_changed_write_is_not_stored"]),
+        describe_rot(tests),
+        describe_failover(tests),
+        describe_outage(tests["test_a_power_failure_loses_nothing"]),
+        describe_outage(tests["test_a_full_disk"]),
+        describe_promises(tests["test_overwrites_and_deletes_survive"]),
+    ]
+
+
+def format_row(cells: Iterable[str]) -> str:
+    return f"| {' | '.join(cells)} |\n"
+
+
+def find_row(page: str, store: Mapping[str, str]) -> str | None:
+    """Return the line of the page that has this store, with today's settings and promise."""
+    name, settings, promise = (re.escape(store[key]) for key in ("name", "settings", "promise"))
+    row = re.search(rf"\| {name} \S+: {settings} \| {promise} \|.*\n", page)
+    return row[0] if row else None
+
+
+def fill_page(page: str, measured: Collection[str], reports: Path) -> str:
+    """Return the page with new rows for the `measured` stores. Exit if a row would be missing."""
+    lines = [format_row(COLUMNS), format_row(["---"] * len(COLUMNS))]
+    for key, store in STORES.items():
+        row = None
+        if key not in measured:
+            row = find_row(page, store)
+        elif all((reports / key / part).exists() for part in PARTS):
+            row = format_row(read_row(store, reports / key))
+        if row is None:
+            sys.exit(f"There are no results of {key}. Run: make compare-stores STORE={key}")
+        lines.append(row)
+    return TABLE.sub(lambda _: "".join(lines), page)
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
+    parser.add_argument("store", nargs="?", choices=STORES, help="replace only this store's row")
+    store = parser.parse_args().store
+    PAGE.write_text(fill_page(PAGE.read_text(), [store] if store else STORES, REPORTS))
+    print(f"Wrote the table in {PAGE.relative_to(ROOT)}.")
+
+
+if __name__ == "__main__":
+    main()

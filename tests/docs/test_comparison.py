@@ -1,0 +1,65 @@
+"""The table of real stores says no more than its reports do."""
+
+import runpy
+from types import SimpleNamespace
+
+import pytest
+from pages import ROOT
+
+from straybit.journal.data_checks import (
+    DataCheck,
+    HotKeyCheck,
+    PromiseCheck,
+    PromiseVerdict,
+    WriteLane,
+)
+from straybit.journal.records import SuiteTest, Trial, TrialPhases
+from straybit.outcome import Outcome
+
+comparison = SimpleNamespace(**runpy.run_path(str(ROOT / "benchmarks" / "comparison.py")))
+PAGE = comparison.PAGE.read_text()
+
+
+def measure(status, outcome, *, intact=9, lost=0, recovered_s=1.0, hot_keys=None):
+    lane = WriteLane(node="a", acknowledged=9, failed=0, lost=lost, runs=())
+    data = DataCheck(summary="", intact=intact, lanes=(lane,), hot_keys=hot_keys)
+    trial = Trial(id="t", outcome=Outcome[outcome], phases=TrialPhases(recovered_s=recovered_s))
+    return comparison.Measurement(SuiteTest(id="t", status=status, data=(data,)), trial)
+
+
+def test_the_page_has_a_row_for_each_store(tmp_path):
+    """Its columns, settings and promises are today's; if not, run `make compare-stores`."""
+    assert comparison.fill_page(PAGE, [], tmp_path) == PAGE
+
+
+def test_an_old_row_does_not_replace_a_missing_report(tmp_path):
+    """The message names the command that measures that store."""
+    with pytest.raises(SystemExit, match="STORE=redis"):
+        comparison.fill_page(PAGE, ["redis"], tmp_path)
+
+
+@pytest.mark.parametrize(
+    ("measurement", "cell"),
+    [
+        (measure("passed", "MASKED"), "intact"),
+        (measure("passed", "MASKED", intact=0), "no verdict"),
+        (measure("error", "MASKED"), "no verdict"),
+        (measure("failed", "INVALID", lost=2), "no verdict"),
+        (measure("failed", "MASKED"), "**harmless, but the test failed**"),
+        (measure("failed", "SILENT", intact=7, lost=2), "**loses 2 of 9 writes**"),
+        (measure("failed", "CRASH"), "exits; intact after a restart"),
+        (measure("failed", "CRASH", intact=0), "**crashed**"),
+        (measure("failed", "CRASH", recovered_s=None), "**does not recover**"),
+    ],
+)
+def test_a_store_is_intact_only_if_its_writes_were_read_back(measurement, cell):
+    """A test without a verdict is neither harm nor a success."""
+    assert comparison.describe_outage(measurement) == cell
+
+
+def test_an_unchecked_promise_has_not_held():
+    """It is left out of its cell."""
+    verdicts = {"a": PromiseVerdict.HELD, "b": PromiseVerdict.UNCHECKED, "c": PromiseVerdict.BROKEN}
+    promises = [PromiseCheck(name=name, verdict=verdicts[name], reason="") for name in verdicts]
+    measurement = measure("passed", "MASKED", hot_keys=HotKeyCheck(promises=tuple(promises)))
+    assert comparison.describe_promises(measurement) == "held: a; broken: c"
