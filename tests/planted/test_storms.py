@@ -357,6 +357,15 @@ def test_a_node_that_cannot_be_read_has_not_recovered(simulated, nodes):
         play(simulated, Storm(plan=plan, rounds=1))
 
 
+def test_a_storm_names_an_operation_that_the_store_drops(simulated):
+    """Without that line, its promises would seem to cover deletes."""
+    data = {}
+    client = SimpleNamespace(write=data.__setitem__, read=lambda _: data, delete=lambda _: None)
+    with with_workload(simulated, dict.fromkeys(NODES, client)):
+        trial = play(simulated, Storm(plan=KILL, rounds=1))
+    assert "DELETE: left out: a read found v1 instead of nothing" in describe_storm(trial.record)
+
+
 def test_clients_that_cannot_overwrite_get_the_usual_workload(simulated):
     """The storm says so."""
     data = {}

@@ -77,7 +77,7 @@ class StormRecord(msgspec.Struct, kw_only=True):
     kinds: tuple[str, ...] = ()
     """The kinds of fault that it draws from."""
     left_out: dict[str, str] = {}
-    """Why the target cannot have some of the default faults."""
+    """The reason for each default fault, and each part of the workload, that was not used."""
     began: float = 0.0
     """Its start on the system's clock, which is also that of its histories."""
     rounds: list[StormRound] = []

@@ -117,6 +117,8 @@ class Rounds:
 
         self._require_no_exit_before(trial.history)
         self.histories[number] = trial.history
+        for layout in trial.history.hot_keys:
+            record.left_out.update(layout.left_out)
         findings = TrialFindings(trial.history)
         round_ = judge_round(round_, findings, kinds=kinds, zero=record.began)
         if round_.verdict is not RoundVerdict.FAILED and (failure := review(trial.history)):
