@@ -366,6 +366,30 @@ def test_a_storm_names_an_operation_that_the_store_drops(simulated):
     assert "DELETE: left out: a read found v1 instead of nothing" in describe_storm(trial.record)
 
 
+def test_a_storm_names_data_that_has_expired(simulated):
+    """A fault that outlasts the data hides its loss."""
+    nodes = replicas(simulated.clock)
+    for node in nodes:
+        node.lifetime_s = 6
+    plan = [Step(Kill("gossip-1"), for_s=8)]
+    with as_workload(simulated, nodes, keeps_data_s=5):
+        trial = play(simulated, Storm(plan=plan, rounds=1))
+    assert "expired" in trial.record.left_out["older writes"]
+
+
+def test_a_storm_names_the_nodes_that_it_cannot_check(simulated):
+    """One never answers a read, and one shows no write."""
+    data = {}
+    readers = [lambda _: data, lambda _: {}, None]
+    clients = {
+        node: SimpleNamespace(write=data.setdefault, read=read)
+        for node, read in zip(NODES, readers, strict=True)
+    }
+    with with_workload(simulated, clients):
+        trial = play(simulated, Storm(plan=KILL, rounds=1))
+    assert trial.record.left_out.keys() >= {"gossip-2 as a replica", "reads through gossip-3"}
+
+
 def test_clients_that_cannot_overwrite_get_the_usual_workload(simulated):
     """The storm says so."""
     data = {}

@@ -195,7 +195,7 @@ def _describe_ledgers(history: TrialHistory, ledgers: Sequence[LedgerFindings]) 
         subject = "write is" if count == 1 else "writes are"
         nodes = _name_nodes(sorted({node for ledger in ledgers for node in ledger.read_through}))
         lines.append(f"{count:,} acknowledged {subject} intact, read through {nodes}")
-        if shards := [node for store in history.stores for node in _shards_of(store)]:
+        if shards := [node for store in history.stores for node in shards_of(store)]:
             lines.append(f"not checked as replicas: {', '.join(shards)}")
     if out_of_reach:
         prefix = "" if count else "no data was checked: "
@@ -212,7 +212,8 @@ def _describe_ledgers(history: TrialHistory, ledgers: Sequence[LedgerFindings]) 
     return "; ".join(lines)
 
 
-def _shards_of(store: StoreLayout) -> list[str]:
+def shards_of(store: StoreLayout) -> list[str]:
+    """Return the nodes that may lack any write, as long as another node has it."""
     checked = set(store.replicas).union(*store.holders.values())
     return [node for node in store.readers if node not in checked]
 

@@ -16,7 +16,7 @@ from straybit.chaos.history.records import TrialHistory
 from straybit.chaos.site import Site
 from straybit.chaos.storm.kinds import name_of_kind
 from straybit.chaos.storm.source import describe_plan
-from straybit.chaos.storm.verdicts import judge_round
+from straybit.chaos.storm.verdicts import find_gaps, judge_round
 from straybit.chaos.trial.trial import Trial
 from straybit.chaos.trial.trials import Trials
 from straybit.journal.storms import RoundVerdict, StormRecord, StormRound
@@ -117,9 +117,8 @@ class Rounds:
 
         self._require_no_exit_before(trial.history)
         self.histories[number] = trial.history
-        for layout in trial.history.hot_keys:
-            record.left_out.update(layout.left_out)
         findings = TrialFindings(trial.history)
+        record.left_out.update(find_gaps(findings))
         round_ = judge_round(round_, findings, kinds=kinds, zero=record.began)
         if round_.verdict is not RoundVerdict.FAILED and (failure := review(trial.history)):
             round_ = msgspec.structs.replace(round_, verdict=RoundVerdict.FAILED, reason=failure)

@@ -8,6 +8,7 @@ from collections.abc import Iterator, Mapping
 import msgspec
 
 from straybit.chaos.checkers.findings import TrialFindings
+from straybit.chaos.checkers.ledger import shards_of
 from straybit.chaos.checkers.recovery import RecoveryBounds, check_recoveries
 from straybit.chaos.checkers.table import describe_harm, why_untimed
 from straybit.chaos.checkers.validity import blame_host, host_problems, why_invalid
@@ -42,6 +43,25 @@ def judge_round(
         succeeded=statuses[Status.OK] + statuses[Status.UNMET],
         failed=statuses[Status.REFUSED] + statuses[Status.UNKNOWN],
     )
+
+
+def find_gaps(findings: TrialFindings) -> dict[str, str]:
+    """Return what the workload of a round has not checked, each with its reason."""
+    gaps: dict[str, str] = {}
+    history = findings.history
+    for layout in history.hot_keys:
+        gaps |= layout.left_out
+    for store in history.stores:
+        for node in shards_of(store):
+            gaps[f"{node} as a replica"] = "it did not show every write before the fault"
+        if store.why_stopped:
+            gaps["further writes"] = store.why_stopped
+    for ledger in findings.ledgers:
+        for node, error in ledger.unreadable.items():
+            gaps[f"reads through {node}"] = error
+        if ledger.expired:
+            gaps["older writes"] = "they had expired, according to `keeps_data_for`"
+    return gaps
 
 
 def _decide(findings: TrialFindings) -> tuple[RoundVerdict, str]:
