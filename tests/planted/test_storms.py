@@ -366,6 +366,26 @@ def test_a_storm_names_an_operation_that_the_store_drops(simulated):
     assert "DELETE: left out: a read found v1 instead of nothing" in describe_storm(trial.record)
 
 
+def test_a_store_that_begins_to_drop_deletes_fails(simulated, monkeypatch):
+    """It does so between two rounds, so the next one could just go without deletes."""
+    data = {}
+    deleted_from = [data]
+    client = SimpleNamespace(
+        write=data.__setitem__,
+        read=lambda _: data,
+        delete=lambda key: deleted_from[-1].pop(key, None),
+    )
+
+    def break_before_round_3(record, plan):
+        if len(record.rounds) == 2:
+            deleted_from.append({})
+
+    monkeypatch.setattr(simulated._trials.storm_watcher, "round_began", break_before_round_3)
+    with with_workload(simulated, dict.fromkeys(NODES, client)):
+        with pytest.raises(TrialFailed, match="DELETE no longer works"):
+            play(simulated, Storm(plan=KILL, rounds=1))
+
+
 def test_a_storm_names_data_that_has_expired(simulated):
     """A fault that outlasts the data hides its loss."""
     nodes = replicas(simulated.clock)

@@ -9,7 +9,7 @@ from functools import partial
 from typing import Protocol
 
 from straybit.chaos.history.operations import List, Operation, digest_of
-from straybit.chaos.workload.mixed.clients import KeyClient
+from straybit.chaos.workload.mixed.clients import KeyClient, Kind
 from straybit.chaos.workload.quota import Quota
 from straybit.chaos.workload.recorder import Recorder
 from straybit.chaos.workload.values import value_of
@@ -139,6 +139,8 @@ class DataStore:
     """The nodes that are known to get every write."""
     shards: set[str] = field(default_factory=set)
     """The nodes that are known to get only some writes."""
+    working_kinds: dict[str, set[Kind]] = field(default_factory=dict)
+    """The operations of the mixed workload that have ever worked, by the name of its layout."""
     oldest_writes: list[Operation] = field(default_factory=list)
     """Some writes from before the current trial, which may have reached other files by now."""
 

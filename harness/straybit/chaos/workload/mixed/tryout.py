@@ -22,6 +22,10 @@ EFFECT_TIMEOUT_S = 5.0
 POLL_INTERVAL_S = 0.1
 
 
+class _IgnoredError(OSError):
+    """Raised if the store acknowledges an operation, but does not do what it asks for."""
+
+
 @dataclass(frozen=True)
 class TryoutResult:
     """The `kinds` that work through `writer`, and the reason for each that is `left_out`."""
@@ -33,7 +37,11 @@ class TryoutResult:
 
 
 def try_each_kind(session: MixedSession, *, cut_off: Collection[str]) -> TryoutResult:
-    """Raises TargetError unless keys can be read and overwritten."""
+    """Return what works.
+
+    Raises TargetError unless keys can be read and overwritten, and if the store has begun
+    to ignore a kind: leaving that out would hide the harm of an earlier fault.
+    """
     writer = _find_writer(session, cut_off)
     reader = min(session.layout.readers, key=lambda node: (node in cut_off, node != writer))
     with (
@@ -42,11 +50,18 @@ def try_each_kind(session: MixedSession, *, cut_off: Collection[str]) -> TryoutR
     ):
         tryout = _Tryout(session, writing, reading)
         problems = {}
+        have_worked = session.store.working_kinds.setdefault(session.layout.name, set())
         for kind in filter(writing.client.kinds.__contains__, Kind):
-            problems[kind] = tryout.problem_with(kind)
-            if problems[kind] and kind in _ESSENTIAL:
+            error = tryout.error_of(kind)
+            problems[kind] = describe_error(error) if error else ""
+            if error is None:
+                have_worked.add(kind)
+            elif kind in _ESSENTIAL:
                 problem = f"{_ESSENTIAL[kind]} does not work: {problems[kind]}"
                 raise TargetError(session.store.explain(problem))
+            elif kind in have_worked and isinstance(error, _IgnoredError):
+                problem = f"{kind} no longer works: {problems[kind]}"
+                raise TargetError(f"{session.layout.name}: {problem}")
 
     gets = [one for one in session.log.operations() if isinstance(one.request, Get) and one.is_ok]
     return TryoutResult(
@@ -79,17 +94,17 @@ class _Tryout:
         self._writing = writing
         self._reading = reading
 
-    def problem_with(self, kind: Kind) -> str:
-        """Return why a kind of operation never works, or an empty string."""
-        problem = ""
+    def error_of(self, kind: Kind) -> Exception | None:
+        """Return the last error if a kind of operation never works."""
+        last_error = None
         for _ in range(ATTEMPTS):
             try:
                 self._try(kind, self._session.keys.new_key())
             except Exception as error:
-                problem = describe_error(error)
+                last_error = error
             else:
-                return ""
-        return problem
+                return None
+        return last_error
 
     def _try(self, kind: Kind, key: HotKey) -> None:
         if kind is Kind.GET:
@@ -115,9 +130,11 @@ class _Tryout:
     def _require_unmet(self, kind: Kind, key: HotKey, expected: str | None) -> None:
         with suppress(UnmetError):
             self._writing.write(kind, key, expected=expected)
-            raise OSError("the store ignores it")
+            raise _IgnoredError("the store ignores it")
 
     def _await(self, value: str | None, read: Callable[[], str | None]) -> None:
         clock = self._session.clock
         if not clock.wait_until(lambda: read() == value, EFFECT_TIMEOUT_S, every_s=POLL_INTERVAL_S):
-            raise OSError(f"a read found {read() or 'nothing'} instead of {value or 'nothing'}")
+            raise _IgnoredError(
+                f"a read found {read() or 'nothing'} instead of {value or 'nothing'}"
+            )
