@@ -138,6 +138,7 @@ class TestHarm:
             nodes[0].store = nodes[0].data.setdefault
             trial.expect_outcome("SILENT")
         assert "lost an acknowledged write: GET through gossip-1" in trial.record.why
+        assert trial.record.why.endswith("reads were wrong, through gossip-1")
         assert trial.record.decided_by == "hot-keys"
 
     def test_a_loss_that_later_writes_could_hide_fails(self, mixed, nodes):

@@ -92,6 +92,14 @@ def test_a_run_does_not_report_the_journal_of_another(tmp_path):
         first.finish()
 
 
+def test_the_start_of_one_node_does_not_crowd_out_the_others():
+    """All its lines differ, and are nearer to the fault."""
+    lines = [ServiceLine(at_s=n / 1000, service="a", text="x" * n) for n in range(1, 40)]
+    lines.append(ServiceLine(at_s=0.5, service="b", text="the log is cut short"))
+    fault = TimelineSpan(kind=SpanKind.FAULT, what="power", at_s=0, took_s=0)
+    assert lines[-1] in choose_lines(lines, [fault], involved=(), limit=10)
+
+
 def test_routine_lines_do_not_crowd_out_a_rare_one():
     """Lines from long after the fault are left out."""
     lines = [ServiceLine(at_s=n / 100, service="db", text=f"request {n}") for n in range(100)]

@@ -31,6 +31,8 @@ BYSTANDER_PENALTY_S = 2.0
 """A line of a service that no flip touched counts as this much further from the fault."""
 EARLY_PENALTY_S = 5.0
 """The same for a line from before the first fault."""
+CROWD_PENALTY_S = 0.1
+"""The same for each nearer line of its service, so that one node's start cannot fill the list."""
 
 _LASTING = (SpanKind.FAULT, SpanKind.REPAIR, SpanKind.RECOVERY)
 _EVENT = msgspec.json.Decoder(dict[str, Any])
@@ -102,7 +104,17 @@ def choose_lines(
         return distance
 
     indexes = [index for index, line in enumerate(lines) if is_near(line) and line.text.strip()]
-    rankings = [sorted(indexes, key=partial(distance_s, at)) for at in sorted(moments)[:limit]]
+
+    def rank(moment: float) -> list[int]:
+        nearer: Counter[str] = Counter()
+        distances = {}
+        for index in sorted(indexes, key=partial(distance_s, moment)):
+            service = lines[index].service
+            distances[index] = distance_s(moment, index) + nearer[service] * CROWD_PENALTY_S
+            nearer[service] += 1
+        return sorted(distances, key=distances.__getitem__)
+
+    rankings = [rank(moment) for moment in sorted(moments)[:limit]]
     chosen: list[int] = []
     similar: Counter[tuple[str, ...]] = Counter()
     for index in dict.fromkeys(chain.from_iterable(zip(*rankings, strict=True))):

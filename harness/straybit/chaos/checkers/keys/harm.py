@@ -81,9 +81,20 @@ class KeyFindings:
         """Return a line for each kind of harm, with times that count from `zero`."""
         return [
             f"{len(self.harm[harm]):,} of {len(self.store.keys):,} hot keys {harm}: "
-            f"{example.sentence(zero)} (key {example.key})"
+            f"{example.sentence(zero)} (key {example.key}){self._describe_late_reads(example.key)}"
             for harm, example in self.examples().items()
         ]
+
+    def _describe_late_reads(self, key: str) -> str:
+        """One example would suggest that a write is gone, even if only some copies lack it."""
+        log = self.store.keys[key]
+        overdue_from = self.store.layout.overdue_from or math.inf
+        late = [read for read in log.gets if read.invoked > overdue_from]
+        wrong = [read for read in late if not (log.was_written(read) and log.is_fresh(read))]
+        if len(wrong) in (0, len(late)):
+            return ""
+        nodes = ", ".join(sorted({read.node for read in wrong}))
+        return f"; {len(wrong)} of its last {len(late)} reads were wrong, through {nodes}"
 
     def describe_unread(self) -> str:
         """Return a line about the keys that could not be read."""
