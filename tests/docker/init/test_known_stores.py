@@ -47,7 +47,7 @@ VERDICTS = {
         MD5: DETECTED,
         KILL: INTACT,
         CUT: INTACT,
-        MIXED: INTACT,
+        MIXED: f"{INTACT}|{LOST}",  # see docs/results/storms.md
         ROT: f"{INTACT}|{UNREADABLE}",
         WRITE: f"{INTACT}|{NOT_FOUND}",
     },
