@@ -104,7 +104,11 @@ def _draft_suite(folder: Path, file: Path) -> None:
         for sentence in draft.omissions:
             say(sentence)
         if not draft.source():
-            raise ValueError("Nothing was written. Try again while the application is in use.")
+            raise ValueError(
+                "Nothing was written, because no test fits. If the services talk to each other, "
+                "try again while the application is in use. For a single server that straybit "
+                "does not know, add `write` and `read` to x-straybit, and give it a volume."
+            )
 
     texts = {
         SETTINGS: _SETTINGS_TEXT.format(target=DESCRIPTION, recovered_s=draft.recovery_budget_s),

@@ -55,6 +55,7 @@ def test_a_partition_heals{suffix}(cluster):
     node = {node}
     with cluster.trial({fault}) as trial:
         trial.watch({seconds})  # seconds; make it longer than an election or a failover takes
+        # To require that the others take writes meanwhile: trial.expect_available(within_s=10)
     trial.expect_recovered()
 """
 _MIXED_TEST = """
@@ -67,7 +68,7 @@ def test_overwrites_and_deletes_survive{suffix}(cluster):
 """
 _STORM_TEST = """
 def test_a_storm_does_no_harm{suffix}(cluster):
-    # This is too short to combine faults. At night, add --straybit-storm=10m --straybit-seed=random
+    # This has time for a fault or two. At night, add --straybit-storm=10m --straybit-seed=random
     with cluster.trial(Storm(seconds=30, nodes={nodes})):
         pass  # after each round of faults, the cluster must recover in time, with all its data
 """

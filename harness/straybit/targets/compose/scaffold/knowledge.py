@@ -12,6 +12,7 @@ import shlex
 from collections.abc import Iterator, Mapping, Sequence
 from functools import cache
 from importlib.resources import files
+from importlib.resources.abc import Traversable
 from pathlib import PurePosixPath
 
 import jinja2
@@ -116,7 +117,14 @@ class RoleMatch(msgspec.Struct, frozen=True):
 def known_stores() -> tuple[KnownStore, ...]:
     """Return all stores, in the order of their files' names."""
     paths = sorted(files(__package__).joinpath("stores").iterdir(), key=lambda path: path.name)
-    return tuple(msgspec.toml.decode(path.read_bytes(), type=KnownStore) for path in paths)
+    return tuple(_read_store(path) for path in paths if path.name.endswith(".toml"))
+
+
+def _read_store(path: Traversable) -> KnownStore:
+    try:
+        return msgspec.toml.decode(path.read_bytes(), type=KnownStore)
+    except msgspec.DecodeError as error:
+        raise ValueError(f"stores/{path.name}: {error}") from None
 
 
 def match_roles(command_lines: Sequence[str]) -> Iterator[RoleMatch]:

@@ -6,6 +6,7 @@ import subprocess
 import pytest
 
 from straybit.targets.compose.description.hints import Hints
+from straybit.targets.compose.scaffold import knowledge
 from straybit.targets.compose.scaffold.knowledge import RoleMatch, known_stores, match_roles
 
 
@@ -103,3 +104,13 @@ def test_get_prints_only_the_value_and_fails_with_its_client(line, output, value
     done = run(0)
     assert (done.returncode, done.stdout.strip()) == (0, value)
     assert run(1).returncode != 0
+
+
+def test_a_mistake_names_its_file(tmp_path, monkeypatch):
+    """An editor's swap file is no store."""
+    monkeypatch.setattr(knowledge, "files", lambda _: tmp_path)
+    (tmp_path / "stores").mkdir()
+    (tmp_path / "stores" / ".notes.toml.swp").write_text("b0VIM 9.0")
+    (tmp_path / "stores" / "notes.toml").write_text("nmae = 'Notes'")
+    with pytest.raises(ValueError, match="stores/notes.toml: .* unknown field `nmae`"):
+        known_stores.__wrapped__()
