@@ -386,6 +386,22 @@ def test_a_store_that_begins_to_drop_deletes_fails(simulated, monkeypatch):
             play(simulated, Storm(plan=KILL, rounds=1))
 
 
+def test_a_storm_does_not_go_without_overwrites_that_have_worked(simulated):
+    """The store has begun to drop deletes since the test's first storm."""
+    data = {}
+    deleted_from = [data]
+    client = SimpleNamespace(
+        write=data.__setitem__,
+        read=lambda _: data,
+        delete=lambda key: deleted_from[-1].pop(key, None),
+    )
+    with with_workload(simulated, dict.fromkeys(NODES, client)):
+        play(simulated, Storm(plan=KILL, rounds=1))
+        deleted_from.append({})
+        with pytest.raises(InvalidTrial, match="DELETE no longer works"):
+            play(simulated, Storm(plan=KILL, rounds=1))
+
+
 def test_a_storm_names_data_that_has_expired(simulated):
     """A fault that outlasts the data hides its loss."""
     nodes = replicas(simulated.clock)

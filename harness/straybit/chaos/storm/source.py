@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
+import sys
 import textwrap
 from collections.abc import Collection, Sequence
 from dataclasses import dataclass
 
-import straybit
 from straybit.chaos.faults.plan import Step
 from straybit_faults.flip import Flip
 
@@ -84,10 +84,11 @@ def _write_step(step: Step) -> str:
 
 
 def _write_imports(steps: Sequence[Step]) -> str:
+    package = sys.modules["straybit"]  # only to see which names the printed test can import from it
     names = {"Step", "Storm"}
     lines = []
     for value_type in dict.fromkeys(type(step.fault) for step in steps):
-        if getattr(straybit, value_type.__name__, None) is value_type:
+        if getattr(package, value_type.__name__, None) is value_type:
             names.add(value_type.__name__)
         else:
             lines.append(f"from {value_type.__module__} import {value_type.__name__}")

@@ -16,6 +16,8 @@ from straybit.chaos.history.operations import Origin, Status, TrialStage
 from straybit.chaos.history.records import FaultPeriod, TrialHistory
 from straybit.journal.storms import RoundFault, RoundRecovery, RoundVerdict, StormRound
 
+EXPIRED = "they had expired, according to `keeps_data_for`"
+
 
 def judge_round(
     begun: StormRound, findings: TrialFindings, *, kinds: Mapping[str, str], zero: float
@@ -49,8 +51,13 @@ def find_gaps(findings: TrialFindings) -> dict[str, str]:
     """Return what the workload of a round has not checked, each with its reason."""
     gaps: dict[str, str] = {}
     history = findings.history
-    for layout in history.hot_keys:
+    for keys in findings.hot_keys:
+        layout = keys.store.layout
         gaps |= layout.left_out
+        if layout.why_stopped:
+            gaps["further overwrites"] = layout.why_stopped
+        if keys.expired:
+            gaps["older hot keys"] = EXPIRED
     for store in history.stores:
         for node in shards_of(store):
             gaps[f"{node} as a replica"] = "it did not show every write before the fault"
@@ -60,7 +67,7 @@ def find_gaps(findings: TrialFindings) -> dict[str, str]:
         for node, error in ledger.unreadable.items():
             gaps[f"reads through {node}"] = error
         if ledger.expired:
-            gaps["older writes"] = "they had expired, according to `keeps_data_for`"
+            gaps["older writes"] = EXPIRED
     return gaps
 
 

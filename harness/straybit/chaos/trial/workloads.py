@@ -13,6 +13,7 @@ from straybit.chaos.checkers.ledger import check_ledger
 from straybit.chaos.errors import TargetError, UnsupportedError
 from straybit.chaos.faults.fault import FaultLog
 from straybit.chaos.workload.earlier_data import EarlierData
+from straybit.chaos.workload.mixed.clients import Kind
 from straybit.chaos.workload.mixed.preparation import open_sessions
 from straybit.chaos.workload.runner import MAX_WRITES, Workload
 from straybit.chaos.workload.session import WorkloadClock
@@ -71,7 +72,8 @@ class Workloads:
         """Try a test's own clients, which need not overwrite. Return why they cannot be mixed."""
         reasons = {}
         for store in self.stores():
-            if store.connect and not store.outlives_test:
+            has_overwritten = any(Kind.PUT in kinds for kinds in store.working_kinds.values())
+            if store.connect and not store.outlives_test and not has_overwritten:
                 try:
                     open_sessions(store, None, self.clock, cut_off=())
                 except TargetError as error:

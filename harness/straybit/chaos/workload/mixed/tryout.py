@@ -55,7 +55,7 @@ def try_each_kind(session: MixedSession, *, cut_off: Collection[str]) -> TryoutR
             error = tryout.error_of(kind)
             problems[kind] = describe_error(error) if error else ""
             if error is None:
-                have_worked.add(kind)
+                have_worked |= {kind} - _MAY_LAG
             elif kind in _ESSENTIAL:
                 problem = f"{_ESSENTIAL[kind]} does not work: {problems[kind]}"
                 raise TargetError(session.store.explain(problem))
@@ -73,6 +73,8 @@ def try_each_kind(session: MixedSession, *, cut_off: Collection[str]) -> TryoutR
 
 
 _ESSENTIAL = {Kind.GET: "reading an absent key", Kind.PUT: "overwriting a key"}
+_MAY_LAG = {Kind.LIST}
+"""A stale listing breaks a promise, but is no harm."""
 
 
 def _find_writer(session: MixedSession, cut_off: Collection[str]) -> str:
