@@ -181,10 +181,8 @@ def fill_page(page: str, measured: Collection[str], reports: Path) -> str:
     """Return the page with new rows for the `measured` stores. Exit if a row would be missing."""
     lines = [format_row(COLUMNS), format_row(["---"] * len(COLUMNS))]
     for key, store in STORES.items():
-        row = None
-        if key not in measured:
-            row = find_row(page, store)
-        elif all((reports / key / part).exists() for part in PARTS):
+        row = None if key in measured else find_row(page, store)
+        if row is None and all((reports / key / part).exists() for part in PARTS):
             row = format_row(read_row(store, reports / key))
         if row is None:
             sys.exit(f"There are no results of {key}. Run: make compare-stores STORE={key}")
