@@ -2,7 +2,6 @@
 
 import pytest
 
-from straybit.chaos.checkers.readings import StoreLog
 from straybit.chaos.faults.no_space import find_signs
 from straybit.chaos.history.operations import HttpReply, Operation, Put, Status, StoreLayout
 
@@ -10,7 +9,7 @@ from straybit.chaos.history.operations import HttpReply, Operation, Put, Status,
 def failed_upload(at, status):
     return Operation(
         node="lb",
-        request=Put(f"key-{at}", "value"),
+        request=Put("early" if at < 10 else "retried", "value"),
         began=at,
         ended=at + 2,
         invoked=at,
@@ -26,5 +25,5 @@ def failed_upload(at, status):
 )
 def test_only_a_new_507_counts_after_earlier_failures(before, during, signs):
     """MinIO refuses many uploads for some seconds after it has moved to its private disks."""
-    uploads = [failed_upload(1, before), failed_upload(11, during)]
-    assert list(find_signs(StoreLog(StoreLayout(writers=("lb",)), uploads), 10)) == signs
+    uploads = [failed_upload(1, before), failed_upload(11, during), failed_upload(14, 503)]
+    assert list(find_signs(StoreLayout(writers=("lb",)), uploads, 10)) == signs

@@ -7,13 +7,14 @@ that it was full, and a verdict needs a sign that a node has met that.
 from __future__ import annotations
 
 import itertools
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from http import HTTPStatus
 
 from straybit.chaos.checkers.availability import find_symptoms
 from straybit.chaos.checkers.readings import StoreLog
 from straybit.chaos.faults.disk_outage import format_size
 from straybit.chaos.faults.fault import Fault
+from straybit.chaos.history.operations import Operation, StoreLayout
 from straybit.chaos.instruments import HealthProbe
 from straybit.chaos.site import Site
 from straybit.chaos.workload.runner import Workload
@@ -23,15 +24,16 @@ WRITING_S = 0.5
 """How long to write at full speed between two looks for a sign, to use up a log's last block."""
 
 
-def find_signs(store: StoreLog, filled_at: float) -> Iterator[str]:
+def find_signs(layout: StoreLayout, log: Sequence[Operation], filled_at: float) -> Iterator[str]:
     """Yield what the workload has seen of a full disk.
 
     Failures count only for a node that had none before, unless their status is new and says why.
+    That status counts even if the workload has then made room, and sent the write again.
     """
-    full = [write for write in store.writes if write.http.status == HTTPStatus.INSUFFICIENT_STORAGE]
+    full = [write for write in log if write.http.status == HTTPStatus.INSUFFICIENT_STORAGE]
     if full and all(write.ended >= filled_at for write in full):
         yield f"{full[0].node} answered {full[0].error}"
-    yield from find_symptoms(store, filled_at, since=filled_at)
+    yield from find_symptoms(StoreLog(layout, log), filled_at, since=filled_at)
 
 
 class NoSpace(Fault):
@@ -84,7 +86,7 @@ class NoSpace(Fault):
 
     def _find_symptom(self) -> str:
         sessions = self._workload.sessions if self._workload else ()
-        by_store = (find_signs(session.so_far(), self._began) for session in sessions)
+        by_store = (find_signs(one.layout, one.operations(), self._began) for one in sessions)
         return next(itertools.chain(*by_store), "")
 
     def _write_more(self) -> None:
