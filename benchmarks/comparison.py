@@ -22,7 +22,7 @@ from straybit.report.write import load_result
 ROOT = Path(__file__).resolve().parents[1]
 PAGE = ROOT / "docs/results/clusters.md"
 REPORTS = ROOT / "straybit-out/stores"
-PARTS = ("drafted/journal.ndjson", "other/journal.ndjson", "version.txt")
+PARTS = ("drafted/journal.ndjson", "full-disk/journal.ndjson", "version.txt")
 STORES = tomllib.loads((ROOT / "tests/docker/init/stores.toml").read_text())
 TABLE = re.compile(r"(?<=<!-- stores -->\n).*(?=<!-- /stores -->)", re.DOTALL)
 VERSION = re.compile(r"\d{4}-\d\d-\d\d|\d+(\.\d+)+")
@@ -30,7 +30,7 @@ VERSION = re.compile(r"\d{4}-\d\d-\d\d|\d+(\.\d+)+")
 COLUMNS = (
     "store",
     "what it promises",
-    "a changed upload",
+    "a changed upload with MD5",
     "a changed write",
     "bit rot",
     "failover",
@@ -88,17 +88,18 @@ def describe_outage(measurement: Measurement) -> str:
 
 
 def describe_promises(measurement: Measurement) -> str:
-    """List the promises that held and those that broke, after any harm."""
+    """List the promises that held and those that broke. Beside harm, none counts as held."""
     data = measurement.test.data
     keys = data[-1].hot_keys if data else None
     if keys is None or measurement.outcome is Outcome.INVALID:
         return NO_VERDICT
     parts = []
     if keys.harmed:
-        parts.append(f"**{keys.harmed} of {keys.harmed + keys.intact} keys end up wrong**")
+        parts.append(f"**{keys.harmed} of the keys end up wrong**")
     elif measurement.test.status == "failed":
         parts.append(describe_outage(measurement))
-    for verdict in (PromiseVerdict.HELD, PromiseVerdict.BROKEN):
+    shown = [PromiseVerdict.BROKEN] if parts else [PromiseVerdict.HELD, PromiseVerdict.BROKEN]
+    for verdict in shown:
         if names := [promise.name for promise in keys.promises if promise.verdict is verdict]:
             parts.append(f"{verdict}: {', '.join(names)}")
     return "; ".join(parts) or NO_VERDICT
@@ -113,11 +114,8 @@ def join_cases(by_case: Mapping[str, str]) -> str:
 
 
 def describe_uploads(tests: Mapping[str, Measurement]) -> str:
-    if "test_md5_rejects_a_changed_upload" not in tests:
-        return "no S3"
-    with_md5 = describe_outcome(tests["test_md5_rejects_a_changed_upload"])
-    with_defaults = describe_outcome(tests["test_an_upload_with_default_checksums"])
-    return join_cases({"MD5": with_md5, "boto3's defaults": with_defaults})
+    upload = tests.get("test_md5_rejects_a_changed_upload")
+    return describe_outcome(upload) if upload else "no S3"
 
 
 def describe_rot(tests: Mapping[str, Measurement]) -> str:
@@ -149,7 +147,7 @@ def read_tests(folder: Path) -> dict[str, Measurement]:
 
 def read_row(store: Mapping[str, str], folder: Path) -> list[str]:
     """Return the cells of one store, in the order of `COLUMNS`."""
-    tests = read_tests(folder / "drafted") | read_tests(folder / "other")
+    tests = read_tests(folder / "drafted") | read_tests(folder / "full-disk")
     version = VERSION.search((folder / "version.txt").read_text())
     if version is None:
         sys.exit(f"There is no version in {folder / 'version.txt'}.")

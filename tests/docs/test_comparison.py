@@ -34,8 +34,8 @@ def test_the_page_has_a_row_for_each_store(tmp_path):
 
 def test_an_old_row_does_not_replace_a_missing_report(tmp_path):
     """The message names the command that measures that store."""
-    with pytest.raises(SystemExit, match="STORE=redis"):
-        comparison.fill_page(PAGE, ["redis"], tmp_path)
+    with pytest.raises(SystemExit, match="STORE=etcd"):
+        comparison.fill_page(PAGE, ["etcd"], tmp_path)
 
 
 @pytest.mark.parametrize(
@@ -63,3 +63,10 @@ def test_an_unchecked_promise_has_not_held():
     promises = [PromiseCheck(name=name, verdict=verdicts[name], reason="") for name in verdicts]
     measurement = measure("passed", "MASKED", hot_keys=HotKeyCheck(promises=tuple(promises)))
     assert comparison.describe_promises(measurement) == "held: a; broken: c"
+
+
+def test_no_promise_holds_beside_a_loss():
+    """The hot keys may all have been on another shard."""
+    keys = HotKeyCheck(promises=(PromiseCheck(name="a", verdict=PromiseVerdict.HELD, reason=""),))
+    measurement = measure("failed", "SILENT", lost=2, hot_keys=keys)
+    assert comparison.describe_promises(measurement) == "**loses 2 of 9 writes**"

@@ -28,7 +28,6 @@ ROT = "test_bit_rot_reaches_no_client"
 POWER = "test_a_power_failure_loses_nothing"
 STORM = "test_a_storm_does_no_harm"
 WRITE = "test_a_changed_write_is_not_stored"
-UPLOAD = "test_an_upload_with_default_checksums"
 FULL_DISK = "test_a_full_disk"
 
 # Each pattern is for the status of a test, the outcome of its trial, and the reason for that.
@@ -81,23 +80,18 @@ AFTER_POWER_LOSS = {
     **dict.fromkeys(["redis", "sentinel", "valkey-cluster", "minio"], f"{INTACT}|{LOST}"),
     **dict.fromkeys(["garage", "seaweedfs"], "failed [A-Z]+"),
 }
-ON_FULL_DISKS = dict.fromkeys(VERDICTS, f"{INTACT}|failed CRASH")
-WITH_DEFAULT_CHECKSUMS = {"minio": DETECTED, "garage": DETECTED, "seaweedfs": "failed SILENT"}
+EXITS_ON_A_FULL_DISK = ("etcd",)
 MAY_FAIL_A_STORM = ("sentinel", "valkey-cluster", "minio", "garage")
 """A short storm may get as far as the losses of these stores. All others must pass."""
 QUICK = ("redis", "etcd", "garage")
 """These are part of every CI run, and run already when `init` comes. straybit starts the others."""
 
-OTHER_IMPORTS = """\
+FULL_DISK_TEST = """\
 from contextlib import suppress
 
-from straybit import BitFlip, CommandError, FaultyBalancer, FullDisk
-"""
-UPLOAD_TEST = """
-def test_an_upload_with_default_checksums(cluster):
-    cluster.trial({fault}).play()
-"""
-FULL_DISK_TEST = """
+from straybit import CommandError, FullDisk
+
+
 def test_a_full_disk(cluster):
     with cluster.trial(FullDisk({nodes})) as trial:
         if command := {grow!r}:
@@ -164,9 +158,11 @@ def assert_verdicts(verdicts, patterns, output):
 
 
 def keep_version(project, store):
+    """The image's name comes last, for a build that prints only its commit."""
     service, program, option = STORES[store]["version"].split()
     run = "docker compose --progress=quiet run --rm --no-deps --no-TTY"
     output = project.run(f"{run} --entrypoint={program} {service} {option}")
+    output += project.run(f"docker compose config --images {service}")
     (REPORTS / store / "version.txt").write_text(output)
 
 
@@ -193,20 +189,14 @@ def test_the_drafted_suite_tells_the_truth(project, store, has_storm):
 
 @pytest.mark.long
 @pytest.mark.parametrize("store", STORES)
-def test_the_drafted_description_serves_other_faults(project, store):
-    """The disks of all nodes fill up, and an upload has only boto3's default checksums."""
+def test_full_disks_lose_nothing(project, store):
+    """The drafted description also serves this fault, for which `init` drafts no test."""
     draft_suite(project, store, is_running=False)
-    drafted = project.tests.read_text()
-    source = OTHER_IMPORTS
-    patterns = {FULL_DISK: ON_FULL_DISKS[store]}
-    if store in WITH_DEFAULT_CHECKSUMS:
-        source += UPLOAD_TEST.format(fault=re.search(r"fault = (.*)", drafted)[1])
-        patterns[UPLOAD] = WITH_DEFAULT_CHECKSUMS[store]
-    nodes = re.search(r'PowerLoss\((".*")\)', drafted)[1]
-    source += FULL_DISK_TEST.format(nodes=nodes, grow=STORES[store].get("grow"))
-    project.tests.write_text(source)
+    nodes = re.search(r'PowerLoss\((".*")\)', project.tests.read_text())[1]
+    project.tests.write_text(FULL_DISK_TEST.format(nodes=nodes, grow=STORES[store].get("grow")))
 
-    output, verdicts = run_suite(project, REPORTS / store / "other")
+    output, verdicts = run_suite(project, REPORTS / store / "full-disk")
     keep_version(project, store)
 
-    assert_verdicts(verdicts, patterns, output)
+    expected = "failed CRASH" if store in EXITS_ON_A_FULL_DISK else INTACT
+    assert_verdicts(verdicts, {FULL_DISK: expected}, output)
