@@ -239,3 +239,21 @@ def test_commands_that_time_out_do_not_pile_up(db, monkeypatch):
         with pytest.raises(EngineError, match="did not finish"):
             db.run("true", timeout_s=2)
     assert db.run("echo again") == "again\n"
+
+
+def test_ending_a_command_reads_about_other_processes_only_once(db, until):
+    """Otherwise many commands that time out together would starve their container."""
+    db.run("for n in $(/usr/bin/seq 200); do /bin/sleep 998 >/dev/null 2>&1 & done", key="reset")
+    one_scan = len(db.run("cat /proc/[0-9]*/stat", key="read"))
+    # The command outlasts SIGINT, and keeps noting how much the supervisor has read.
+    script = """
+        trap '' INT
+        set -- $(cat /proc/$$/stat)
+        supervisor=$(($6 + 1))
+        until /bin/grep -q "^PPid:.$6$" /proc/$supervisor/status; do : $((supervisor += 1)); done
+        while read -r name count </proc/$supervisor/io; do echo $count; sleep 0.02; done >/tmp/bytes
+    """
+    with pytest.raises(EngineError, match="did not finish"):
+        db.run(script, timeout_s=2)
+    until(lambda: not any("supervisor" in process for process in db.processes()))
+    assert one_scan / 2 < int(db.run("cat /tmp/bytes").split()[-1]) < 3 * one_scan

@@ -36,13 +36,18 @@ is_ours() {
 }
 
 # Set `alive` to the processes in our session, and their descendants.
+# `read` takes a system call for each byte, so the file of any other process is read only once.
 find_processes() {
     alive=
     known=$ours
-    for file in /proc/[0-9]*/stat; do
-        read -r line <"$file" || continue
-        pid=${line%% *}
-        set -- ${line##*) }
+    for folder in /proc/[0-9]*; do
+        pid=${folder#/proc/}
+        eval "set -- \$straybit_stat_$pid"
+        if [ $# = 0 ] || is_ours "$pid"; then
+            read -r line <"$folder/stat" || continue
+            set -- ${line##*) }
+            eval "straybit_stat_$pid=\"\$1 \$2 \$3 \$4\""
+        fi
         state=$1 parent=$2 session=$4
         if ! is_ours "$pid"; then
             is_ours "$parent" || is_ours "$session" || continue
