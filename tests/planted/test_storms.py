@@ -1,5 +1,6 @@
 """A storm finds defects that need two faults, and passes their correct twin."""
 
+import math
 import re
 from collections import defaultdict
 from functools import partial
@@ -384,6 +385,30 @@ def test_a_store_that_begins_to_drop_deletes_fails(simulated, monkeypatch):
     with with_workload(simulated, dict.fromkeys(NODES, client)):
         with pytest.raises(TrialFailed, match="DELETE no longer works"):
             play(simulated, Storm(plan=KILL, rounds=1))
+
+
+@pytest.mark.parametrize("refuses_for_s", [3, math.inf])
+def test_a_store_that_refuses_deletes_for_good_fails(simulated, refuses_for_s):
+    """It still takes puts. Its twin takes deletes again within the budget."""
+    data = {}
+    refuses_until = [0.0]
+
+    def delete(key):
+        now = simulated.clock.now()
+        if simulated._fault_log.active:
+            refuses_until.append(now + refuses_for_s)
+        if now < refuses_until[-1]:
+            raise OSError("no tombstones")
+        data.pop(key, None)
+
+    client = SimpleNamespace(write=data.__setitem__, read=lambda _: data, delete=delete)
+    storm = Storm(plan=KILL, rounds=1, recover_within_s=10)
+    with with_workload(simulated, dict.fromkeys(NODES, client)):
+        if refuses_for_s < math.inf:
+            assert "DELETE" not in play(simulated, storm).record.left_out
+        else:
+            with pytest.raises(TrialFailed, match=r"DELETE no longer works: .*no tombstones"):
+                play(simulated, storm)
 
 
 def test_a_storm_does_not_go_without_overwrites_that_have_worked(simulated):

@@ -39,8 +39,8 @@ class TryoutResult:
 def try_each_kind(session: MixedSession, *, cut_off: Collection[str]) -> TryoutResult:
     """Return what works.
 
-    Raises TargetError unless keys can be read and overwritten, and if the store has begun
-    to ignore a kind: leaving that out would hide the harm of an earlier fault.
+    Raises TargetError unless keys can be read and overwritten, and if a kind has stopped
+    working: leaving that out would hide the harm of an earlier fault.
     """
     writer = _find_writer(session, cut_off)
     reader = min(session.layout.readers, key=lambda node: (node in cut_off, node != writer))
@@ -55,11 +55,11 @@ def try_each_kind(session: MixedSession, *, cut_off: Collection[str]) -> TryoutR
             error = tryout.error_of(kind)
             problems[kind] = describe_error(error) if error else ""
             if error is None:
-                have_worked |= {kind} - _MAY_LAG
+                have_worked.add(kind)
             elif kind in _ESSENTIAL:
                 problem = f"{_ESSENTIAL[kind]} does not work: {problems[kind]}"
                 raise TargetError(session.store.explain(problem))
-            elif kind in have_worked and isinstance(error, _IgnoredError):
+            elif kind in have_worked and tryout.is_harm(kind, error, cut_off=cut_off):
                 problem = f"{kind} no longer works: {problems[kind]}"
                 raise TargetError(f"{session.layout.name}: {problem}")
 
@@ -107,6 +107,15 @@ class _Tryout:
             else:
                 return None
         return last_error
+
+    def is_harm(self, kind: Kind, error: Exception, *, cut_off: Collection[str]) -> bool:
+        """Return whether nothing excuses the failure of a kind that has worked before.
+
+        A store may refuse it while a node is away. At a quota, it refuses plain puts, too.
+        """
+        if isinstance(error, _IgnoredError):
+            return kind not in _MAY_LAG
+        return not cut_off and self.error_of(Kind.PUT) is None
 
     def _try(self, kind: Kind, key: HotKey) -> None:
         if kind is Kind.GET:
