@@ -51,7 +51,10 @@ def plan_uploads(
         may_reorder = bool(flips) and all(map(_counts_only_uploads, flips))
         batches = small_objects(space, up_to=endpoints.server_count if may_reorder else 1)
     traffic.generators.append(_slowing_down(batches, backend.clock))
-    return traffic.rehearse(rehearsal)
+    problem = traffic.rehearse(rehearsal)
+    if not problem:
+        traffic.leave_out_unverifiable(rehearsal)
+    return problem
 
 
 def _slowing_down(batches: Batches, clock: Time) -> Batches:

@@ -60,6 +60,19 @@ class GeneratedTraffic:
                 return f"an unchanged {kind} on {space.link} failed: {describe_reply(reply)}"
         return ""
 
+    def leave_out_unverifiable(self, rehearsed: Iterable[Transfer]) -> None:
+        """Leave multipart uploads out if the client rejects the download of an unchanged one.
+
+        Garage 2.2.0 does not mark a checksum of parts as such, so boto3 takes it for a wrong one.
+        """
+        for upload in rehearsed:
+            space, kind = upload.space, upload.kind
+            if kind is not UploadKind.MULTIPART or kind in space.left_out:
+                continue
+            if self.send(Transfer(space, upload.key), TrialStage.BASELINE).noticed_by:
+                space.left_out[kind] = f"boto3 rejects an unchanged download on {space.link}"
+                self._written[space].discard(upload.key)
+
     def describe_left_out(self) -> list[str]:
         """Return a line for each kind of upload that is not sent."""
         left_out = [pair for space in self._written for pair in space.left_out.items()]

@@ -42,6 +42,26 @@ def test_a_refused_kind_is_left_out_or_a_failure(status, code, is_left_out):
         assert failure == f"an unchanged large upload on test:a failed: {status} {code}"
 
 
+@pytest.mark.parametrize("kind", [UploadKind.MULTIPART, UploadKind.LARGE])
+def test_only_a_checksum_of_parts_may_be_unverifiable(kind):
+    """If the client rejects any other download, the object is damaged."""
+    s3 = answering(Reply(True))
+    s3.put_multipart = s3.put
+    s3.get = lambda *_: Reply(False, noticed_by="client:checksum")
+    uploads = GeneratedTraffic(lambda: 0.0)
+    space = uploads.add(KeySpace({"test:a": s3}, "box", prefix="t"))
+    rehearsal = [Transfer(space, "key", kind)]
+
+    uploads.rehearse(rehearsal)
+    uploads.leave_out_unverifiable(rehearsal)
+    uploads.read_back(TrialStage.RECOVERY)
+
+    reads = all_answers(TrialHistory(budgets={}, log=uploads.log.operations()))
+    is_blamed = any(read.answer.noticed_by for read in reads)
+    assert is_blamed is (kind is UploadKind.LARGE)
+    assert bool(uploads.describe_left_out()) is not is_blamed
+
+
 def test_only_changed_bytes_count_at_another_endpoint():
     """It may lead to a store that lacks the object, or refuses the request."""
     others = {
