@@ -14,9 +14,8 @@ from straybit.chaos.cluster import with_workload
 from straybit.chaos.errors import TargetError, UnsupportedError
 from straybit.chaos.history.operations import Origin
 from straybit.chaos.history.records import TrialHistory
-from straybit.chaos.workload.mixed.clients import KeyClient
 
-from .memory import NODES, as_workload
+from .memory import NODES, as_workload, replicas
 
 LATENCY_S = 0.01
 
@@ -318,9 +317,8 @@ class TestTheTryout:
         assert "the mixed workload stopped at its limit of 20" in describe_data(trial.history)
 
 
-def test_commands_do_not_overload_the_machine(mixed, nodes, monkeypatch):
+def test_commands_do_not_overload_the_machine(mixed, nodes):
     """Operations get ten times slower after the tryout, and share one processor."""
-    monkeypatch.setattr(KeyClient, "starts_processes", True)
     running, counts = [], []
 
     def work(key):
@@ -330,13 +328,31 @@ def test_commands_do_not_overload_the_machine(mixed, nodes, monkeypatch):
         running.pop()
         return nodes[0].data.get(key)
 
-    with mixed(watch_s=0) as trial:
+    with mixed(watch_s=0, starts_processes=True) as trial:
         for node in nodes:
             node.load = work
         trial.watch(10)
         assert sum(counts[-10:]) / 10 < 3
         for node in nodes:
             del node.load
+
+
+def test_no_promise_holds_beside_lost_writes(simulated, nodes):
+    """The nodes keep their hot keys by luck, and lose what `write` has stored."""
+    others = replicas(simulated.clock)
+    with as_workload(simulated, others, name="ids", connect=None):
+        stores = simulated._workloads.stores()
+    with as_workload(simulated, nodes, is_only_mixed=True):
+        stores += simulated._workloads.stores()
+        simulated._workloads.stores = lambda: stores
+        with simulated.trial(Kill("gossip-1"), workload="mixed") as trial:
+            trial.watch(2)
+            for node in others:
+                node.data.clear()
+            trial.expect_outcome("SILENT")
+    assert str(check_promises(trial.history)[-1]) == (
+        "linearizability: not checked: the same nodes lost writes to other keys"
+    )
 
 
 class Orders:

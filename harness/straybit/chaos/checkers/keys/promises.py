@@ -12,7 +12,7 @@ from straybit.chaos.checkers.keys.linearizability import SearchLimitError, find_
 from straybit.chaos.checkers.keys.logs import HotKeyLog, KeyLog, hot_key_logs
 from straybit.chaos.checkers.keys.violations import Violation, explain_read, shortest
 from straybit.chaos.checkers.keys.witness import explain_impasse
-from straybit.chaos.checkers.ledger import stale_reads, store_logs
+from straybit.chaos.checkers.ledger import check_ledger, stale_reads, store_logs
 from straybit.chaos.history.operations import Get, List, Operation, PutIf, Status, TrialStage
 from straybit.chaos.history.records import TrialHistory
 from straybit.journal.data_checks import PromiseVerdict
@@ -168,6 +168,8 @@ class _Promise:
 
     def held(self, reads_of: _Reads, noun: str, remark: str = "") -> PromiseFindings:
         """Return that it held, provided that enough reads of each store could have broken it."""
+        if self._has_lost_other_keys():
+            return self.unchecked("the same nodes lost writes to other keys")
         advice = "hold the trial for longer, with trial.watch"
         when = " during the fault" if self._history.periods else ""
         for store in self.stores:
@@ -183,6 +185,11 @@ class _Promise:
         reads = (read for log in self.keys for read in reads_of(log))
         count = len({read.invoked for read in reads if read.stage is not TrialStage.RECOVERY})
         return PromiseFindings(self._name, PromiseVerdict.HELD, f"in {count:,} {noun}{remark}")
+
+    def _has_lost_other_keys(self) -> bool:
+        nodes = {node for store in self.stores for node in store.layout.readers}
+        audited = [store for store in store_logs(self._history) if nodes & store.audit.keys()]
+        return any(check_ledger(store).lost for store in audited)
 
 
 _Span = tuple[float, float]
