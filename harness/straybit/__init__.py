@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from straybit.compat.modules import install
+from straybit.exports import MODULE_OF
 
 if TYPE_CHECKING:
     from straybit.chaos.cluster import Cluster
@@ -75,39 +76,6 @@ __all__ = [
     "stepped",
 ]
 
-_MODULE_OF = {
-    "DANGEROUS": "straybit.outcome",
-    "BitFlip": "straybit.chaos.faults.flips",
-    "Client": "straybit.chaos.workload.stores",
-    "Cluster": "straybit.chaos.cluster",
-    "Compose": "straybit.targets.compose.target",
-    "CommandError": "straybit.chaos.errors",
-    "EmptyDisk": "straybit.chaos.faults.empty_disk",
-    "FaultyBalancer": "straybit.chaos.faults.faulty_balancer",
-    "Flip": "straybit_faults.flip",
-    "InvalidTrial": "straybit.chaos.errors",
-    "Isolate": "straybit.chaos.faults.partition",
-    "Outcome": "straybit.outcome",
-    "PacketLoss": "straybit.chaos.faults.packet_loss",
-    "Partition": "straybit.chaos.faults.partition",
-    "PowerLoss": "straybit.chaos.faults.power_loss",
-    "Provoke": "straybit.chaos.faults.provoke",
-    "Run": "straybit.search.scenarios.run",
-    "Step": "straybit.chaos.faults.plan",
-    "Storm": "straybit.chaos.storm.value",
-    "StormTrial": "straybit.chaos.storm.trial",
-    **dict.fromkeys(("OneWayCut", "Split"), "straybit.chaos.faults.split"),
-    "Toxic": "straybit.chaos.faults.flips",
-    "Trial": "straybit.chaos.trial.trial",
-    "TrialFailed": "straybit.chaos.errors",
-    "scenario": "straybit.search.scenarios.scenario",
-    "stepped": "straybit.search.campaign.reference.player",
-} | dict.fromkeys(
-    ("BitRot", "FullDisk", "Kill", "Pause", "Restart", "SlowDisk", "WrongClock"),
-    "straybit.chaos.faults.host_faults",
-)
-
-
 install()
 
 
@@ -115,6 +83,6 @@ def __getattr__(name: str) -> object:
     """Import names lazily, because the plugin imports this package in every pytest run."""
     from importlib import import_module  # noqa: PLC0415 - see the docstring
 
-    if name not in _MODULE_OF:
+    if name not in MODULE_OF:
         raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
-    return getattr(import_module(_MODULE_OF[name]), name)
+    return getattr(import_module(MODULE_OF[name]), name)

@@ -56,8 +56,8 @@ print("works")
     "a fault of services": Row(
         "harness/straybit/chaos/faults/freeze.py",
         EXAMPLES["harness/straybit/chaos/faults/freeze.py"],
-        "harness/straybit/__init__.py",
-        "_MODULE_OF = {",
+        "harness/straybit/exports.py",
+        "MODULE_OF = {",
         '    "Freeze": "straybit.chaos.faults.freeze",',
         """
 from straybit import Freeze

@@ -10,6 +10,9 @@ from pathlib import Path
 
 import pytest
 
+import straybit
+from straybit.exports import MODULE_OF
+
 ROOT = Path(__file__).parents[2]
 PACKAGES = {"straybit": "harness", "straybit_faults": "faults", "straybit_nodes": "nodes"}
 ALLOWED = {
@@ -62,7 +65,7 @@ FRONT_DOORS = (
 )
 """The features behind the commands. Only the command line and the plugin import them."""
 LAYERS = (
-    ("target", "environment", "outcome", "stats", "inputs", "quoting", "disk"),
+    ("target", "environment", "outcome", "stats", "inputs", "quoting", "disk", "exports"),
     ("chaos.errors", "chaos.durations", "chaos.steady", "chaos.slow_motion"),
     ("chaos.history", "journal", "compat"),
     ("chaos.workload", "chaos.checkers.readings"),
@@ -253,3 +256,10 @@ def test_a_command_is_checked_without_the_reference_cluster_and_docker():
         "print({'docker', 'straybit.targets.reference.cluster'} & {*sys.modules})"
     )
     assert subprocess.check_output([sys.executable, "-c", script], text=True) == "set()\n"
+
+
+def test_the_table_of_exports_names_where_each_class_is_defined():
+    """A storm relies on that for the imports of the test that it prints."""
+    assert sorted(MODULE_OF) == sorted(straybit.__all__)
+    for name, module in MODULE_OF.items():
+        assert getattr(getattr(straybit, name), "__module__", module) == module

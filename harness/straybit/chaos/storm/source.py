@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-import sys
 import textwrap
 from collections.abc import Collection, Sequence
 from dataclasses import dataclass
 
 from straybit.chaos.faults.plan import Step
+from straybit.exports import MODULE_OF
 from straybit_faults.flip import Flip
 
 REPETITIONS = 10
@@ -84,11 +84,10 @@ def _write_step(step: Step) -> str:
 
 
 def _write_imports(steps: Sequence[Step]) -> str:
-    package = sys.modules["straybit"]  # only to see which names the printed test can import from it
     names = {"Step", "Storm"}
     lines = []
     for value_type in dict.fromkeys(type(step.fault) for step in steps):
-        if getattr(package, value_type.__name__, None) is value_type:
+        if MODULE_OF.get(value_type.__name__) == value_type.__module__:
             names.add(value_type.__name__)
         else:
             lines.append(f"from {value_type.__module__} import {value_type.__name__}")
