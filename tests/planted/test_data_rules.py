@@ -171,21 +171,3 @@ class TestExpiry:
         with as_workload(simulated, nodes), pytest.raises(TrialFailed) as raised:
             during(simulated, lambda: [lose(node.data) for node in nodes])
         assert "keeps_data_for" not in str(raised.value)
-
-
-@pytest.mark.parametrize(("takes_s", "writes"), [(0.01, 60), (0.19, 20), (0.5, 11)])
-def test_slow_commands_leave_time_for_the_cluster(simulated, takes_s, writes):
-    """Quick ones keep the full pace, and the pauses of slow ones are no outage."""
-
-    class SlowNode(MemoryNode):
-        def write(self, key, value):
-            simulated.clock.pause(takes_s)
-            super().write(key, value)
-
-    nodes = [SlowNode(simulated.clock) for _ in NODES]
-    with as_workload(simulated, nodes, starts_processes=True):
-        with simulated.trial(Kill("gossip-1")) as trial:
-            before = len(nodes[1].data)
-            simulated.clock.pause(12)
-            assert len(nodes[1].data) - before == pytest.approx(writes, abs=1)
-            trial.expect_available(within_s=2)

@@ -14,6 +14,7 @@ from straybit.chaos.cluster import with_workload
 from straybit.chaos.errors import TargetError, UnsupportedError
 from straybit.chaos.history.operations import Origin
 from straybit.chaos.history.records import TrialHistory
+from straybit.chaos.workload.mixed.clients import KeyClient
 
 from .memory import NODES, as_workload, replicas
 
@@ -317,8 +318,9 @@ class TestTheTryout:
         assert "the mixed workload stopped at its limit of 20" in describe_data(trial.history)
 
 
-def test_commands_do_not_overload_the_machine(mixed, nodes):
+def test_commands_do_not_overload_the_machine(mixed, nodes, monkeypatch):
     """Operations get ten times slower after the tryout, and share one processor."""
+    monkeypatch.setattr(KeyClient, "starts_processes", True)
     running, counts = [], []
 
     def work(key):
@@ -328,7 +330,7 @@ def test_commands_do_not_overload_the_machine(mixed, nodes):
         running.pop()
         return nodes[0].data.get(key)
 
-    with mixed(watch_s=0, starts_processes=True) as trial:
+    with mixed(watch_s=0) as trial:
         for node in nodes:
             node.load = work
         trial.watch(10)

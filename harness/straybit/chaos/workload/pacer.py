@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import itertools
-import math
 from collections.abc import Callable, Iterable
 from contextlib import ExitStack, closing
 from functools import partial
@@ -53,16 +52,11 @@ class Scheduler(Protocol):
 
 
 class Lane:
-    """Runs up to `limit` operations at a time, which begin at least `spacing_s` apart.
+    """Runs up to `limit` operations at a time. Only one thread may start them."""
 
-    Only one thread may start them.
-    """
-
-    def __init__(self, workers: WorkerPool, limit: int, *, spacing_s: float = 0) -> None:
+    def __init__(self, workers: WorkerPool, limit: int) -> None:
         self._workers = workers
         self._limit = limit
-        self._spacing_s = spacing_s
-        self._last_began = -math.inf
         self._in_flight: list[float] = []
 
     @property
@@ -71,10 +65,9 @@ class Lane:
         return tuple(self._in_flight)
 
     def start(self, operate: Callable[[], object], now: float) -> bool:
-        """Begin an operation, or return False if the lane is full or it is too early."""
-        if len(self._in_flight) >= self._limit or now < self._last_began + self._spacing_s:
+        """Begin an operation, or return False if the lane is full."""
+        if len(self._in_flight) >= self._limit:
             return False
-        self._last_began = now
         self._in_flight.append(now)
         self._workers.submit(partial(self._run, operate, now))
         return True
@@ -94,9 +87,9 @@ class Pacer:
         self._stop = clock.event()
         self._pools = ExitStack()
 
-    def lane(self, limit: int, *, spacing_s: float = 0) -> Lane:
+    def lane(self, limit: int) -> Lane:
         """Return a new lane. Create it before the timer that uses it."""
-        return Lane(self._open_workers(limit, "straybit-load"), limit, spacing_s=spacing_s)
+        return Lane(self._open_workers(limit, "straybit-load"), limit)
 
     def every(self, interval_s: float, tick: Callable[[int], None], *, after_s: float = 0) -> None:
         """Call `tick` with 0, 1, 2 and so on. A late call does not delay the following ones."""

@@ -24,13 +24,6 @@ WRITES_PER_READ = 3
 SLOW_WRITE_S = 1.0
 SLOW_WRITE_FACTOR = 4
 """A write hangs if it takes this long, and this many times as long as the quickest before it."""
-COMMAND_SPACING_FACTOR = 3
-"""A command takes a whole processor, so its starts are this many of its durations apart.
-
-Without pauses, MongoDB's shell on three nodes starved the servers and the probes on two cores.
-"""
-MAX_COMMAND_SPACING_S = 1.0
-"""The checker of availability takes twice this pause for an outage."""
 MAX_WRITES_IN_FLIGHT = 12
 """The limit for each node."""
 MAX_WRITES = 100_000
@@ -175,13 +168,8 @@ class Workload:
         promised = session.so_far().promised.values()
         quickest_s = min((write.ended - write.began for write in promised), default=0)
         slow_s = max(SLOW_WRITE_S, SLOW_WRITE_FACTOR * quickest_s)
-        spacing_s = 0.0
-        if session.store.starts_processes:
-            spacing_s = min(COMMAND_SPACING_FACTOR * quickest_s, MAX_COMMAND_SPACING_S)
-        new_writer = partial(pacer.lane, MAX_WRITES_IN_FLIGHT, spacing_s=spacing_s)
-        new_reader = partial(pacer.lane, 1, spacing_s=WRITES_PER_READ * spacing_s)
-        writers = {node: new_writer() for node in layout.writers}
-        readers = {node: new_reader() for node in session.store.readers}
+        writers = {node: pacer.lane(MAX_WRITES_IN_FLIGHT) for node in layout.writers}
+        readers = {node: pacer.lane(1) for node in session.store.readers}
 
         def tick(number: int) -> None:
             now = self._clock.now()

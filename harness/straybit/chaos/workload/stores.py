@@ -111,8 +111,6 @@ class DataStore:
     """Whether each key takes a request, which can fail by itself."""
     prints_all: bool = False
     """Whether a read returns every key anyway, so that asking for more costs nothing."""
-    starts_processes: bool = False
-    """Whether its requests take processor time, so that more of them make each one slower."""
     has_own_probe: bool = False
     """Whether a trial probes the store's health anyway."""
     outlives_test: bool = True

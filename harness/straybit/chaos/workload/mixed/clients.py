@@ -30,6 +30,8 @@ class KeyClient(ABC):
     kinds = frozenset({Kind.GET, Kind.PUT})
     stores_objects = False
     """Whether values may be large, and need not be text."""
+    starts_processes = False
+    """Whether its operations take processor time, so that more of them make each one slower."""
 
     @abstractmethod
     def put(self, key: str, value: bytes) -> None:

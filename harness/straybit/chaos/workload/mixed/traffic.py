@@ -102,7 +102,7 @@ def start_clients(
         took_s = session.clock.now() - began
         # Only a fault explains a failure. Otherwise, more work could keep a store from recovering.
         is_telling = is_answered or not has_fault()
-        if session.store.starts_processes:
+        if client.requests.client.starts_processes:
             if is_telling:
                 pace.adapt_to(took_s)
             return pace.draw_pause_s(client.dice)

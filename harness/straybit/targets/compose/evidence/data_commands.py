@@ -55,6 +55,8 @@ class CommandClient:
 class KeyCommands(KeyClient):
     """See `KeyClient`. `commands` has the texts of `put`, `get` and `delete`. Thread-safe."""
 
+    starts_processes = True
+
     def __init__(
         self,
         services: ComposeServices,
@@ -121,7 +123,6 @@ def command_store(host: ComposeHost) -> DataStore | None:
         only_read=frozenset(reads.keys() - writes.keys()),
         only_written=frozenset(writes.keys() - reads.keys()),
         prints_all=True,
-        starts_processes=True,
         keeps_data_s=services.hints.keeps_data_s,
         advice=(
             "`write` must store `$$ID`, with two dollar signs in a compose file, "
@@ -151,7 +152,6 @@ def key_store(host: ComposeHost) -> DataStore | None:
         only_read=frozenset(gets.keys() - puts.keys()),
         only_written=frozenset(puts.keys() - gets.keys()),
         reads_singly=True,
-        starts_processes=True,
         connect=connect,
         is_only_mixed=bool(hints.write),
         keeps_data_s=hints.keeps_data_s,
