@@ -4,7 +4,7 @@ import re
 
 import pytest
 
-from straybit import Kill
+from straybit import FaultyBalancer, Kill
 from straybit.chaos.checkers.keys.promises import check_promises
 from straybit.chaos.checkers.ledger import describe_data
 
@@ -35,6 +35,16 @@ def test_garage_lists_deleted_objects_and_ignores_conditions(start):
         "If-Match": "the store ignores it",
         "If-None-Match": "the store ignores it",
     }
+
+
+def test_garage_rejects_changed_uploads_with_the_defaults_of_boto3(start):
+    """The balancer is not blamed for a multipart object that boto3 cannot verify."""
+    cluster = start("examples/garage/compose.yaml")
+    with cluster.trial(FaultyBalancer("lb")) as trial:
+        trial.expect_detected()
+    trial.expect_outcome("DETECTED")
+    (line,) = trial.history.left_out
+    assert line.startswith("no multipart upload was tested: boto3 rejects")
 
 
 def test_minio_omits_keys_and_matches_deleted_objects(start, known_store):

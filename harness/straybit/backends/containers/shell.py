@@ -36,7 +36,7 @@ is_ours() {
 }
 
 # Set `alive` to the processes in our session, and their descendants.
-# `read` takes a system call for each byte, so the file of any other process is read only once.
+# dash reads byte by byte, so the file of any other process is read only once.
 find_processes() {
     alive=
     known=$ours

@@ -13,6 +13,7 @@ from straybit.chaos.workload.generators import (
     small_objects,
     through_balancer,
 )
+from straybit.chaos.workload.s3_clients import CHECKSUMS
 from straybit.chaos.workload.traffic import GeneratedTraffic
 from straybit.target import Backend, Time
 from straybit_faults.flip import FieldAim, Flip
@@ -52,8 +53,8 @@ def plan_uploads(
         batches = small_objects(space, up_to=endpoints.server_count if may_reorder else 1)
     traffic.generators.append(_slowing_down(batches, backend.clock))
     problem = traffic.rehearse(rehearsal)
-    if not problem:
-        traffic.leave_out_unverifiable(rehearsal)
+    if aim.changed and CHECKSUMS[checksum].algorithm and not problem:
+        traffic.leave_out_unverifiable(rehearsal, endpoints.plain_client(service))
     return problem
 
 

@@ -266,6 +266,10 @@ class S3Endpoints:
         prefix = f"unchanged-{next(self._rehearsals)}"
         return KeySpace({self.by_service[service].link: s3}, self.bucket, prefix=prefix, seed=0)
 
+    def plain_client(self, service: str) -> S3:
+        """Return a client that verifies no download, and does not use the connections of trials."""
+        return self._shared_client(service, "md5", is_aside=True)
+
     def send_baseline(self, count: int) -> None:
         """Upload without a fault, to show where uploads go and what the servers log about them.
 
@@ -280,7 +284,7 @@ class S3Endpoints:
         """Ask every server for these objects, until one of them does not answer with 404."""
         for path, service, _ in itertools.product(paths, self.by_service, range(self.server_count)):
             bucket, _slash, key = unquote(path.partition("?")[0]).removeprefix("/").partition("/")
-            s3 = self._shared_client(service, "md5", is_aside=True)
+            s3 = self.plain_client(service)
             reply = replace(recorder, node=service).send(s3, S3Request("GET", bucket, key))
             if reply.status != 404:
                 return  # one upload without a verdict decides the trial

@@ -6,10 +6,10 @@ from collections.abc import Callable, Collection, Iterable
 from functools import partial
 from typing import Protocol
 
-from straybit.chaos.history.operations import Origin, TrialStage
+from straybit.chaos.history.operations import Origin, Put, TrialStage, digest_of
 from straybit.chaos.workload.generators import Batches, KeySpace, Transfer, UploadKind
 from straybit.chaos.workload.recorder import OperationLog, Recorder
-from straybit.chaos.workload.s3_clients import Reply, S3Request
+from straybit.chaos.workload.s3_clients import S3, Reply, S3Request
 from straybit.chaos.workload.session import READS_AFTER_RELAPSE
 from straybit.target import Answer
 
@@ -60,18 +60,26 @@ class GeneratedTraffic:
                 return f"an unchanged {kind} on {space.link} failed: {describe_reply(reply)}"
         return ""
 
-    def leave_out_unverifiable(self, rehearsed: Iterable[Transfer]) -> None:
-        """Leave multipart uploads out if the client rejects the download of an unchanged one.
+    def leave_out_unverifiable(self, rehearsed: Iterable[Transfer], plain_client: S3) -> None:
+        """Leave multipart uploads out if boto3 rejects the checksum of an intact one.
 
-        Garage 2.2.0 does not mark a checksum of parts as such, so boto3 takes it for a wrong one.
+        That happens with Garage 2.2.0. `plain_client` must not verify checksums.
         """
         for upload in rehearsed:
             space, kind = upload.space, upload.kind
             if kind is not UploadKind.MULTIPART or kind in space.left_out:
                 continue
-            if self.send(Transfer(space, upload.key), TrialStage.BASELINE).noticed_by:
+            download = self.send(Transfer(space, upload.key), TrialStage.BASELINE)
+            if download.noticed_by == "client:checksum" and self._is_intact(upload, plain_client):
                 space.left_out[kind] = f"boto3 rejects an unchanged download on {space.link}"
                 self._written[space].discard(upload.key)
+
+    def _is_intact(self, upload: Transfer, client: S3) -> bool:
+        space = upload.space
+        recorder = self.recorder(space.link, TrialStage.BASELINE, store=space.link)
+        stored = recorder.send(client, S3Request("GET", space.bucket, upload.key))
+        sent = [operation.request for operation in self.log.operations()]
+        return Put(upload.key, digest_of(stored.body)) in sent
 
     def describe_left_out(self) -> list[str]:
         """Return a line for each kind of upload that is not sent."""

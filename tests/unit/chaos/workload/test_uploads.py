@@ -42,24 +42,23 @@ def test_a_refused_kind_is_left_out_or_a_failure(status, code, is_left_out):
         assert failure == f"an unchanged large upload on test:a failed: {status} {code}"
 
 
-@pytest.mark.parametrize("kind", [UploadKind.MULTIPART, UploadKind.LARGE])
-def test_only_a_checksum_of_parts_may_be_unverifiable(kind):
-    """If the client rejects any other download, the object is damaged."""
-    s3 = answering(Reply(True))
-    s3.put_multipart = s3.put
-    s3.get = lambda *_: Reply(False, noticed_by="client:checksum")
+@pytest.mark.parametrize("damage", [b"", b"x"])
+def test_an_unverifiable_object_is_left_out_only_if_it_is_intact(damage):
+    """A client that verifies nothing shows what the store has."""
+    s3 = answering(Reply(False, noticed_by="client:checksum"))
+    s3.put_multipart.return_value = Reply(True)
     uploads = GeneratedTraffic(lambda: 0.0)
     space = uploads.add(KeySpace({"test:a": s3}, "box", prefix="t"))
-    rehearsal = [Transfer(space, "key", kind)]
-
+    rehearsal = [Transfer(space, "key", UploadKind.MULTIPART)]
     uploads.rehearse(rehearsal)
-    uploads.leave_out_unverifiable(rehearsal)
+    *_, body = s3.put_multipart.call_args.args
+
+    uploads.leave_out_unverifiable(rehearsal, answering(Reply(True, body=body + damage)))
     uploads.read_back(TrialStage.RECOVERY)
 
     reads = all_answers(TrialHistory(budgets={}, log=uploads.log.operations()))
-    is_blamed = any(read.answer.noticed_by for read in reads)
-    assert is_blamed is (kind is UploadKind.LARGE)
-    assert bool(uploads.describe_left_out()) is not is_blamed
+    assert any(read.answer.noticed_by for read in reads) is bool(damage)
+    assert bool(uploads.describe_left_out()) is not bool(damage)
 
 
 def test_only_changed_bytes_count_at_another_endpoint():

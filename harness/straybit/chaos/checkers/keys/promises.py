@@ -167,7 +167,7 @@ class _Promise:
         return PromiseFindings(self._name, PromiseVerdict.UNCHECKED, reason)
 
     def held(self, reads_of: _Reads, noun: str, remark: str = "") -> PromiseFindings:
-        """Return that it held, provided that enough reads of each store could have broken it."""
+        """Return that it held, if no write was lost and enough reads could have broken it."""
         if self._has_lost_other_keys():
             return self.unchecked("the same nodes lost writes to other keys")
         advice = "hold the trial for longer, with trial.watch"

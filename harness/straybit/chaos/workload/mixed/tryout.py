@@ -20,6 +20,7 @@ ATTEMPTS = 3
 EFFECT_TIMEOUT_S = 5.0
 """How long the effect of one operation may take to show."""
 POLL_INTERVAL_S = 0.1
+RETRY_INTERVAL_S = 1.0
 
 
 class _IgnoredError(OSError):
@@ -53,15 +54,14 @@ def try_each_kind(session: MixedSession, *, cut_off: Collection[str]) -> TryoutR
         have_worked = session.store.working_kinds.setdefault(session.layout.name, set())
         for kind in filter(writing.client.kinds.__contains__, Kind):
             error = tryout.error_of(kind)
+            if error is not None and kind in have_worked and kind not in _ESSENTIAL:
+                error = tryout.require_excuse(kind, error, cut_off=cut_off)
             problems[kind] = describe_error(error) if error else ""
             if error is None:
                 have_worked.add(kind)
             elif kind in _ESSENTIAL:
                 problem = f"{_ESSENTIAL[kind]} does not work: {problems[kind]}"
                 raise TargetError(session.store.explain(problem))
-            elif kind in have_worked and tryout.is_harm(kind, error, cut_off=cut_off):
-                problem = f"{kind} no longer works: {problems[kind]}"
-                raise TargetError(f"{session.layout.name}: {problem}")
 
     gets = [one for one in session.log.operations() if isinstance(one.request, Get) and one.is_ok]
     return TryoutResult(
@@ -108,14 +108,29 @@ class _Tryout:
                 return None
         return last_error
 
-    def is_harm(self, kind: Kind, error: Exception, *, cut_off: Collection[str]) -> bool:
-        """Return whether nothing excuses the failure of a kind that has worked before.
+    def require_excuse(
+        self, kind: Kind, error: Exception, *, cut_off: Collection[str]
+    ) -> Exception | None:
+        """Raise TargetError if a kind that has worked before keeps failing without a reason.
 
+        Return the error if there is a reason, and None if the kind works again.
         A store may refuse it while a node is away. At a quota, it refuses plain puts, too.
         """
         if isinstance(error, _IgnoredError):
-            return kind not in _MAY_LAG
-        return not cut_off and self.error_of(Kind.PUT) is None
+            is_excused = kind in _MAY_LAG
+        elif self._works_soon(kind):
+            return None
+        else:
+            is_excused = bool(cut_off) or not self._works_soon(Kind.PUT)
+        if is_excused:
+            return error
+        problem = f"{kind} no longer works: {describe_error(error)}"
+        raise TargetError(f"{self._session.layout.name}: {problem}")
+
+    def _works_soon(self, kind: Kind) -> bool:
+        return self._session.clock.wait_until(
+            lambda: self.error_of(kind) is None, EFFECT_TIMEOUT_S, every_s=RETRY_INTERVAL_S
+        )
 
     def _try(self, kind: Kind, key: HotKey) -> None:
         if kind is Kind.GET:
