@@ -80,7 +80,7 @@ AFTER_POWER_LOSS = {
     **dict.fromkeys(["redis", "sentinel", "valkey-cluster", "minio"], f"{INTACT}|{LOST}"),
     **dict.fromkeys(["garage", "seaweedfs"], "failed [A-Z]+"),
 }
-EXITS_ON_A_FULL_DISK = ("etcd",)
+EXITS_ON_A_FULL_DISK = ("etcd", "mongodb")
 MAY_FAIL_A_STORM = ("sentinel", "valkey-cluster", "minio", "garage")
 """A short storm may get as far as the losses of these stores. All others must pass."""
 QUICK = ("redis", "etcd", "garage")
