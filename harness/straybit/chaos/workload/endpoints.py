@@ -23,6 +23,7 @@ from straybit.chaos.workload.probes import (
     MAX_LOGGED_PROBES,
     ensure_bucket,
     probe_objects,
+    put,
     put_and_get,
 )
 from straybit.chaos.workload.quota import Quota
@@ -207,7 +208,16 @@ class S3Endpoints:
         with self._probing:
             return list(filter(None, map(self._probe, services)))
 
-    def _probe(self, service: str) -> str:
+    def probe_every_server(self) -> list[str]:
+        """Like `probe`, but with an upload for each server, if these take turns.
+
+        After a restart, some servers of MinIO refuse writes while they report that they are ready.
+        """
+        probe = partial(self._probe, upload_count=self.server_count)
+        with self._probing:
+            return list(filter(None, map(probe, self.automatic)))
+
+    def _probe(self, service: str, *, upload_count: int = 1) -> str:
         if service not in self._probes:
             s3 = self.connect(service, CHECKSUMS["md5"], PROBE_TIMEOUT_S)
             self._probes[service] = s3, probe_objects(service, self.bucket, key_count=PROBE_KEYS)
@@ -220,6 +230,9 @@ class S3Endpoints:
                 return failure
             self._with_bucket.add(service)
         self._used.add(service)
+        for upload in itertools.islice(uploads, upload_count - 1):
+            if failure := put(service, send, upload, self._quota):
+                return failure
         return put_and_get(service, send, next(uploads), self._quota)
 
     def stores(self, clock: WorkloadClock) -> list[DataStore]:

@@ -35,11 +35,16 @@ def ensure_bucket(service: str, send: Send, bucket: str) -> str:
     return f"create bucket through {service} failed: {describe_reply(reply)}"
 
 
+def put(service: str, send: Send, upload: S3Request, quota: Quota | None = None) -> str:
+    """Send an upload. Return what went wrong, or an empty string."""
+    stored = send(upload) if quota is None else quota.upload(send, partial(send, upload))
+    return "" if stored.ok else f"put through {service} failed: {describe_reply(stored)}"
+
+
 def put_and_get(service: str, send: Send, upload: S3Request, quota: Quota | None = None) -> str:
     """Send an upload, and read its object. Return what went wrong, or an empty string."""
-    stored = send(upload) if quota is None else quota.upload(send, partial(send, upload))
-    if not stored.ok:
-        return f"put through {service} failed: {describe_reply(stored)}"
+    if failure := put(service, send, upload, quota):
+        return failure
     fetched = send(S3Request("GET", upload.bucket, upload.key))
     if not fetched.ok:
         return f"get through {service} failed: {describe_reply(fetched)}"

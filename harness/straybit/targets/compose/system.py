@@ -241,12 +241,14 @@ class ComposeSystem(InstrumentedSystem):
     def await_restart(self) -> Sequence[str]:
         """Wait for nodes that were all restarted, and return what is still wrong."""
         self.note_disturbance()
-        self.backend.s3_endpoints.forget_bucket()
+        endpoints = self.backend.s3_endpoints
+        endpoints.forget_bucket()
 
         def start_and_probe() -> Sequence[str]:
             if absent := self.health.absent():  # a service may exit while its peers are down
                 self._services.revive()
-            return absent or self.health.failures() or self.try_uploads() or self._try_reads()
+                return absent
+            return self.health.failures() or endpoints.probe_every_server() or self._try_reads()
 
         timeout_s = SILENT_WAIT_S if is_stopping() else START_TIMEOUT_S
         return await_no_problems(start_and_probe, LIVE, timeout_s, every_s=START_POLL_S)
