@@ -318,11 +318,13 @@ def test_a_node_that_breaks_between_rounds_fails_the_storm(simulated, nodes):
 
 
 def test_late_harm_belongs_to_the_round_before(simulated, nodes):
-    """The next one cannot begin."""
+    """The next one cannot begin, so nothing counts what that harm did to the data."""
     simulated.system.trials.late_harm = LateHarmWatch()
     after_round(simulated, 2, lambda: [setattr(node, "is_read_only", True) for node in nodes])
-    with pytest.raises(TrialFailed, match=r"Round 2 .* broke after it had recovered"):
-        play(simulated, Storm(plan=KILL, rounds=3))
+    trial = simulated.trial(Storm(plan=KILL, rounds=3))
+    with pytest.raises(TrialFailed, match=r"Round 2 .* broke after it had recovered"), trial:
+        pass
+    assert "more may be lost" in trial.record.left_out["the last check of the data"]
 
 
 def break_for(cluster, nodes, method, seconds):

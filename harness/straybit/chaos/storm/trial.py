@@ -142,6 +142,9 @@ class StormTrial:
         except LateHarmError as error:
             if not self._plans:
                 raise
+            self.record.left_out["the last check of the data"] = (
+                "the cluster broke first, so more may be lost than was counted"
+            )
             self._fail(max(self._plans), error.reason)
         self._plans[round_.number] = plan
         if round_.verdict is RoundVerdict.FAILED:
