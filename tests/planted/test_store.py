@@ -43,6 +43,7 @@ CASES = [
     Case("test_kill", "none"),
     Case("test_kill", "erases-on-start", LOST),
     Case("test_kill", "loses-one-on-start", LOST),
+    Case("test_kill", "starts-read-only", "put through lb failed: 503"),
     Case("test_partition", "none"),
     Case("test_partition", "erases-when-alone", LOST),
     *WITHOUT_VERDICT,

@@ -32,6 +32,7 @@ NOT_IMPLEMENTED = 501, b"<Error><Code>NotImplemented</Code></Error>"
 
 turns = itertools.cycle(SERVERS)
 is_stuck = threading.Event()
+is_read_only = threading.Event()
 
 
 def note(word):
@@ -126,6 +127,8 @@ class Handler(BaseHTTPRequestHandler):
     def put(self, file):
         if is_stuck.is_set():
             return UNAVAILABLE
+        if is_read_only.is_set() and self.headers["Via"] == "lb":
+            return UNAVAILABLE
         if not self.matches_checksums():
             note("damage")
             if not self.skips_check(file):
@@ -173,6 +176,7 @@ class Handler(BaseHTTPRequestHandler):
 
 def reset():
     is_stuck.clear()
+    is_read_only.clear()
     WITNESS.write_text("")
 
 
@@ -191,6 +195,8 @@ if DISK.exists():
         erase_disk()
     if acts("loses-one-on-start"):
         lose_one_object()
+    if acts("starts-read-only"):
+        is_read_only.set()
 DISK.mkdir(exist_ok=True)
 for control in ((HEALTH_PORT, lambda: None), (RESET_PORT, reset)):
     threading.Thread(target=serve_control, args=control, daemon=True).start()

@@ -96,7 +96,7 @@ class TargetView(Guard):
 
     def prepare(self, flips: Sequence[Flip]) -> Iterable[str]:
         """See System."""
-        doubts = [*super().prepare(flips), *self._endpoints.probe(self._s3_services)]
+        doubts = [*super().prepare(flips), *self._endpoints.probe_every_server(self._s3_services)]
         if self._custom_probe is not None:
             doubts += self.steady()
         if doubts or not flips or self._workload is not None:
@@ -141,10 +141,15 @@ class TargetView(Guard):
         """See InstrumentedSystem."""
         if self._custom_probe is not None:
             return [HealthProbe(TESTS_OWN_PROBE, self.steady)]
-        probes = super().health_probes(is_disrupted=is_disrupted)
-        if not self._s3_services:
+        probes = list(super().health_probes(is_disrupted=is_disrupted))
+        if not (services := self._s3_services):
             return probes
-        return [HealthProbe("uploads", lambda: self._endpoints.probe(self._s3_services)), *probes]
+        probes.insert(0, HealthProbe("uploads", partial(self._endpoints.probe, services)))
+        if self._endpoints.servers_in_turn(services) > 1:
+            # During a fault, a repeated upload could overwrite what a flip has changed.
+            every_server = partial(self._endpoints.probe_every_server, services)
+            probes.append(HealthProbe("uploads", every_server, is_symptom=False))
+        return probes
 
     def drive(self, link: str) -> Iterable[Answer]:
         """See System."""

@@ -208,14 +208,19 @@ class S3Endpoints:
         with self._probing:
             return list(filter(None, map(self._probe, services)))
 
-    def probe_every_server(self) -> list[str]:
-        """Like `probe`, but with an upload for each server, if these take turns.
+    def probe_every_server(self, services: list[str]) -> list[str]:
+        """Like `probe`, but repeat the upload for each server, in case these take turns.
 
-        After a restart, some servers of MinIO refuse writes while they report that they are ready.
+        Uploads that alternate with reads would miss a server that refuses only writes,
+        as one of MinIO can after a restart, even while it reports that it is ready.
         """
-        probe = partial(self._probe, upload_count=self.server_count)
+        probe = partial(self._probe, upload_count=self.servers_in_turn(services))
         with self._probing:
-            return list(filter(None, map(probe, self.automatic)))
+            return list(filter(None, map(probe, services)))
+
+    def servers_in_turn(self, services: Collection[str]) -> int:
+        """Return how many servers one of these endpoints must reach, if each is asked by itself."""
+        return max(1, self.server_count - (len(services) - 1))
 
     def _probe(self, service: str, *, upload_count: int = 1) -> str:
         if service not in self._probes:
@@ -230,10 +235,11 @@ class S3Endpoints:
                 return failure
             self._with_bucket.add(service)
         self._used.add(service)
-        for upload in itertools.islice(uploads, upload_count - 1):
+        upload = next(uploads)
+        for _ in range(upload_count - 1):
             if failure := put(service, send, upload, self._quota):
                 return failure
-        return put_and_get(service, send, next(uploads), self._quota)
+        return put_and_get(service, send, upload, self._quota)
 
     def stores(self, clock: WorkloadClock) -> list[DataStore]:
         """Return the store for the workload, if any endpoint takes uploads."""
@@ -242,8 +248,7 @@ class S3Endpoints:
         nodes = self.automatic
         self._used.update(nodes)
         connect = partial(self._shared_client, is_aside=True)
-        # Each other endpoint is read by itself, so no rotation has to meet it.
-        server_count = max(1, self.server_count - (len(nodes) - 1))
+        server_count = self.servers_in_turn(nodes)
         store = object_store(
             nodes, connect, bucket=self.bucket, server_count=server_count, quota=self._quota
         )

@@ -168,7 +168,7 @@ class ComposeSystem(InstrumentedSystem):
     def try_uploads(self) -> list[str]:
         """Upload and read one object through each S3 endpoint, and return the failures."""
         endpoints = self.backend.s3_endpoints
-        return endpoints.probe(endpoints.automatic)
+        return endpoints.probe_every_server(endpoints.automatic)
 
     def note_disturbance(self) -> None:
         """Forget that the traffic has passed, because a fault has begun or ended."""
@@ -241,14 +241,13 @@ class ComposeSystem(InstrumentedSystem):
     def await_restart(self) -> Sequence[str]:
         """Wait for nodes that were all restarted, and return what is still wrong."""
         self.note_disturbance()
-        endpoints = self.backend.s3_endpoints
-        endpoints.forget_bucket()
+        self.backend.s3_endpoints.forget_bucket()
 
         def start_and_probe() -> Sequence[str]:
             if absent := self.health.absent():  # a service may exit while its peers are down
                 self._services.revive()
                 return absent
-            return self.health.failures() or endpoints.probe_every_server() or self._try_reads()
+            return self.health.failures() or self.try_uploads() or self._try_reads()
 
         timeout_s = SILENT_WAIT_S if is_stopping() else START_TIMEOUT_S
         return await_no_problems(start_and_probe, LIVE, timeout_s, every_s=START_POLL_S)
