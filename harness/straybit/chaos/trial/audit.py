@@ -228,6 +228,7 @@ def _audit_hot_keys(session: MixedSession, audit: _Audit) -> list[ProbeRound]:
 
     clock = session.clock
     session.begin_audit(left_down=audit.down)
+    session.list_everything()  # a read may repair what a listing would have shown
     findings = check()
     rounds: list[ProbeRound] = []
     late_passes = 0

@@ -1,0 +1,71 @@
+"""A stale listing breaks a promise, even if reads repair it, but it is no harm."""
+
+from contextlib import nullcontext
+
+import pytest
+
+from straybit import Kill, TrialFailed
+from straybit.chaos.workload.mixed.clients import KeyClient, Kind
+
+from .memory import as_workload, replicas
+
+LATENCY_S = 0.01
+
+
+class IndexedStore(KeyClient):
+    """Lists its objects from an index, in which each read repairs its key."""
+
+    kinds = frozenset({Kind.GET, Kind.PUT, Kind.DELETE, Kind.LIST})
+    stores_objects = True
+
+    def __init__(self, clock):
+        self.objects = {}
+        self.index = {}
+        self.clock = clock
+
+    def put(self, key, value):
+        self.clock.pause(LATENCY_S)
+        self.objects[key] = self.index[key] = value
+
+    def delete(self, key):
+        self.put(key, None)
+
+    def get(self, key):
+        self.clock.pause(LATENCY_S)
+        self.index[key] = self.objects.get(key)
+        return self.index[key]
+
+    def list_sizes(self, prefix):
+        self.clock.pause(LATENCY_S)
+        return {key: len(value) for key, value in self.index.items() if value}
+
+
+@pytest.fixture
+def store(simulated):
+    store = IndexedStore(simulated.clock)
+    runs = iter(range(100))
+    nodes = replicas(simulated.clock)
+    with as_workload(simulated, nodes, connect=lambda *_: store, new_run=runs.__next__):
+        yield store
+
+
+@pytest.mark.parametrize("returns_stale", [False, True])
+def test_reading_back_does_not_hide_a_stale_listing(simulated, store, returns_stale):
+    """The node returns with an old index of keys that clients have stopped using."""
+    with simulated.trial(Kill("gossip-1"), workload="mixed") as trial:
+        old_index = dict(store.index)
+        trial.watch(10)
+        if returns_stale:
+            store.index |= old_index
+    with pytest.raises(TrialFailed, match="LIST") if returns_stale else nullcontext():
+        trial.expect_fresh_listings()
+
+
+def test_listings_that_begin_to_lag_are_left_out(simulated, store):
+    """A delete that no longer took effect would keep the trial from beginning."""
+    with simulated.trial(workload="mixed"):
+        pass
+    store.list_sizes = lambda _: {}
+    with simulated.trial(workload="mixed") as trial:
+        pass
+    assert list(trial.history.hot_keys[0].left_out) == ["LIST"]
