@@ -1,10 +1,12 @@
 """A stale listing breaks a promise, even if reads repair it, but it is no harm."""
 
+from collections import Counter
 from contextlib import nullcontext
 
 import pytest
 
 from straybit import Kill, TrialFailed
+from straybit.chaos.history.operations import List, Origin, TrialStage
 from straybit.chaos.workload.mixed.clients import KeyClient, Kind
 
 from .memory import as_workload, replicas
@@ -61,8 +63,18 @@ def test_reading_back_does_not_hide_a_stale_listing(simulated, store, returns_st
         trial.expect_fresh_listings()
 
 
+def test_every_server_behind_a_balancer_is_listed(simulated, store):
+    """Each page is listed once for each of them, both before and after the reads."""
+    simulated._workloads.stores()[0].server_count = 4
+    with simulated.trial(workload="mixed") as trial:
+        pass
+    audit = [one for one in trial.history.log if one.stage is TrialStage.RECOVERY]
+    listings = [one for one in audit if one.origin is Origin.MIXED and type(one.request) is List]
+    assert set(Counter((one.node, one.request) for one in listings).values()) == {2 * 4}
+
+
 def test_listings_that_begin_to_lag_are_left_out(simulated, store):
-    """A delete that no longer took effect would keep the trial from beginning."""
+    """The trial begins, although they worked in the one before."""
     with simulated.trial(workload="mixed"):
         pass
     store.list_sizes = lambda _: {}

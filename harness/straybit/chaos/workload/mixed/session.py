@@ -70,14 +70,17 @@ class MixedSession:
         return any(read.is_ok for read in self.log.operations(after=since))
 
     def list_everything(self) -> None:
-        """List all keys through every node, if the store has listings."""
+        """List this session's keys through every node and server, if the store has listings."""
         if Kind.LIST not in self.kinds:
             return
         pages = {key.name: self.keys.neighbours(key) for key in self.keys.all[::KEYS_PER_LISTING]}
         nodes = [node for node in self.layout.readers if node not in self.layout.left_down]
-        self._through_each(
-            dict.fromkeys(nodes, tuple(pages)), lambda requests, name: requests.list(pages[name])
-        )
+
+        def list_page(requests: KeyRequests, name: str) -> None:
+            for _ in range(self.layout.server_count):
+                requests.list(pages[name])
+
+        self._through_each(dict.fromkeys(nodes, tuple(pages)), list_page)
 
     def _through_each(
         self, names: Mapping[str, Sequence[str]], read: Callable[[KeyRequests, str], object]
