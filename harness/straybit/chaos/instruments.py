@@ -33,7 +33,10 @@ class HealthProbe:
     overwrites: bool = False
     """Whether it writes what the state shows. It then runs only if the state is right."""
     is_symptom: bool = True
-    """False if it only reports the fault itself, which would make any recovery look instant."""
+    """Whether a trial runs it to notice a fault.
+
+    One that only reports the fault itself would make any recovery look instant.
+    """
 
 
 class Tracer(Protocol):

@@ -96,8 +96,11 @@ class TargetView(Guard):
 
     def prepare(self, flips: Sequence[Flip]) -> Iterable[str]:
         """See System."""
-        doubts = [*super().prepare(flips), *self._endpoints.probe_every_server(self._s3_services)]
-        if self._custom_probe is not None:
+        doubts = list(super().prepare(flips))
+        if self._custom_probe is None:
+            doubts += self._endpoints.probe_every_server(self._s3_services)
+        else:
+            doubts += self._endpoints.probe(self._s3_services)
             doubts += self.steady()
         if doubts or not flips or self._workload is not None:
             return doubts
@@ -135,7 +138,7 @@ class TargetView(Guard):
         if self._custom_probe is not None:
             with not_the_tests_own():
                 return list(self._custom_probe())
-        return self._endpoints.probe(self._s3_services) or super().steady()
+        return self._endpoints.probe_every_server(self._s3_services) or super().steady()
 
     def health_probes(self, *, is_disrupted: bool) -> Sequence[HealthProbe]:
         """See InstrumentedSystem."""

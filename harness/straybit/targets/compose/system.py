@@ -166,7 +166,7 @@ class ComposeSystem(InstrumentedSystem):
         return await_no_problems(probe, LIVE, START_TIMEOUT_S - SILENT_WAIT_S, every_s=START_POLL_S)
 
     def try_uploads(self) -> list[str]:
-        """Upload and read one object through each S3 endpoint, and return the failures."""
+        """Probe the known servers behind each S3 endpoint, and return the failures."""
         endpoints = self.backend.s3_endpoints
         return endpoints.probe_every_server(endpoints.automatic)
 
