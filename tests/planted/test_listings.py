@@ -1,17 +1,18 @@
 """A stale listing breaks a promise, even if reads repair it, but it is no harm."""
 
-from collections import Counter
+import itertools
+from collections import ChainMap
 from contextlib import nullcontext
 
 import pytest
 
 from straybit import Kill, TrialFailed
-from straybit.chaos.history.operations import List, Origin, TrialStage
 from straybit.chaos.workload.mixed.clients import KeyClient, Kind
 
 from .memory import as_workload, replicas
 
 LATENCY_S = 0.01
+SERVER_COUNT = 8
 
 
 class IndexedStore(KeyClient):
@@ -23,6 +24,7 @@ class IndexedStore(KeyClient):
     def __init__(self, clock):
         self.objects = {}
         self.index = {}
+        self.indexes_in_turn = itertools.repeat(self.index)
         self.clock = clock
 
     def put(self, key, value):
@@ -39,7 +41,8 @@ class IndexedStore(KeyClient):
 
     def list_sizes(self, prefix):
         self.clock.pause(LATENCY_S)
-        return {key: len(value) for key, value in self.index.items() if value}
+        index = next(self.indexes_in_turn)
+        return {key: len(value) for key, value in index.items() if value}
 
 
 @pytest.fixture
@@ -63,14 +66,19 @@ def test_reading_back_does_not_hide_a_stale_listing(simulated, store, returns_st
         trial.expect_fresh_listings()
 
 
-def test_every_server_behind_a_balancer_is_listed(simulated, store):
-    """Each page is listed once for each of them, both before and after the reads."""
-    simulated._workloads.stores()[0].server_count = 4
-    with simulated.trial(workload="mixed") as trial:
-        pass
-    audit = [one for one in trial.history.log if one.stage is TrialStage.RECOVERY]
-    listings = [one for one in audit if one.origin is Origin.MIXED and type(one.request) is List]
-    assert set(Counter((one.node, one.request) for one in listings).values()) == {2 * 4}
+@pytest.mark.parametrize("stale_server", [0, SERVER_COUNT - 1])
+def test_every_server_behind_a_balancer_is_listed(simulated, store, stale_server):
+    """One of the servers that take turns has an old entry for one key."""
+    simulated._workloads.stores()[0].server_count = SERVER_COUNT
+    with simulated.trial(Kill("gossip-1"), workload="mixed") as trial:
+        old_index = dict(store.index)
+        trial.watch(10)
+        key = min(key for key, value in old_index.items() if value != store.index[key])
+        indexes = [store.index] * SERVER_COUNT
+        indexes[stale_server] = ChainMap({key: old_index[key]}, store.index)
+        store.indexes_in_turn = itertools.cycle(indexes)
+    with pytest.raises(TrialFailed, match="LIST"):
+        trial.expect_fresh_listings()
 
 
 def test_listings_that_begin_to_lag_are_left_out(simulated, store):

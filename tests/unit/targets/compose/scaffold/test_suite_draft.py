@@ -108,10 +108,13 @@ def test_a_line_that_fails_becomes_a_blank(key, call):
     assert call not in drafts.tests
 
 
-def test_the_budget_allows_for_the_timers_of_the_store():
-    """Consul may take 30 s before it even tries to reconnect."""
-    assert postgres_pair().budget_s == 30
-    assert Drafts({}, programs={"a": "postgres", "b": "consul agent"}).budget_s == 90
+@pytest.mark.parametrize(
+    ("program", "budget_s"),
+    [("postgres", 30), ("minio server", 60), ("mongod", 60), ("consul agent", 90)],
+)
+def test_the_budget_allows_for_the_timers_of_the_store(program, budget_s):
+    """The slowest store decides: Consul may take 30 s before it even tries to reconnect."""
+    assert Drafts({}, programs={"a": "postgres", "b": program}).budget_s == budget_s
 
 
 def test_servers_that_do_not_talk_are_not_replicas():
