@@ -76,7 +76,9 @@ def installed(tmp_path_factory):
         else (*PIP, python, "install")
     )
     call(*install, wheel, folder=dist)
-    assert size_mb(home) - before <= LIMIT_MB
+    installed_mb = size_mb(home) - before
+    print(f"The installation takes {installed_mb:.0f} MB.")
+    assert installed_mb <= LIMIT_MB
     return home / "bin"
 
 
