@@ -30,7 +30,7 @@ def see_only(cluster, node):
     """Replace the probes by one that misses the absence of all other nodes."""
 
     def probe(_):
-        return [] if cluster.in_service(node) else ["the first node is down"]
+        return [] if cluster.in_service(node) else [f"{node} is down"]
 
     cluster.use_system(ClusterSystem(cluster, steady=probe))
 
@@ -49,7 +49,9 @@ def test_evidence_about_one_node_says_nothing_about_another(simulated, plan):
     see_only(simulated, "gossip-1")
     trial = simulated.trial(*plan)
     trial.play()
-    with pytest.raises(InvalidTrial, match=r"nothing went wrong without .*gossip-2"):
+    with pytest.raises(
+        InvalidTrial, match=r"(nothing went wrong without|no probe named) gossip-2,"
+    ):
         trial.expect_recovered()
 
 

@@ -164,6 +164,7 @@ class Trial(JournalRecord, frozen=True, kw_only=True):
     `unread` has the receivers that acknowledged a changed message
     without any sign that they read it.
     `unattributed` lists problems that were reported during the trial but that no flip explains.
+    `unconfirmed` has the nodes whose return only a probe that did not name them has seen.
     `host` is true if the trial is INVALID because the machine stalled. A retry may succeed.
     `why` explains the outcome in a sentence, and `decided_by` names the checker that gave it.
     `expected` is the outcome that the scenario expects, if any.
@@ -188,6 +189,7 @@ class Trial(JournalRecord, frozen=True, kw_only=True):
     receipts: tuple[Receipt, ...] = ()
     unread: tuple[str, ...] = ()
     unattributed: tuple[str, ...] = ()
+    unconfirmed: tuple[str, ...] = ()
     detected_by: tuple[str, ...] = ()
     detections: tuple[Detection, ...] = ()
     by_luck: bool = False

@@ -14,6 +14,7 @@ from typing import Any
 
 import pytest
 
+from straybit.chaos.checkers.table import why_unconfirmed
 from straybit.disk import replace_file
 from straybit.journal import records
 from straybit.journal.data_checks import PromiseVerdict
@@ -60,7 +61,8 @@ def describe_test(test: ReportedTest, *, verbose: bool, problem: str = "") -> It
         if not any(f" {line}".endswith(f" {check.summary}") for line in lines):
             lines.append(check.summary)
     for history in test.histories:
-        lines += [effect for effect in history.effects if effect not in "\n".join(lines)]
+        notes = [*history.effects, why_unconfirmed(history)]
+        lines += [note for note in notes if note and note not in "\n".join(lines)]
     findings = describe_promises(test.data)
     for storm in test.storms:
         findings += summarize_storm(storm)

@@ -11,7 +11,7 @@ from typing import Any
 import msgspec
 
 from straybit.chaos.checkers.findings import TrialFindings
-from straybit.chaos.checkers.symptoms import unnoticed_outages
+from straybit.chaos.checkers.symptoms import unconfirmed_returns, unnoticed_outages
 from straybit.chaos.checkers.table import exceeded_budgets, explain_outcome
 from straybit.chaos.checkers.validity import blame_host, describe_inherited, why_invalid
 from straybit.chaos.history.records import TrialHistory
@@ -59,6 +59,7 @@ def make_record(findings: TrialFindings) -> records.Trial:
         host_faults=history.host_faults,
         unread=findings.delivery.unconfirmed,
         unattributed=(*findings.detection.unattributed, *inherited),
+        unconfirmed=tuple(unconfirmed_returns(history)),
         local=_effect_on_receiver(findings, evidence),
         blast_radius=len(reached),
         reached=reached,

@@ -2,6 +2,10 @@
 
 Evidence about one node says nothing about another. So while something else could be the cause of
 a problem, that problem only counts for the nodes that it names.
+
+There is one exception. A test's own probe may check several nodes and name none of them.
+If it fails while they are down together, they share that symptom: the recovery can be timed,
+but the return of each node is not confirmed.
 """
 
 from __future__ import annotations
@@ -12,6 +16,7 @@ from collections.abc import Iterable
 
 from straybit.chaos.history.operations import TrialStage
 from straybit.chaos.history.records import (
+    TESTS_OWN_PROBE,
     WORKLOAD_PROBE,
     FaultPeriod,
     ProbeResult,
@@ -25,14 +30,31 @@ def symptoms_of(history: TrialHistory, outage: FaultPeriod) -> list[ProbeResult]
     symptoms = []
     for probes in _looks_at(history, outage):
         failed = [result for result in probes.results if result.problems]
-        if failed and _has_other_cause(history, outage, probes.began):
+        if failed and _other_causes(history, outage, probes.began):
             failed = [result for result in failed if _names_any(result, outage.services)]
         symptoms += failed
     return symptoms
 
 
+def has_shared_symptom(history: TrialHistory, outage: FaultPeriod) -> bool:
+    """Return whether the test's own probe failed while this and other nodes were down together.
+
+    That does not count if the probe blamed only other nodes, or passed again during this outage.
+    """
+    others = {service for period in history.periods for service in period.services}
+    is_shared = False
+    for result in _own_results(history, outage):
+        if _mentions_any(result, others) and not _mentions_any(result, outage.services):
+            return False
+        if not result.problems:
+            is_shared = False
+        elif _are_down_together(history, outage, result.began):
+            is_shared = True
+    return is_shared
+
+
 def active_unnoticed(history: TrialHistory, periods: Iterable[FaultPeriod]) -> list[FaultPeriod]:
-    """Return the outages among these faults that have neither ended nor shown."""
+    """Return the outages among these faults that are active and have no symptom of their own."""
     active = [period for period in periods if period.is_outage and period.ended is None]
     return [period for period in active if not symptoms_of(history, period)]
 
@@ -46,8 +68,23 @@ def timed_outages(history: TrialHistory) -> list[FaultPeriod]:
 
 def unnoticed_outages(history: TrialHistory) -> list[str]:
     """Return the services that were taken away, and that no probe has missed."""
-    unnoticed = [period for period in timed_outages(history) if not symptoms_of(history, period)]
-    return list(dict.fromkeys(service for period in unnoticed for service in period.services))
+    outages = _without_own_symptom(history)
+    return _services_of(outage for outage in outages if not has_shared_symptom(history, outage))
+
+
+def unconfirmed_returns(history: TrialHistory) -> list[str]:
+    """Return the services whose outage has only a symptom that it shares with others."""
+    outages = _without_own_symptom(history)
+    return _services_of(outage for outage in outages if has_shared_symptom(history, outage))
+
+
+def has_unattributed_problem(history: TrialHistory) -> bool:
+    """Return whether a probe failed during an unnoticed outage, possibly for another reason."""
+    for outage in _without_own_symptom(history):
+        has_problem = any(probes.problems for probes in _looks_at(history, outage))
+        if has_problem and not has_shared_symptom(history, outage):
+            return True
+    return False
 
 
 def has_only_workload_noticed(history: TrialHistory) -> bool:
@@ -60,22 +97,47 @@ def has_only_workload_noticed(history: TrialHistory) -> bool:
     )
 
 
+def _without_own_symptom(history: TrialHistory) -> list[FaultPeriod]:
+    return [period for period in timed_outages(history) if not symptoms_of(history, period)]
+
+
+def _services_of(periods: Iterable[FaultPeriod]) -> list[str]:
+    return list(dict.fromkeys(service for period in periods for service in period.services))
+
+
+def _own_results(history: TrialHistory, period: FaultPeriod) -> list[ProbeResult]:
+    results = [result for probes in _looks_at(history, period) for result in probes.results]
+    return [result for result in results if result.name == TESTS_OWN_PROBE]
+
+
 def _looks_at(history: TrialHistory, period: FaultPeriod) -> list[ProbeRound]:
     ended = math.inf if period.ended is None else period.ended
     return [one for one in history.rounds(TrialStage.FAULT) if period.began <= one.began <= ended]
 
 
-def _has_other_cause(history: TrialHistory, outage: FaultPeriod, at: float) -> bool:
-    """Return whether a toxic was active, or another node was not known to be back."""
+def _other_causes(history: TrialHistory, outage: FaultPeriod, at: float) -> list[FaultPeriod]:
+    """Return the active toxics, and the outages of other nodes that were not known to be back."""
     good = (one.began for one in history.probes if not one.problems and one.began <= at)
     worked_at = max(good, default=-math.inf)
+    causes = []
     for other in history.periods:
         ended = math.inf if other.ended is None else other.ended
         is_elsewhere = other.is_outage and other.services != outage.services
         may_show = ended > worked_at if is_elsewhere else bool(other.links) and ended > at
         if other is not outage and other.began <= at and may_show:
-            return True
-    return False
+            causes.append(other)
+    return causes
+
+
+def _are_down_together(history: TrialHistory, outage: FaultPeriod, at: float) -> bool:
+    """Return whether every other possible cause of a problem is an outage that still lasts."""
+    for other in _other_causes(history, outage, at):
+        ended = math.inf if other.ended is None else other.ended
+        # On a virtual clock, an earlier outage can end at the very time at which this one begins.
+        came_before = other.began < ended <= outage.began
+        if not other.is_outage or ended < at or came_before:
+            return False
+    return True
 
 
 def _names_any(result: ProbeResult, services: Iterable[str]) -> bool:
@@ -83,3 +145,11 @@ def _names_any(result: ProbeResult, services: Iterable[str]) -> bool:
     names = {name for service in services for name in (service, service.removesuffix("#1"))}
     pattern = rf"(?<![\w-])(?:{'|'.join(map(re.escape, names))})(?![\w#-])"
     return any(re.search(pattern, problem) for problem in result.problems)
+
+
+def _mentions_any(result: ProbeResult, services: Iterable[str]) -> bool:
+    """Unlike `_names_any`, also match `WEB`, or the container `shop-web-1`."""
+    text = "\n".join(result.problems)
+    names = [re.escape(service.removesuffix("#1")) for service in services]
+    patterns = [rf"(?<![a-z\d]){name}(#1)?(?![a-z\d#])" for name in names]
+    return any(re.search(pattern, text, re.IGNORECASE) for pattern in patterns)

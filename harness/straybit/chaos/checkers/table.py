@@ -11,9 +11,13 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from straybit.chaos.checkers.findings import TrialFindings
 from straybit.chaos.checkers.ledger import describe_data
 from straybit.chaos.checkers.objects import all_answers
-from straybit.chaos.checkers.symptoms import unnoticed_outages
+from straybit.chaos.checkers.symptoms import (
+    has_unattributed_problem,
+    unconfirmed_returns,
+    unnoticed_outages,
+)
 from straybit.chaos.durations import format_duration
-from straybit.chaos.history.records import TrialHistory
+from straybit.chaos.history.records import TESTS_OWN_PROBE, TrialHistory
 from straybit.target import Answer
 
 NO_STATE = "the system has no state() to compare"
@@ -111,6 +115,8 @@ def explain_outcome(findings: TrialFindings) -> tuple[str, str]:
     )
     if findings.history.missing_logs and not findings.detections:
         reason += f"; there is no log of {', '.join(findings.history.missing_logs)}"
+    if findings.recovery.at_most_s is not None and (caveat := why_unconfirmed(findings.history)):
+        reason += f"; {caveat}"
     return name, "; ".join(
         [reason, *(rot.describe() for rot in findings.rots), *findings.history.effects]
     )
@@ -144,10 +150,26 @@ def _describe_failed_services(findings: TrialFindings) -> str:
 
 def why_untimed(history: TrialHistory) -> str:
     """Return why the probes say nothing about the recovery from an outage, or an empty string."""
-    if services := unnoticed_outages(history):
-        names = ", ".join(services)
-        return f"nothing went wrong without {names}, so there is no recovery to measure"
-    return ""
+    names = ", ".join(unnoticed_outages(history))
+    if not names:
+        return ""
+    if has_unattributed_problem(history):
+        return (
+            f"no probe named {names}, and another fault may have caused the problems that were "
+            "seen, so there is no recovery to measure; a probe must name each node that it misses"
+        )
+    return f"nothing went wrong without {names}, so there is no recovery to measure"
+
+
+def why_unconfirmed(history: TrialHistory) -> str:
+    """Return why the probes cannot vouch for each node that was down, or an empty string."""
+    names = ", ".join(unconfirmed_returns(history))
+    if not names:
+        return ""
+    return (
+        f"cannot confirm each node's return: {TESTS_OWN_PROBE} reported a problem "
+        f"while several nodes were down, but did not name {names}"
+    )
 
 
 def _describe_recovery(findings: TrialFindings) -> str:

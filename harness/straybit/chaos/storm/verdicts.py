@@ -10,7 +10,7 @@ import msgspec
 from straybit.chaos.checkers.findings import TrialFindings
 from straybit.chaos.checkers.ledger import shards_of
 from straybit.chaos.checkers.recovery import RecoveryBounds, check_recoveries
-from straybit.chaos.checkers.table import describe_harm, why_untimed
+from straybit.chaos.checkers.table import describe_harm, why_unconfirmed, why_untimed
 from straybit.chaos.checkers.validity import blame_host, host_problems, why_invalid
 from straybit.chaos.history.operations import Origin, Status, TrialStage
 from straybit.chaos.history.records import FaultPeriod, TrialHistory
@@ -27,7 +27,7 @@ def judge_round(
     verdict, reason = _decide(findings)
     statuses = _count_operations(history)
     recovery = None
-    if history.faults and findings.recovery.at_most_s is not None and not why_untimed(history):
+    if history.faults and findings.recovery.at_most_s is not None and not _why_untimed(history):
         bounds = _final_recovery(findings)
         recovery = RoundRecovery(
             kind=kinds[_last_fault(history).name],
@@ -41,7 +41,7 @@ def judge_round(
         reason=reason,
         faults=tuple(_record_fault(period, kinds[period.name], zero) for period in history.faults),
         recovery=recovery,
-        why_untimed=why_untimed(history),
+        why_untimed=_why_untimed(history),
         succeeded=statuses[Status.OK] + statuses[Status.UNMET],
         failed=statuses[Status.REFUSED] + statuses[Status.UNKNOWN],
     )
@@ -81,9 +81,14 @@ def _decide(findings: TrialFindings) -> tuple[RoundVerdict, str]:
     verdict, reason = judge_recovery(findings, findings.recovery_limit_s)
     if verdict is not RoundVerdict.FAILED and (doubt := why_invalid(findings)):
         return RoundVerdict.UNPROVEN, doubt
-    if verdict is RoundVerdict.PASSED and not history.stores and why_untimed(history):
-        return RoundVerdict.UNPROVEN, f"{why_untimed(history)}, and no data was checked"
+    if verdict is RoundVerdict.PASSED and not history.stores and _why_untimed(history):
+        return RoundVerdict.UNPROVEN, f"{_why_untimed(history)}, and no data was checked"
     return verdict, reason
+
+
+def _why_untimed(history: TrialHistory) -> str:
+    """A storm has other rounds to time, so it needs a symptom of each node."""
+    return why_untimed(history) or why_unconfirmed(history)
 
 
 def _describe_harm(findings: TrialFindings) -> list[str]:

@@ -10,7 +10,7 @@ from functools import partial
 
 from straybit.chaos.checkers.damage import excused_span
 from straybit.chaos.checkers.load import patience_s
-from straybit.chaos.checkers.symptoms import active_unnoticed
+from straybit.chaos.checkers.symptoms import active_unnoticed, has_shared_symptom
 from straybit.chaos.history.operations import TrialStage
 from straybit.chaos.history.records import AUDIT_PROBE, TESTS_OWN_PROBE, ProbeResult, ProbeRound
 from straybit.chaos.instruments import HealthProbe
@@ -79,7 +79,8 @@ class Prober:
 
         def have_all_shown() -> bool:
             self.look_for_symptom()
-            return not active_unnoticed(self._history, self._history.faults)
+            outages = active_unnoticed(self._history, self._history.faults)
+            return all(has_shared_symptom(self._history, outage) for outage in outages)
 
         self._clock.wait_until(have_all_shown, self.symptom_timeout_s, every_s=self._every_s)
 

@@ -387,6 +387,8 @@ class SuiteRow:
         if self.recoveries:
             closest = max(self.recoveries, key=lambda view: view.share)
             parts.append(f"recovery {closest.took}, {closest.budget}")
+        if any(view.trial.unconfirmed for view in self.trials):
+            parts.append("cannot confirm each node's return")
         if self.test.data:
             parts.append(str(WriteCounts.of(self.test.data)))
         return " · ".join(parts)
