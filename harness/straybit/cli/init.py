@@ -17,8 +17,9 @@ from straybit.cli._errors import one_line
 from straybit.disk import replace_files
 from straybit.quoting import gate
 from straybit.targets.compose.containers.application import Application
-from straybit.targets.compose.description.hints import KEY, Hints
+from straybit.targets.compose.description.hints import FOR_KEY, KEY, Hints
 from straybit.targets.compose.description.own_file import split_files
+from straybit.targets.compose.description.unusable import why_empty, why_unreadable
 from straybit.targets.compose.scaffold.description import DescriptionDraft
 from straybit.targets.compose.scaffold.draft import SuiteDraft
 from straybit.targets.compose.scaffold.watch import watch_application
@@ -94,8 +95,8 @@ def _draft_suite(folder: Path, file: Path) -> None:
     _refuse_existing(folder, [TESTS] if is_described else [SETTINGS, TESTS])  # before attaching
     with one_line(ProxyError), closing(find_engine()) as engine:
         compose_file = _compose_file_of(file)
-        if is_described and _compose_file_of(description_file) != compose_file:
-            _refuse_existing(folder, [DESCRIPTION])
+        if is_described:
+            _require_description(description_file, compose_file)
         application = Application(engine, [str(description_file if is_described else compose_file)])
         seen = watch_application(application, say)
         taken = Hints.__struct_fields__ if is_described else application.model.get(KEY) or ()
@@ -130,6 +131,18 @@ def _compose_file_of(file: Path) -> Path:
     """Return the compose file that a file is, or describes."""
     (compose_file,), _ = split_files([str(file)])
     return Path(compose_file).resolve()
+
+
+def _require_description(file: Path, compose_file: Path) -> None:
+    """Refuse an existing file, unless it is `compose_file` or describes it."""
+    described = _compose_file_of(file)
+    if described == compose_file:
+        return
+    reason = f"It describes {os.path.relpath(described)}. Name another folder."
+    if described == file.resolve():
+        problem = why_unreadable(file) or why_empty(file) or f"has no top-level {FOR_KEY}."
+        reason = f"It {problem} Correct it, or name another folder."
+    raise click.UsageError(f"{file.parent} already has {file.name}; nothing was written. {reason}")
 
 
 def _refuse_existing(folder: Path, names: Iterable[str]) -> None:

@@ -47,10 +47,14 @@ def find_target(name: str) -> Target | Compose:
 
     If it is a class, call it without arguments. Raises TargetError.
     """
-    if name.endswith((".yaml", ".yml")):
+    if name.lower().endswith((".yaml", ".yml")):
         return Compose(name)
     installed = {entry.name: entry for entry in entry_points(group=ENTRY_POINT_GROUP)}
     if ":" not in name and name not in installed:
+        if name and Path(name).is_dir():
+            raise TargetError(
+                f"{name} is a folder. Name the compose file or the description in it."
+            )
         hint = ""
         if installed:
             hint = f"; {suggest_alternatives(name, installed, 'installed targets:')}"

@@ -22,8 +22,9 @@ from straybit.targets.compose.containers import ownership
 from straybit.targets.compose.containers.application import Application
 from straybit.targets.compose.containers.group import STARTED, ContainerGroup
 from straybit.targets.compose.containers.services import ComposeServices
-from straybit.targets.compose.description.hints import Hints, hints_in, ignored_hints
+from straybit.targets.compose.description.hints import KEY, Hints, hints_in, ignored_hints
 from straybit.targets.compose.description.mounts import explain_missing_mounts
+from straybit.targets.compose.description.unusable import misspelling_of
 from straybit.targets.compose.disks.cluster_disks import ClusterDisks
 from straybit.targets.compose.disks.private_disks import refuse_left_disks
 from straybit.targets.compose.disks.snapshot import refuse_left_snapshot
@@ -77,6 +78,11 @@ def read_hints(application: ContainerGroup, overrides: Hints, say: Say) -> Hints
     if isinstance(application, Application):
         for warning in ignored_hints(application.files):
             say(warning)
+        if application.description is not None:
+            for warning in ignored_hints([application.description.path]):
+                say(warning)
+        if wrong := misspelling_of(KEY, application.model):
+            say(f"`{wrong}` in the compose file is not read. Write {KEY} instead.")
         if override := application.omitted_override():
             say(
                 f"{override.name} is left out. To include it, start the application yourself, "

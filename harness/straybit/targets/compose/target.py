@@ -61,6 +61,8 @@ def start_compose(
     Raises TargetError and BackendError.
     """
     file = Path(target.file)
+    if file.is_dir():
+        raise TargetError(f"{file} is a folder. Name the compose file or the description in it.")
     if not file.is_file():
         raise TargetError(f"there is no compose file {file} in {Path.cwd()}")
     with closing(find_engine()) as engine:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import json
 import os
 from collections import Counter
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from contextlib import suppress
 from pathlib import Path
 
@@ -17,11 +17,13 @@ from straybit.backends.containers.owner import RUN
 from straybit.inputs.advice import file_option
 from straybit.quoting import gate
 from straybit.targets.compose.containers.group import STARTED, ContainerGroup
+from straybit.targets.compose.description.dollars import read_source, refuse_single_dollars
 from straybit.targets.compose.description.env_files import read_env_file
-from straybit.targets.compose.description.files import default_override, main_file
+from straybit.targets.compose.description.files import default_override, files_read
 from straybit.targets.compose.description.hints import KEY
 from straybit.targets.compose.description.links import ComposeLink, Model, settings_of
 from straybit.targets.compose.description.own_file import split_files
+from straybit.targets.compose.description.unusable import naming_the_cause, why_no_services
 from straybit_faults.attach.sockets import TABLES, outgoing, parse_sockets
 
 # Labels of the containers that compose creates.
@@ -40,6 +42,7 @@ class Application(ContainerGroup):
     If containers are running from these files, they are the application,
     whatever project name, profiles and variables they were started with.
     A description in a file of its own stands for its compose file, and raises TargetError if wrong.
+    So does a command with a single dollar sign before one of straybit's variables.
     Secrets in the application's settings are registered for redaction.
     """
 
@@ -48,7 +51,8 @@ class Application(ContainerGroup):
         self.engine = engine
         files, self.description = split_files(files)
         self._given_files = [Path(file).resolve() for file in files]
-        self._main_file = main_file(files)
+        self._files_read = files_read(files)
+        self._main_file = next(iter(self._files_read), None)
         self.files = self._given_files or [path for path in [self._main_file] if path]
         """The compose files, as far as they are known."""
         self._options = [f"--file={file}" for file in files]
@@ -56,7 +60,7 @@ class Application(ContainerGroup):
 
         self.project = self._find_running_project()
         if not self.project:
-            self.model = self._read_model()
+            self.model = self._read_first_model()
             self.project = str(self.model["name"])
         self.label = f"{PROJECT}={self.project}"
         if not self.adopt_running_files():
@@ -78,10 +82,13 @@ class Application(ContainerGroup):
         options = tuple(self._options)
         return ComposeCall(arguments, options=options, added=added, budget_s=COMPOSE_TIMEOUT_S)
 
-    def ask_compose(self, *arguments: str) -> str:
+    def ask_compose(self, *arguments: str, env: Mapping[str, str] = {}) -> str:
         """Return the output of a compose command that only reads the files."""
         words = ["compose", *self._options, *arguments]
-        return ask_docker(words, what="the compose file cannot be read")
+        names = ", ".join(map(os.path.relpath, self._files_read))
+        what = "the compose file cannot be read" + (f" ({names})" if names else "")
+        with naming_the_cause(self._files_read):
+            return ask_docker(words, env=env, what=what)
 
     def omitted_override(self) -> Path | None:
         """Return the override file that a plain `docker compose up` would add to `files`."""
@@ -131,6 +138,7 @@ class Application(ContainerGroup):
             )
         _learn_env_files([running_dir / ".env", *env_files])
         self.files = list(dict.fromkeys(config_files + self._given_files))
+        self._files_read = self.files
         self._options = ["--project-directory", labels[WORKING_DIR], "--project-name", self.project]
         self._options += [f"--file={path}" for path in self.files]
         self._options += [f"--env-file={path}" for path in env_files]
@@ -139,6 +147,9 @@ class Application(ContainerGroup):
         return True
 
     def _add_description(self, project_dir: Path, env_files: Sequence[Path] = ()) -> None:
+        """Check the description in the compose files, and add the one in a file of its own."""
+        if self.model.get(KEY):
+            self._refuse_single_dollars()
         if self.description is not None:
             options = [f"--project-directory={project_dir}", f"--project-name={self.project}"]
             options += [f"--env-file={path}" for path in env_files]
@@ -150,6 +161,17 @@ class Application(ContainerGroup):
         return self._given_files[0].parent if self._given_files else Path.cwd()
 
     # -- the model ---------------------------------------------------------------------------------
+
+    def _read_first_model(self) -> Model:
+        try:
+            return self._read_model()
+        except EngineError:
+            with suppress(EngineError):
+                self._refuse_single_dollars()  # for `${KEY:?}`, compose would ask for a value
+            raise
+
+    def _refuse_single_dollars(self) -> None:
+        refuse_single_dollars(read_source(self.ask_compose), self._files_read)
 
     def _read_running_model(self, running: Collection[str]) -> Model:
         """Return a model with an entry for each running service, even if the files have none."""
@@ -171,13 +193,22 @@ class Application(ContainerGroup):
     def _read_model(self, *options: str) -> Model:
         model: Model = json.loads(self.ask_compose(*options, "config", "--format", "json"))
         if not model.get("services"):
-            raise EngineError(
-                f"The compose file has no services. Choose another one with {file_option()}."
-            )
+            raise EngineError(self._explain_no_services(model))
         gate.learn_public_names(model["services"])
         for service in model["services"].values():
             gate.learn_environment(settings_of(service).items())
         return model
+
+    def _explain_no_services(self, model: Model) -> str:
+        with suppress(EngineError):
+            if profiles := self.ask_compose("config", "--profiles").split():
+                return (
+                    f"Every service of the compose file needs a profile: {', '.join(profiles)}. "
+                    "Choose one with COMPOSE_PROFILES."
+                )
+        return why_no_services(model, self._files_read) or (
+            f"The compose file has no services. Choose another one with {file_option()}."
+        )
 
     # -- a look at the connections, without attaching ----------------------------------------------
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import codecs
 import os
 import re
 from collections.abc import Iterator, Sequence
@@ -13,7 +14,7 @@ from straybit.targets.compose.description.env_files import read_env_file
 DEFAULT_NAMES = ("compose.yaml", "compose.yml", "docker-compose.yml", "docker-compose.yaml")
 
 _FILE_NAME = re.compile(r"[\w./-]+\.ya?ml\b")
-_COMMENT = re.compile(r"(^|\s)#.*", re.MULTILINE)
+_COMMENT = re.compile(r"(^|[ \t])#.*", re.MULTILINE)
 _REFERENCE = re.compile(r"\b(include|extends)[\"']?\s*:")
 
 
@@ -22,17 +23,18 @@ def _compose_setting(name: str) -> str:
     return os.environ.get(name) or dict(read_env_file(Path(".env"))).get(name, "")
 
 
-def main_file(files: Sequence[str]) -> Path | None:
-    """Return the first file that compose reads if it is given `files`, which may be empty."""
+def files_read(files: Sequence[str]) -> list[Path]:
+    """Return the files that compose reads if it is given `files`, which may be empty."""
     separator = _compose_setting("COMPOSE_PATH_SEPARATOR") or os.pathsep
-    first = files[0] if files else _compose_setting("COMPOSE_FILE").split(separator)[0]
-    if first:
-        return Path(first).resolve()
+    named = files or _compose_setting("COMPOSE_FILE").split(separator)
+    if any(named):
+        return [Path(name).resolve() for name in named if name]
     for folder in (Path.cwd(), *Path.cwd().parents):
         for name in DEFAULT_NAMES:
             if (folder / name).is_file():
-                return (folder / name).resolve()
-    return None
+                found = (folder / name, default_override(folder / name))
+                return [path.resolve() for path in found if path]
+    return []
 
 
 def default_override(main: Path) -> Path | None:
@@ -52,7 +54,7 @@ def find_dropped_key(key: str, files: Sequence[Path]) -> Iterator[str]:
     indented = re.compile(rf"^[ \t]+{re.escape(key)}\s*:", re.MULTILINE)
     pending = list(files)
     for path in pending:
-        text = _read_without_comments(path)
+        text = read_without_comments(path)
         if path not in files and anywhere.search(text):
             yield f"in the included file {path.name}"
         elif indented.search(text):
@@ -63,13 +65,25 @@ def find_dropped_key(key: str, files: Sequence[Path]) -> Iterator[str]:
                 pending.append(other)
 
 
-def has_top_level_key(key: str, path: Path) -> bool:
-    """Return whether a line of a file begins with this key."""
-    pattern = re.compile(rf"^[\"']?{re.escape(key)}[\"']?\s*:", re.MULTILINE)
-    return path.is_file() and bool(pattern.search(_read_without_comments(path)))
+def may_have_key(key: str, path: Path) -> bool:
+    """Return whether a file seems to have this key at any level. Only compose can be sure."""
+    pattern = re.compile(rf"(?<![\w-]){re.escape(key)}[\"']?\s*:")
+    return bool(pattern.search(read_without_comments(path)))
 
 
-def _read_without_comments(path: Path) -> str:
+def encoding_of(data: bytes) -> str:
+    """Return the encoding that a byte-order mark names, or else UTF-8."""
+    if data.startswith((codecs.BOM_UTF32_LE, codecs.BOM_UTF32_BE)):
+        return "utf-32"
+    if data.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)):
+        return "utf-16"
+    return "utf-8-sig"
+
+
+def read_without_comments(path: Path) -> str:
+    """Return the text of a YAML file, with its line numbers; "" if it is no readable file."""
     with suppress(OSError):
-        return _COMMENT.sub("", path.read_text(encoding="utf-8-sig", errors="replace"))
+        if path.is_file():  # only compose may read a pipe
+            text = path.read_text(encoding_of(path.read_bytes()), errors="replace")
+            return _COMMENT.sub("", text)
     return ""

@@ -20,6 +20,8 @@ from straybit.targets.compose.description.links import Model
 from straybit_faults.names import suggest_alternatives
 
 KEY = "x-straybit"
+FOR_KEY = f"{KEY}-for"
+"""In a file of its own, the key with the path of the compose file, relative to the description."""
 
 T = TypeVar("T")
 

@@ -13,12 +13,12 @@ from pathlib import Path
 
 from straybit.backends.containers.engine import ask_docker
 from straybit.chaos.errors import TargetError
-from straybit.targets.compose.description.files import has_top_level_key
-from straybit.targets.compose.description.hints import KEY
+from straybit.targets.compose.description.dollars import find_single_dollars
+from straybit.targets.compose.description.files import may_have_key
+from straybit.targets.compose.description.hints import FOR_KEY, KEY
 from straybit.targets.compose.description.links import Model
-
-FOR_KEY = f"{KEY}-for"
-"""The key with the path of the compose file, relative to the description."""
+from straybit.targets.compose.description.mistakes import refuse
+from straybit.targets.compose.description.unusable import misspelling_of, naming_the_cause
 
 
 @dataclass(frozen=True)
@@ -33,7 +33,13 @@ class DescriptionFile:
 
         `options` tell compose where to find the values of variables.
         """
-        own = _parse(self.path, options).get(KEY) or {}
+        content = _parse(self.path, options)
+        if KEY not in content and KEY not in model:
+            raise TargetError(
+                f"{os.path.relpath(self.path)} describes nothing: it has {FOR_KEY}, but no {KEY}. "
+                "Add that key at the top level, without indentation."
+            )
+        own = content.get(KEY) or {}
         shared = model.get(KEY) or {}
         if not (isinstance(own, dict) and isinstance(shared, dict)):
             raise TargetError(f"{KEY} must be a mapping.")
@@ -50,18 +56,22 @@ def split_files(files: Sequence[str]) -> tuple[list[str], DescriptionFile | None
 
     Raises TargetError and EngineError.
     """
-    descriptions = [file for file in files if has_top_level_key(FOR_KEY, Path(file))]
+    candidates = [file for file in files if may_have_key(FOR_KEY, Path(file))]
+    sources = {file: _parse(Path(file), (), "--no-interpolate") for file in candidates}
+    descriptions = [file for file, source in sources.items() if FOR_KEY in source]
     if not descriptions:
         return list(files), None
     if len(descriptions) > 1:
         raise TargetError(f"{' and '.join(descriptions)} each have {FOR_KEY}. Name only one.")
-    description = _read_head(Path(descriptions[0]))
+    description = _check_source(Path(descriptions[0]), sources[descriptions[0]])
     paths = [description.compose_file if file in descriptions else Path(file) for file in files]
     return list(dict.fromkeys(os.path.abspath(path) for path in paths)), description  # noqa: PTH100 - compose does not follow links
 
 
-def _read_head(path: Path) -> DescriptionFile:
-    content = _parse(path, (), "--no-interpolate")
+def _check_source(path: Path, content: Model) -> DescriptionFile:
+    if wrong := misspelling_of(KEY, content):
+        raise TargetError(f"{path} has no {KEY}. Write that instead of `{wrong}`.")
+    refuse([mistake.describe([path]) for mistake in find_single_dollars(content)])
     if content.get("services"):
         raise TargetError(f"{path} has {FOR_KEY}, so its services belong in the compose file.")
     name = str(content.get(FOR_KEY) or "").replace("$$", "$")
@@ -77,5 +87,7 @@ def _read_head(path: Path) -> DescriptionFile:
 def _parse(path: Path, options: Sequence[str], *flags: str) -> Model:
     words = ["compose", "--project-name=straybit", *options, f"--file={path}"]
     words += ["config", *flags, "--format=json"]
-    model: Model = json.loads(ask_docker(words, what=f"{os.path.relpath(path)} cannot be read"))
+    with naming_the_cause([path]):
+        output = ask_docker(words, what=f"{os.path.relpath(path)} cannot be read")
+    model: Model = json.loads(output)
     return model

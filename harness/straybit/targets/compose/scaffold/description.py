@@ -11,9 +11,8 @@ from dataclasses import dataclass
 
 import msgspec
 
-from straybit.targets.compose.description.hints import KEY, S3Hint
+from straybit.targets.compose.description.hints import FOR_KEY, KEY, S3Hint
 from straybit.targets.compose.description.mistakes import BLANK_COMMAND, BLANK_KEYS
-from straybit.targets.compose.description.own_file import FOR_KEY
 from straybit.targets.compose.scaffold.knowledge import MIXED_COMMANDS
 from straybit.targets.compose.scaffold.seen import SeenApplication, SeenCluster, TriedCommand
 

@@ -1,0 +1,126 @@
+"""Why compose cannot read a file, or reads less than its author meant.
+
+Compose decides what is valid. These functions only find better words for its verdict.
+"""
+
+from __future__ import annotations
+
+import os
+import re
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
+from difflib import get_close_matches
+from pathlib import Path
+
+from straybit.backends.containers.engine import EngineError
+from straybit.targets.compose.description.files import encoding_of, read_without_comments
+from straybit.targets.compose.description.hints import FOR_KEY, KEY, Hints
+from straybit.targets.compose.description.links import Model
+
+MIN_SIMILARITY = 0.85
+"""How much a key must resemble ours to count as misspelt. `x-straybit-old` has 0.83."""
+
+_ODD_SPACE = re.compile(r"\s*?([\w.-]+:)?(?P<space>[^\S \t])")
+"""Matches a space that YAML takes for a letter, in the indentation or after a key."""
+_TAB = re.compile(r" *\t\s*\S")
+_YAML_ERROR = re.compile(r"(?<![\w.])yaml(:| load error)")
+
+
+@contextmanager
+def naming_the_cause(files: Sequence[Path]) -> Iterator[None]:
+    """Add the cause to an EngineError of compose, if one of its files shows it."""
+    try:
+        yield
+    except EngineError as error:
+        message = _explain(error, files) if error.reason else ""
+        if not message:
+            raise
+        raise EngineError(message, error.reason, output=error.output) from None
+
+
+def _explain(error: EngineError, files: Sequence[Path]) -> str:
+    for file in files:
+        if problem := why_unreadable(file):
+            return f"{os.path.relpath(file)} {problem}"
+    for file in files:
+        if problem := _find_wrong_line(read_without_comments(file), error.reason):
+            return f"{error}. In {os.path.relpath(file)}, {problem}"
+    if len(files) == 1 and (problem := why_empty(files[0])):  # an override may be empty
+        return f"{os.path.relpath(files[0])} {problem}"
+    return ""
+
+
+def why_empty(file: Path) -> str:
+    """Return the rest of a sentence about a file without content, or an empty string."""
+    is_empty = file.is_file() and not read_without_comments(file).strip()
+    return "is empty, or has only comments." if is_empty else ""
+
+
+def why_unreadable(file: Path) -> str:
+    """Return the rest of a sentence about a file that is no readable text, or an empty string."""
+    if file.is_dir():
+        return "is a folder, not a file."
+    if file.exists() and not file.is_file():
+        return ""  # a pipe, which compose has read
+    try:
+        data = file.read_bytes()
+    except OSError as error:
+        return f"cannot be opened: {error.strerror}."
+    problem = _describe_encoding(data)
+    return f"{problem}. Save it as UTF-8." if problem else ""
+
+
+def _describe_encoding(data: bytes) -> str:
+    """Compose reads UTF-8, and UTF-16 with a byte-order mark."""
+    encoding = encoding_of(data)
+    if encoding == "utf-32":
+        return "is in UTF-32, which compose cannot read"
+    if encoding == "utf-16":
+        return ""
+    if b"\0" in data:
+        return "has null bytes, like UTF-16 without a byte-order mark"
+    try:
+        data.decode()
+    except UnicodeDecodeError as error:
+        line = data.count(b"\n", 0, error.start) + 1
+        byte = data[error.start]
+        return f"is not in UTF-8: line {line} has the byte {byte:#x}, as in Latin-1"
+    return ""
+
+
+def _find_wrong_line(text: str, reason: str) -> str:
+    for number, line in enumerate(text.split("\n"), start=1):
+        if odd := _ODD_SPACE.match(line):
+            return f"line {number} has the space U+{ord(odd['space']):04X}. Use plain spaces."
+        if line.startswith("```"):
+            return f"line {number} is a fence of Markdown. Remove it."
+        if _TAB.match(line) and _YAML_ERROR.search(reason):  # a tab is valid inside a script
+            return f"line {number} is indented with a tab. Use spaces."
+        key, colon, _ = line.partition(":")
+        if key[:1] == " " and key.strip() in (KEY, FOR_KEY) and _YAML_ERROR.search(reason):
+            return f"line {number} has an indented `{key.strip()}`. Move it to the top level."
+        if colon and key in Hints.__struct_fields__ and re.search(rf"\b{key}\b", reason):
+            return f"line {number} has `{key}` at the top level. Indent it under {KEY}."
+    return ""
+
+
+def misspelling_of(key: str, model: Model) -> str:
+    """Return the top-level key that was probably meant to be `key`, or an empty string."""
+    if key in model:
+        return ""
+    others = {name.lower(): name for name in model if name not in (KEY, FOR_KEY)}
+    matches = get_close_matches(key, others, n=1, cutoff=MIN_SIMILARITY)
+    return others[matches[0]] if matches else ""
+
+
+def why_no_services(model: Model, files: Sequence[Path]) -> str:
+    """Return why these files look like a description but are none, or an empty string."""
+    names = " and ".join(map(os.path.relpath, files))
+    if wrong := misspelling_of(FOR_KEY, model):
+        return f"{names} has no services, and no {FOR_KEY}. Write that instead of `{wrong}`."
+    if KEY in model:
+        return (
+            f"{names} has {KEY}, but no services. If it describes a compose file, name that file "
+            f"with `{FOR_KEY}: PATH` at the top level, without indentation."
+        )
+    return ""

@@ -1,0 +1,45 @@
+"""Which dollar signs compose would replace in a command."""
+
+import pytest
+
+from straybit.targets.compose.description.dollars import SingleDollar, find_single_dollars
+from straybit.targets.compose.description.hints import Hints
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "$KEY",
+        "${KEY}",
+        "${KEY:-a}",
+        "${KEY-a}",
+        "${KEY:?a}",
+        "${A:-$KEY}",
+        "$$$KEY",
+        "\\$KEY.$KEY",
+        "'$KEY'",
+        "$KEYé",
+        "$$ID$KEY",
+    ],
+)
+def test_a_single_dollar_sign_is_found(text):
+    """Quotes and backslashes mean nothing to compose, and its names are ASCII."""
+    source = {"x-straybit": {"delete": {"db": f"rm {text}"}}}
+    assert find_single_dollars(source) == [SingleDollar("delete", "db", ("KEY",))]
+
+
+@pytest.mark.parametrize(
+    "text", ["$$KEY", "$${KEY}", "$$$$KEY", "$KEYSPACE", "${IDENTITY}", "$KEY_2", "$ID2", "$key"]
+)
+def test_other_dollar_signs_are_left_alone(text):
+    """They are escaped, or belong to other variables."""
+    assert not find_single_dollars({"x-straybit": {"delete": {"db": f"rm {text}"}}})
+
+
+def test_every_command_is_searched_and_nothing_else():
+    """The keys of S3 may well come from a variable `KEY`."""
+    commands = {key: {"db": "$VALUE $ID"} for key in Hints().commands}
+    others = {"s3": {"db": {"access_key": "$KEY"}}, "checks": {"crc": "$ID"}}
+    mistakes = find_single_dollars({"x-straybit": commands | others})
+    assert mistakes == [SingleDollar(key, "db", ("VALUE", "ID")) for key in commands]
+    assert find_single_dollars({"x-straybit": {"traffic": "buy $ID"}})
