@@ -60,3 +60,23 @@ def describe_file(name: str, path: Path) -> Iterator[str]:
         for element in ElementTree.parse(path).iter():
             yield f"{name} has <{element.tag}>"
             yield from (f"{name} <{element.tag}> has {attribute}" for attribute in element.attrib)
+
+
+def lacking(then: object, now: object, path: str = "") -> list[str]:
+    """Return the paths at which `now` lacks something that `then` has, or says something else.
+
+    New keys are no loss.
+    """
+    if isinstance(then, dict) and isinstance(now, dict):
+        gone = [f"{path}.{key} is gone" for key in then if key not in now]
+        kept = [key for key in then if key in now]
+        return gone + [
+            lost for key in kept for lost in lacking(then[key], now[key], f"{path}.{key}")
+        ]
+    if isinstance(then, list) and isinstance(now, list) and len(then) == len(now):
+        return [
+            lost
+            for n, (a, b) in enumerate(zip(then, now, strict=True))
+            for lost in lacking(a, b, f"{path}[{n}]")
+        ]
+    return [] if then == now else [f"{path}: {now!r} instead of {then!r}"]

@@ -46,7 +46,12 @@ MODULES = (
 """The modules that the documentation shows to users."""
 
 NAMES = {
+    "straybit.apps.follow.history.replay": ("judge_history",),
     "straybit.follow.history.replay": ("judge_history",),
+    "straybit.search.systems.clients": ("HOST", "RespClient"),
+    "straybit.search.systems.history": ("StoredValue",),
+    "straybit.search.systems.programs": ("Program",),
+    "straybit.search.systems.replicated": ("Replicated",),
     "straybit.systems.clients": ("HOST", "RespClient"),
     "straybit.systems.history": ("StoredValue",),
     "straybit.systems.programs": ("Program",),
@@ -87,7 +92,7 @@ FIXTURES = """
 import socket
 import pytest
 import surface
-from straybit import BitFlip, pytest_plugin
+from straybit import BitFlip, Kill, Storm, pytest_plugin
 from straybit_nodes.topology import Topology
 
 @pytest.fixture
@@ -119,6 +124,12 @@ def test_trial(cluster):
     with cluster.trial(BitFlip("gossip-1:gossip-2", message="state", field="version", bit=62)) as trial:
         pass
     surface.ANSWERS.extend(surface.describe_fields("trial.record", trial.record))
+
+def test_storm(cluster):
+    with cluster.trial(Storm(rounds=1, faults=[Kill], hold_s=[1])) as storm:
+        pass
+    surface.ANSWERS.extend(surface.describe_fields("storm.record", storm.record))
+    surface.ANSWERS.extend(surface.describe_fields("storm.record.rounds[]", storm.record.rounds[1]))
 
 def test_partition(cluster):
     with cluster.partition("gossip-1:gossip-2") as partition:
@@ -300,9 +311,19 @@ def exported_names(module: ModuleType) -> list[str]:
     defined = (
         name for name, value in vars(module).items() if getattr(value, "__module__", home) == home
     )
-    return getattr(module, "__all__", None) or [
-        name for name in defined if not name.startswith("_")
-    ]
+    public = [name for name in defined if not name.startswith("_")]
+    names = getattr(module, "__all__", None) or public
+    return [name for name in names if not is_standard(name, getattr(module, name))]
+
+
+def is_standard(name: str, value: object) -> bool:
+    """Return whether the standard library has this value under this name.
+
+    The `__all__` of a moved module also lists what that module has imported.
+    """
+    home = getattr(value, "__module__", None) or ""
+    is_in_library = home.partition(".")[0] in sys.stdlib_module_names
+    return is_in_library and getattr(sys.modules[home], name, None) is value
 
 
 def recorded_names(module: str) -> Iterator[str]:
@@ -472,6 +493,7 @@ SECTIONS: dict[str, Callable[[], Iterator[str]]] = {
     "disruptions": outputs.disruption_facts,
     "systems": outputs.system_facts,
     "json": outputs.json_facts,
+    "runs": outputs.run_facts,
 }
 
 

@@ -8,13 +8,22 @@ import pytest
 from programs import STORED
 
 RECIPES = STORED / "0.6/recipes"
+SMALLEST = """
+import pytest
+from straybit_nodes.topology import Region, Topology
+
+@pytest.fixture
+def straybit_target():
+    return Topology((Region("eu", 3, 1),))
+"""
 
 
 @pytest.mark.parametrize("file", ["test_freeze.py", "test_notes_client.py", "test_latency.py"])
-def test_a_fault_a_client_and_a_checker_work(file, pytester):
+def test_a_fault_a_client_and_a_checker_work(file, pytester, warm_pytest):
     """The test of each recipe passes."""
     shutil.copytree(RECIPES, pytester.path, dirs_exist_ok=True)
-    pytester.runpytest_subprocess(file, "--straybit-backend=sim").assert_outcomes(passed=1)
+    pytester.makeconftest(SMALLEST)
+    warm_pytest.run(pytester.path, file, "--straybit-backend=sim").assert_outcomes(passed=1)
 
 
 @pytest.fixture

@@ -12,7 +12,8 @@
 | `pytest-compose/` | pytest on a compose file, with flips, a partition, a kill, a failure and a skip |
 
 Since 0.4, the run is one of `flip-under-latency`, and `pytest/` also has a recovery.
-`test_stored_checks.py` and `test_stored_experiments.py` open what checks, `follow` and `disrupt` stored.
+`test_stored_checks.py` and `test_stored_experiments.py` open what checks, `follow` and `disrupt` stored,
+and `test_stored_runs.py` the runs of 0.7.
 """
 
 import json
@@ -23,7 +24,7 @@ import subprocess
 
 import pytest
 from programs import STORED, STRAYBIT, serve_shop
-from shapes import describe_json
+from shapes import describe_json, lacking
 
 from straybit.outcome import Outcome
 from straybit_faults.client import ProxyServer
@@ -44,39 +45,11 @@ def stored(request, tmp_path, monkeypatch):
     return tmp_path
 
 
-def in_a_process(*words):
-    """Run a command in a process of its own, and return its exit code and what it printed."""
-    done = subprocess.run(
-        [*STRAYBIT, *words],
-        stdout=subprocess.PIPE,
-        stderr=subprocess.STDOUT,
-        text=True,
-        check=False,
-    )
-    return done.returncode, done.stdout
-
-
-def lacking(then, now, path=""):
-    """Paths at which `now` lacks something that `then` has, or says something else.
-
-    New keys are no loss.
-    """
-    if isinstance(then, dict) and isinstance(now, dict):
-        return [lost for key in then for lost in lacking(then[key], now.get(key), f"{path}.{key}")]
-    if isinstance(then, list) and isinstance(now, list) and len(then) == len(now):
-        return [
-            lost
-            for n, (a, b) in enumerate(zip(then, now, strict=True))
-            for lost in lacking(a, b, f"{path}[{n}]")
-        ]
-    return [] if then == now else [f"{path}: {now!r} instead of {then!r}"]
-
-
-def test_a_run_says_the_same_when_its_report_is_written_again(stored):
+def test_a_run_says_the_same_when_its_report_is_written_again(stored, straybit):
     """The journal holds everything that the result had: verdict, trials, receipts, and figures."""
     then = json.loads((stored / "run/result.json").read_bytes())
-    code, said = in_a_process("report", "run")
-    assert (code, "PASSED" in said, then["verdict"]) == (0, True, "met")
+    result = straybit("report", "run")
+    assert (result.ret, "PASSED" in result.stdout.str(), then["verdict"]) == (0, True, "met")
     assert lacking(then, json.loads((stored / "run/result.json").read_bytes())) == []
 
 
@@ -115,8 +88,7 @@ def test_a_finished_campaign_has_the_same_map(stored, straybit):
     The map that is drawn again has every bit.
     """
     then = json.loads((stored / "campaign/map.json").read_bytes())
-    code, said = in_a_process("diff", "campaign", "campaign/map.json")
-    assert code == 0, said
+    assert straybit("diff", "campaign", "campaign/map.json").ret == 0
     assert straybit("campaign", "--resume", "campaign").ret in (0, 1)
     assert (
         lacking(then["fields"], json.loads((stored / "campaign/map.json").read_bytes())["fields"])
@@ -158,10 +130,12 @@ def test_a_replay_line_still_works(line, straybit):
     assert "outcome: spread" in result.stdout.str()
 
 
-def test_the_file_of_a_cluster_is_read(stored, straybit):
+def test_the_file_of_a_cluster_is_read(stored, straybit, dead_port):
     """The cluster is gone, and the message says that, instead of complaining about the file."""
     (stored / "cl").mkdir()
-    (stored / "cluster.json").rename(stored / "cl/cluster.json")
+    card = json.loads((stored / "cluster.json").read_bytes())
+    card["keeper"][1] = dead_port  # another program may have the stored port by now
+    (stored / "cl/cluster.json").write_text(json.dumps(card))
     result = straybit("cluster", "status", "--cluster", "cl")
     assert result.ret == 2
     assert "gone" in result.stderr.str()

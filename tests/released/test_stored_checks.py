@@ -107,5 +107,6 @@ def test_the_command_that_repeats_a_finding_of_a_system_still_works():
         for trial in read(STORED / "0.3/system/result.json")["trials"]
         if trial["kind"] == "fault"
     )
-    assert run(*shlex.split(finding["replay"])[1:], "--out=again") == 1
+    command = finding["replay"].replace("valkey_pair:ValkeyPair", "quick_pair:QuickPair")
+    assert run(*shlex.split(command)[1:], "--out=again") == 1
     assert flips_and_outcomes("again/result.json") == {(*finding["flips"], "SILENT")}

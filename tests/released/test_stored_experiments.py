@@ -21,16 +21,26 @@ from pathlib import Path
 
 import msgspec
 import pytest
-from programs import DISRUPT, ORDER, STORED, STRAYBIT, serve, serve_ledger, system_variables
+from programs import (
+    DISRUPT,
+    ORDER,
+    STORED,
+    STRAYBIT,
+    serve,
+    serve_ledger,
+    system_variables,
+    together,
+)
 from shapes import describe_json
 from straybit.disrupt.history import DisruptHistory
 from straybit.disrupt.rules import rulings
 from straybit.follow.history.replay import judge_history
 
 SUITE = STORED / "0.4/suite"
+VERSIONS = ("0.4", "0.5")
 
 
-@pytest.fixture(params=["0.4", "0.5"])
+@pytest.fixture(params=VERSIONS)
 def then(request):
     """The folder with the files of one version."""
     return STORED / request.param
@@ -50,9 +60,10 @@ def store_url():
         yield f"http://127.0.0.1:{port}"
 
 
-def run(*words, **variables):
+def run(*words, folder=None, **variables):
     """Run straybit in a process of its own, and return its exit code."""
-    return subprocess.call([*STRAYBIT, *words], env=os.environ | system_variables() | variables)
+    environment = os.environ | system_variables() | variables
+    return subprocess.call([*STRAYBIT, *words], cwd=folder, env=environment)
 
 
 def read(path):
@@ -97,61 +108,96 @@ def test_a_flip_of_a_check_is_repeated(then, warm_pytest, tmp_path, store_url):
     assert [trial["flips"], trial["outcome"]] in pick(again, "flips", "outcome")
 
 
-def test_a_way_still_protects(then, store_url, capfd):
+def test_a_way_still_protects(tmp_path):
     """The baseline finds that the client no longer verifies the checksum."""
-    follow = ("follow", "--through=STORE_URL", f"--baseline={then}/way.json")
-    order = ("python", "-S", "suite/shop.py", "order")
-    assert run(*follow, "--", *order, STORE_URL=store_url, SEAL="no") == 1
-    complaint = capfd.readouterr().err.splitlines()[-1]
-    assert "GET /order" in complaint
-    assert "PUT /order" not in complaint
+
+    def follow(version):
+        baseline = f"--baseline={STORED}/{version}/way.json"
+        options = ("--through=STORE_URL", baseline, f"--out={tmp_path / version}")
+        order = ("python", "-S", "suite/shop.py", "order")
+        with serve(SUITE / "shop.py", "serve", "0") as port:
+            variables = {"STORE_URL": f"http://127.0.0.1:{port}", "SEAL": "no"}
+            return subprocess.run(
+                [*STRAYBIT, "follow", *options, "--", *order],
+                env=os.environ | system_variables() | variables,
+                stderr=subprocess.PIPE,
+                text=True,
+                check=False,
+            )
+
+    for done in together(follow, VERSIONS):
+        assert done.returncode == 1, done
+        complaint = done.stderr.splitlines()[-1]
+        assert "GET /order" in complaint
+        assert "PUT /order" not in complaint
 
 
-def test_a_hop_is_repeated(then, store_url):
-    """The stored command names the same hop, which gets the same verdict."""
-    hop = read(then / "way.json")["hops"][0]
-    options = shlex.split(hop["repeat"])[2:]
-    assert run("follow", "--out=again", *options, STORE_URL=store_url) == 0
-    again = read("again/way.json")["hops"]
-    assert [hop["message"], hop["verdict"]] in pick(again, "message", "verdict")
-
-
-def test_a_disruption_is_repeated(then):
-    """The stored command finds the duplicate again; another application's baseline lacks it."""
-    disruptions = read(then / "disruptions.json")["disruptions"]
-    (finding,) = (entry for entry in disruptions if entry["verdict"] == "duplicated")
-    options = shlex.split(finding["repeat"])[2:]
-    baseline = f"--baseline={STORED}/0.4/disruptions-compose.json"
-    with serve_ledger() as url:
-        assert run("disrupt", baseline, *options, LEDGER_URL=url) == 1
-    again = read("straybit-out/disrupt-repeat/disruptions.json")["disruptions"]
-    assert pick(again, "id", "verdict") == [[finding["id"], "duplicated"]]
-
-
-def test_a_stored_finding_does_not_fail_the_run(then):
-    """disruptions.json is a baseline."""
-    options = ("--only=charges reply lost", f"--baseline={then}/disruptions.json")
-    with serve_ledger() as url:
-        assert run(*DISRUPT, *options, "--", *ORDER, LEDGER_URL=url) == 0
-    again = read("straybit-out/disrupt/disruptions.json")["disruptions"]
-    assert pick(again, "verdict") == [["duplicated"]]
+def distinct(file, section, verdict, *keys):
+    """These keys of each version's first entry with this verdict. Equal ones need only one run."""
+    found = set()
+    for version in VERSIONS:
+        entries = read(STORED / version / file)[section]
+        first = next(entry for entry in entries if entry["verdict"] == verdict)
+        found.add(tuple(first[key] for key in keys))
+    return [pytest.param(*values, id=values[0]) for values in sorted(found)]
 
 
 @pytest.mark.parametrize(
-    ("defect", "stores", "exit_code"),
-    [("", [], 0), ("", ["--sqlite=other=seen.db"], 0), ("doubles", [], 1), ("drops", [], 1)],
+    ("message", "command"), distinct("way.json", "hops", "noticed", "message", "repeat")
 )
-def test_a_finding_that_0_4_could_not_see_is_a_warning(defect, stores, exit_code):
+def test_a_hop_is_repeated(message, command, store_url):
+    """The stored command names the same hop, which gets the same verdict."""
+    options = shlex.split(command)[2:]
+    assert run("follow", "--out=again", *options, STORE_URL=store_url) == 0
+    assert [message, "noticed"] in pick(read("again/way.json")["hops"], "message", "verdict")
+
+
+@pytest.mark.parametrize(
+    ("id_", "command"), distinct("disruptions.json", "disruptions", "duplicated", "id", "repeat")
+)
+def test_a_disruption_is_repeated(id_, command, tmp_path):
+    """The stored command finds the duplicate again; another application's baseline lacks it."""
+    options = shlex.split(command)[2:]
+    baseline = f"--baseline={STORED}/0.4/disruptions-compose.json"
+    folder = tmp_path / "ledger"
+    with serve_ledger(folder) as url:
+        assert run("disrupt", baseline, *options, folder=folder, LEDGER_URL=url) == 1
+    again = read(folder / "straybit-out/disrupt-repeat/disruptions.json")["disruptions"]
+    assert pick(again, "id", "verdict") == [[id_, "duplicated"]]
+
+
+def test_a_stored_finding_does_not_fail_the_run(tmp_path):
+    """disruptions.json is a baseline."""
+
+    def compare(version):
+        options = ("--only=charges reply lost", f"--baseline={STORED}/{version}/disruptions.json")
+        folder = tmp_path / version
+        with serve_ledger(folder) as url:
+            code = run(*DISRUPT, *options, "--", *ORDER, folder=folder, LEDGER_URL=url)
+        again = read(folder / "straybit-out/disrupt/disruptions.json")["disruptions"]
+        return code, pick(again, "verdict")
+
+    assert together(compare, VERSIONS) == [(0, [["duplicated"]])] * len(VERSIONS)
+
+
+def test_a_finding_that_0_4_could_not_see_is_a_warning(tmp_path):
     """A log of attempts or a store without a `state` neither fails the run nor hides a defect."""
     baseline = STORED / "0.4/disruptions-attempts.json"
-    options = ("--only=charges reply lost", f"--baseline={baseline}", *stores)
-    with serve(SUITE / "attempts.py", DEFECT=defect) as port:
-        url = f"http://127.0.0.1:{port}"
-        assert run(*DISRUPT, *options, "--", *ORDER, LEDGER_URL=url) == exit_code
-    report = read("straybit-out/disrupt/disruptions.json")
-    assert pick(report["disruptions"], "is_finding") == [[True]]
-    has_warning = any(limit.startswith("Only a warning") for limit in report["limits"])
-    assert has_warning == (exit_code == 0)
+
+    def compare(case):
+        stores = ["--sqlite=other=seen.db"] if case == "sqlite" else []
+        options = ("--only=charges reply lost", f"--baseline={baseline}", *stores)
+        folder = tmp_path / case
+        defect = case if case in ("doubles", "drops") else ""
+        with serve_ledger(folder, "attempts.py", DEFECT=defect) as url:
+            code = run(*DISRUPT, *options, "--", *ORDER, folder=folder, LEDGER_URL=url)
+        report = read(folder / "straybit-out/disrupt/disruptions.json")
+        assert pick(report["disruptions"], "is_finding") == [[True]], case
+        has_warning = any(limit.startswith("Only a warning") for limit in report["limits"])
+        return case, (code, has_warning)
+
+    expected = {"log": (0, True), "sqlite": (0, True), "doubles": (1, False), "drops": (1, False)}
+    assert dict(together(compare, expected)) == expected
 
 
 def test_stored_shards_are_joined(straybit):
