@@ -36,9 +36,13 @@ COLUMNS = (
     "failover",
     "power failure",
     "full disks",
-    "promises in a partition",
+    "consistency in a partition",
+    "still current?",
 )
 NO_VERDICT = Outcome.INVALID.words
+NOT_REVIEWED = "not known"
+PROMISE_WORDS = {PromiseVerdict.HELD: "held", PromiseVerdict.BROKEN: "did not hold"}
+"""The table avoids "broken", because a store may never have made the promise."""
 
 
 @dataclass(frozen=True)
@@ -88,7 +92,7 @@ def describe_outage(measurement: Measurement) -> str:
 
 
 def describe_promises(measurement: Measurement) -> str:
-    """List the promises that held and those that broke. Beside harm, none counts as held."""
+    """List the promises that held and those that did not. Beside harm, none counts as held."""
     data = measurement.test.data
     keys = data[-1].hot_keys if data else None
     if keys is None or measurement.outcome is Outcome.INVALID:
@@ -101,7 +105,7 @@ def describe_promises(measurement: Measurement) -> str:
     shown = [PromiseVerdict.BROKEN] if parts else [PromiseVerdict.HELD, PromiseVerdict.BROKEN]
     for verdict in shown:
         if names := [promise.name for promise in keys.promises if promise.verdict is verdict]:
-            parts.append(f"{verdict}: {', '.join(names)}")
+            parts.append(f"{PROMISE_WORDS[verdict]}: {', '.join(names)}")
     return "; ".join(parts) or NO_VERDICT
 
 
@@ -161,6 +165,7 @@ def read_row(store: Mapping[str, str], folder: Path) -> list[str]:
         describe_outage(tests["test_a_power_failure_loses_nothing"]),
         describe_outage(tests["test_a_full_disk"]),
         describe_promises(tests["test_overwrites_and_deletes_survive"]),
+        store.get("current", NOT_REVIEWED),
     ]
 
 
@@ -169,10 +174,16 @@ def format_row(cells: Iterable[str]) -> str:
 
 
 def find_row(page: str, store: Mapping[str, str]) -> str | None:
-    """Return the line of the page that has this store, with today's settings and promise."""
+    """Return the line of the page that has this store, with today's settings and promise.
+
+    Its last cell is replaced, since news of a later version needs no new measurement.
+    """
     name, settings, promise = (re.escape(store[key]) for key in ("name", "settings", "promise"))
-    row = re.search(rf"\| {name} \S+: {settings} \| {promise} \|.*\n", page)
-    return row[0] if row else None
+    row = re.search(rf"\| ({name} \S+: {settings} \| {promise} \| .*) \|\n", page)
+    if row is None:
+        return None
+    measured = row[1].split(" | ")[: len(COLUMNS) - 1]
+    return format_row([*measured, store.get("current", NOT_REVIEWED)])
 
 
 def fill_page(page: str, measured: Collection[str], reports: Path) -> str:

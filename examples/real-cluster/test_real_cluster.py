@@ -26,6 +26,9 @@ def test_a_partition_heals(cluster):
 
 
 def test_the_default_checksums_of_boto3_are_not_verified(cluster):
-    """A hole: boto3 sends a CRC32 and signs a SHA-256, and SeaweedFS 4.18 compares neither."""
+    """A hole: boto3 sends a CRC32 and signs a SHA-256, and SeaweedFS 4.18 compares neither.
+
+    Version 4.19 compares the CRC32.
+    """
     with cluster.trial(FaultyBalancer("lb")) as trial:
         trial.expect_outcome("SILENT")

@@ -32,6 +32,20 @@ def test_the_page_has_a_row_for_each_store(tmp_path):
     assert comparison.fill_page(PAGE, [], tmp_path) == PAGE
 
 
+def test_the_table_calls_no_promise_broken():
+    """A store may never have made it. Rows that were not measured again keep their words."""
+    assert "broken" not in comparison.TABLE.search(PAGE)[0]
+
+
+def test_news_of_a_later_version_needs_no_measurement():
+    """It replaces the last cell of the row, and no other."""
+    etcd = comparison.STORES["etcd"]
+    row = comparison.find_row(PAGE, etcd)
+    updated = comparison.find_row(PAGE, etcd | {"current": "fixed in 9.0"})
+    assert updated == row.replace("| not known |", "| fixed in 9.0 |") != row
+    assert row.count(" | ") == len(comparison.COLUMNS) - 1
+
+
 def test_an_old_row_does_not_replace_a_missing_report(tmp_path):
     """The message names the command that measures that store."""
     with pytest.raises(SystemExit, match="STORE=etcd"):
@@ -62,7 +76,7 @@ def test_an_unchecked_promise_has_not_held():
     verdicts = {"a": PromiseVerdict.HELD, "b": PromiseVerdict.UNCHECKED, "c": PromiseVerdict.BROKEN}
     promises = [PromiseCheck(name=name, verdict=verdicts[name], reason="") for name in verdicts]
     measurement = measure("passed", "MASKED", hot_keys=HotKeyCheck(promises=tuple(promises)))
-    assert comparison.describe_promises(measurement) == "held: a; broken: c"
+    assert comparison.describe_promises(measurement) == "held: a; did not hold: c"
 
 
 def test_no_promise_holds_beside_a_loss():
