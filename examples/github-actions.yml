@@ -19,8 +19,10 @@ jobs:
         image: redis:8
         ports: ["127.0.0.1:6379:6379"]
     steps:
-      - uses: actions/checkout@v4
-      - uses: actions/setup-python@v5
+      - uses: actions/checkout@v7
+        with:
+          submodules: true # STRAYBIT_SOURCE may name one
+      - uses: actions/setup-python@v7
         with:
           python-version: "3.13"
       - run: pip install "${STRAYBIT_SOURCE:?set this CI variable to the path or URL of straybit}"
@@ -29,7 +31,7 @@ jobs:
       - run: pytest --straybit-check --straybit-baseline=integrity.json --straybit-forbid-skip
       - run: cat straybit-out/check/summary.md >> "$GITHUB_STEP_SUMMARY"
         if: always() && hashFiles('straybit-out/check/summary.md') != ''
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         if: always()
         with:
           name: straybit

@@ -16,8 +16,10 @@ jobs:
     runs-on: ubuntu-latest
     timeout-minutes: 30
     steps:
-      - uses: actions/checkout@v4
-      - uses: actions/setup-python@v5
+      - uses: actions/checkout@v7
+        with:
+          submodules: true # STRAYBIT_SOURCE may name one
+      - uses: actions/setup-python@v7
         with:
           python-version: "3.13"
       - run: pip install "${STRAYBIT_SOURCE:?set this CI variable to the path or URL of straybit}"
@@ -26,7 +28,7 @@ jobs:
       - run: timeout 20m pytest chaos-tests --straybit-backend=docker --straybit-forbid-skip --straybit-report="$PWD/straybit-out/chaos"
       - run: cat straybit-out/chaos/summary.md >> "$GITHUB_STEP_SUMMARY"
         if: always() && hashFiles('straybit-out/chaos/summary.md') != ''
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         if: always()
         with:
           name: chaos

@@ -17,15 +17,17 @@ jobs:
     runs-on: ubuntu-latest # it has Docker and compose
     timeout-minutes: 30
     steps:
-      - uses: actions/checkout@v4
-      - uses: actions/setup-python@v5
+      - uses: actions/checkout@v7
+        with:
+          submodules: true # STRAYBIT_SOURCE may name one
+      - uses: actions/setup-python@v7
         with:
           python-version: "3.13"
       - run: pip install "${STRAYBIT_SOURCE:?set this CI variable to the path or URL of straybit}"
       - run: npm ci
-      - run: docker compose up --wait
+      # straybit starts the application, and stops it afterwards.
       - run: straybit disrupt --baseline disruptions.json --time 20m -- npm run e2e
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         if: always()
         with:
           name: straybit

@@ -20,18 +20,20 @@ jobs:
     runs-on: ubuntu-latest
     timeout-minutes: 60
     steps:
-      - uses: actions/checkout@v4
-      - uses: actions/setup-python@v5
+      - uses: actions/checkout@v7
+        with:
+          submodules: true # STRAYBIT_SOURCE may name one
+      - uses: actions/setup-python@v7
         with:
           python-version: "3.13"
       - run: pip install "${STRAYBIT_SOURCE:?set this CI variable to the path or URL of straybit}"
-      - uses: actions/cache/restore@v4
+      - uses: actions/cache/restore@v5
         with:
           path: previous-storm
           key: storm-${{ github.run_id }}-${{ github.run_attempt }}
           restore-keys: storm-
-      - run: docker compose up --wait
-      # pytest is stopped before the job's time limit, so that it can write its report.
+      # pytest starts the application itself.
+      # `timeout` stops pytest before the job's time limit, so that it can write its report.
       - id: pytest
         run: timeout 45m pytest chaos-tests --straybit-storm=10m --straybit-seed=random --straybit-forbid-skip --straybit-report="$PWD/straybit-out/storm"
       - run: cat straybit-out/storm/summary.md >> "$GITHUB_STEP_SUMMARY"
@@ -48,12 +50,12 @@ jobs:
       - id: keep
         if: always() && steps.pytest.outcome == 'success'
         run: rm -rf previous-storm && cp -r straybit-out/storm previous-storm
-      - uses: actions/cache/save@v4
+      - uses: actions/cache/save@v5
         if: always() && steps.keep.outcome == 'success'
         with:
           path: previous-storm
           key: storm-${{ github.run_id }}-${{ github.run_attempt }}
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         if: always()
         with:
           name: storm

@@ -7,6 +7,7 @@ chaos:
   timeout: 30 minutes
   services: ["docker:28-dind"]
   variables:
+    GIT_SUBMODULE_STRATEGY: normal # STRAYBIT_SOURCE may name a submodule
     DOCKER_HOST: tcp://docker:2376
     DOCKER_TLS_CERTDIR: /certs
     DOCKER_TLS_VERIFY: "1"

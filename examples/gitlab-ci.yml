@@ -5,6 +5,7 @@ integrity:
   timeout: 15 minutes
   services: [redis:8] # whatever your tests talk to, here as redis:6379; its data can be damaged
   variables:
+    GIT_SUBMODULE_STRATEGY: normal # STRAYBIT_SOURCE may name a submodule
     PIP_CACHE_DIR: $CI_PROJECT_DIR/.cache/pip
   cache:
     key: pip

@@ -5,14 +5,16 @@
 follow:
   tags: [shell]
   timeout: 15 minutes
+  variables:
+    GIT_SUBMODULE_STRATEGY: normal # STRAYBIT_SOURCE may name a submodule
   script:
     - python3 -m venv .venv
     - .venv/bin/pip install "${STRAYBIT_SOURCE:?set this CI variable to the path or URL of straybit}"
     - npm ci
-    - docker compose up --wait
+    # straybit starts the application, and stops it afterwards.
     - .venv/bin/straybit follow --baseline way.json -- npm run e2e
   after_script:
-    - docker compose down --volumes
+    - docker compose down --volumes # also after a job that was cancelled
   artifacts:
     when: always
     paths: [straybit-out]

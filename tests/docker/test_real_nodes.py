@@ -22,6 +22,21 @@ TUTORIAL = Path(__file__).parents[2] / "docs" / "tutorial" / "first-suite.md"
 NOT_PASSED = (TrialFailed, InvalidTrial)
 """On a busy machine, a missed time limit has no verdict."""
 
+SET_UP_JOB = """\
+services:
+  setup:
+    image: chrislusf/seaweedfs:4.18
+    entrypoint: wget -q -O /dev/null http://storage:8333/healthz
+    depends_on: {storage: {condition: service_healthy}}
+    networks: [cluster]
+"""
+PERMISSION_TEST = """
+
+def test_no_test_of_disks_would_skip(cluster):
+    assert not cluster.missing_permission()
+"""
+"""It stands in for the drafted tests of disks, which take minutes on SeaweedFS."""
+
 
 def compose(folder, *words):
     return subprocess.check_output(["docker", "compose", *words], cwd=folder, text=True)
@@ -45,8 +60,13 @@ class TestEachTestCanFail:
     @pytest.fixture(scope="class")
     @classmethod
     def straybit_systems(cls, folder):
+        """Afterwards, straybit's bucket is gone."""
         with closing(Clusters()) as systems:
             yield systems
+        url = f"http://{compose(folder, 'port', 'lb', '80').strip()}"
+        session = boto3.Session("chaos", "chaos-secret", region_name="us-east-1")
+        with closing(session.client("s3", endpoint_url=url, config=Config(proxies={}))) as s3:
+            assert s3.list_buckets()["Buckets"] == []
 
     @pytest.fixture
     def straybit_target(self, folder):
@@ -74,38 +94,43 @@ class TestEachTestCanFail:
         assert partition.dropped > 0
 
 
-def test_init_writes_a_suite_that_passes(folder, straybit, tmp_path):
-    """The tutorial's CI job passes with its two edits. Afterwards, straybit's bucket is gone."""
-    file = folder / "compose.yaml"
-    services, _, _ = file.read_text().partition("x-straybit:")
-    file.write_text(services)
-    done = straybit("init", "--file", file, tmp_path / "chaos-tests")
+@pytest.fixture
+def project(docker_engine, tmp_path, monkeypatch):
+    """The tutorial's folder, with a set-up job in its compose file. Nothing is running."""
+    shutil.copy(EXAMPLE / "Dockerfile", tmp_path)
+    services, _, _ = (EXAMPLE / "compose.yaml").read_text().partition("x-straybit:")
+    (tmp_path / "compose.yaml").write_text(services.replace("services:\n", SET_UP_JOB))
+    monkeypatch.setenv("COMPOSE_PROJECT_NAME", f"straybit-tutorial-{os.getpid()}")
+    monkeypatch.setenv("PATH", str(Path(sys.executable).parent), prepend=os.pathsep)
+    yield tmp_path
+    compose(tmp_path, "down", "--volumes", "--timeout=0")
+
+
+@pytest.mark.parametrize(
+    ("selection", "summary"),
+    [
+        pytest.param("md5 or crc or disks", " 3 passed, 7 deselected in ", id="quick"),
+        pytest.param("test_", " 9 passed, 1 xfailed in ", id="whole", marks=pytest.mark.long),
+    ],
+)
+def test_init_writes_a_suite_that_passes(project, straybit, monkeypatch, selection, summary):
+    """The tutorial's CI job passes with its one edit, and without reruns. It leaves nothing."""
+    file = project / "compose.yaml"
+    services = file.read_text()
+    done = straybit("init", "--file", file, project / "chaos-tests")
     assert done.returncode == 0, done.stderr
     assert file.read_text() == services
+    assert "chaos-secret" not in (project / "chaos-tests" / "straybit.yaml").read_text()
 
     tutorial = TUTORIAL.read_text()
-    permission = re.search(r"^  (may_restore: .*)", tutorial, re.MULTILINE)[1]
-    description = tmp_path / "chaos-tests" / "straybit.yaml"
-    description.write_text(description.read_text().replace(f"# {permission}", permission))
-    assert "chaos-secret" not in description.read_text()
     mark, function = re.search(r"(@pytest.mark.xfail.*\n)(def \w+)", tutorial).groups()
-    suite = tmp_path / "chaos-tests" / "test_chaos.py"
-    suite.write_text(suite.read_text().replace(function, mark + function))
+    suite = project / "chaos-tests" / "test_chaos.py"
+    suite.write_text(suite.read_text().replace(function, mark + function) + PERMISSION_TEST)
 
     job = re.search(r"- run: (timeout .* pytest .*)", tutorial)[1]
-    assert job in (EXAMPLE.parent / "github-own-nodes.yml").read_text()
-    environment = os.environ | {
-        "PATH": f"{Path(sys.executable).parent}{os.pathsep}{os.environ['PATH']}",
-        "PYTEST_ADDOPTS": "--reruns=2 --only-rerun=InvalidTrial",  # for a busy machine
-    }
+    monkeypatch.setenv("PYTEST_ADDOPTS", f"-p no:rerunfailures -k '{selection}'")
     words = ["sh", "-c", job]
-    done = subprocess.run(
-        words, cwd=tmp_path, env=environment, capture_output=True, text=True, check=False
-    )
-    assert done.returncode == 0, done.stdout
-    assert " 8 passed, 1 xfailed" in done.stdout, done.stdout
-
-    url = f"http://{compose(folder, 'port', 'lb', '80').strip()}"
-    session = boto3.Session("chaos", "chaos-secret", region_name="us-east-1")
-    with closing(session.client("s3", endpoint_url=url, config=Config(proxies={}))) as s3:
-        assert s3.list_buckets()["Buckets"] == []
+    done = subprocess.run(words, cwd=project, capture_output=True, text=True, check=False)
+    assert done.returncode == 0, done.stdout + done.stderr
+    assert summary in done.stdout, done.stdout
+    assert compose(project, "ps", "--all", "--quiet") == ""
