@@ -16,7 +16,7 @@ include make/environment.mk make/programs.mk make/image.mk
 include make/chaos.mk make/tests.mk make/measurements.mk
 
 .DEFAULT_GOAL := help
-.PHONY: demo chaos chaos-real chaos-garage chaos-minio test unit check test-slow test-docker docs clean help help-all
+.PHONY: demo chaos chaos-real chaos-garage chaos-minio test unit check test-docker docs clean help help-all
 
 ### Try straybit
 demo: $(VENV)/.ready $(IMAGE_FOR_BACKEND) ## replay both S3 incidents of 2008, without and with defences, and write a report
@@ -31,8 +31,8 @@ chaos-garage: chaos-on-garage ## run examples/garage, with bit rot on three Gara
 chaos-minio: chaos-on-minio ## run examples/minio, where a storm usually finds a lost object; needs a Docker engine
 
 ### Work on straybit
-test: $(VENV)/.ready ## run the tests; takes a few minutes
-	$(PYTEST) $(SPREAD) -m 'not slow and not proof and $(HERE)' $(LATER) $(PYTEST_ARGS)
+test: $(VENV)/.ready ## run the quick tests
+	$(PYTEST) $(SPREAD) --stage tests $(PYTEST_ARGS)
 
 unit: $(VENV)/.ready ## run only the unit tests, or the quick tests in UNIT
 	$(PYTEST) $(SPREAD) $(UNIT) -m 'not slow and not proof and $(HERE)' $(PYTEST_ARGS)
@@ -43,12 +43,8 @@ check: $(VENV)/.dev ## run ruff, mypy and the test of the import rules
 	$(BIN)/mypy
 	$(BIN)/pytest -q tests/unit/test_arrows.py
 
-test-slow: $(VENV)/.dev ## run the other tests: whole incidents, commands, pytest with the plugin, every example in the documentation
-	$(PYTEST) $(SPREAD_CLUSTERS) -m 'slow and not proof and not alone and $(HERE)$(AND_ONLY)' $(PYTEST_ARGS)
-	$(PYTEST) $(ALONE) -m 'slow and not proof and alone and $(HERE)$(AND_ONLY)' $(PYTEST_ARGS)
-
 test-docker: image $(VENV)/.dev ## run the tests in containers; needs a Docker engine
-	STRAYBIT_REQUIRE_DOCKER=1 $(PYTEST) -m 'docker$(AND_ONLY)' $(PYTEST_ARGS)
+	STRAYBIT_REQUIRE_DOCKER=1 $(PYTEST) -m docker $(PYTEST_ARGS)
 
 docs: $(VENV)/.docs ## build the documentation site in build/docs; every warning is an error
 	$(BIN)/sphinx-build -q -W --keep-going -n -d build/doctrees docs build/docs

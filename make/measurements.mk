@@ -10,7 +10,7 @@ LANES ?= 2
 compare-stores: $(VENV)/.dev ## write the table of real stores in docs/results/clusters.md; STORE repeats only one; run it under .ci/engine
 	rm -rf "straybit-out/stores/$(notdir $(STORE))"
 	STRAYBIT_REQUIRE_DOCKER=1 $(PYTEST) -v -m docker tests/docker/init/test_known_stores.py \
-		-k 'not without-storm$(if $(STORE), and $(STORE))' $(PYTEST_ARGS); \
+		-k 'not needs_no_edit$(if $(STORE), and $(STORE))' $(PYTEST_ARGS); \
 	status=$$?; $(BIN)/python benchmarks/comparison.py $(STORE) && exit $$status
 
 recall: $(VENV)/.dev ## run straybit on published bugs; PAIRS chooses; run it as `.ci/engine make recall`

@@ -19,7 +19,7 @@ DRIVERS_SERVERS := $(DRIVERS)/servers/.ready
 PORCUPINE := $(CACHE)/porcupine/oracle
 
 ### Programs for tests
-.PHONY: s3-programs client-programs
+.PHONY: s3-programs client-programs npm
 s3-programs: $(S3_READY) ## install aws, s3cmd, rclone and the MinIO client in the cache
 
 client-programs: $(DRIVERS_PYTHON) $(DRIVERS_NODE) $(DRIVERS_GO) $(DRIVERS_JAVA) $(DRIVERS_SERVERS) $(MONGOD) ## install the servers and libraries for `make clients` in the cache
@@ -49,8 +49,10 @@ $(DRIVERS_PYTHON):
 	$(@D)/bin/pip install --quiet --disable-pip-version-check -r tests/clients/python/requirements.txt
 	@touch $@
 
-$(DRIVERS_NODE):
+npm:
 	@command -v npm >/dev/null || { echo "the clients for Node are fetched with npm, and there is none on the path: install Node.js" >&2; exit 2; }
+
+$(DRIVERS_NODE): | npm
 	rm -rf $(@D) && mkdir -p $(@D) && cp tests/clients/node/package.json $(@D)
 	cd $(@D) && npm install --loglevel error --no-audit --no-fund
 	@touch $@

@@ -3,14 +3,7 @@
 PYTEST = $(BIN)/pytest --reruns 4 --only-rerun NoVerdict -rfER
 # Three workers keep two cores busy, since many tests wait for a timeout or for another process.
 SPREAD := -n 3 --dist worksteal
-# A cluster at work needs most of a core. Three of them starve each other, and their trials have no verdict.
-SPREAD_CLUSTERS := -n 2 --dist worksteal
 HERE := not docker and not fetched
-# Markers that narrow test-slow, test-docker and commands, such as ONLY='not long'.
-ONLY ?=
-AND_ONLY = $(if $(ONLY), and ($(ONLY)))
-ALONE = $(shell grep -rl --include='*.py' mark.alone tests)
-LATER := $(addprefix --ignore=tests/,answers docker docs plugin quality released systems)
 
 SEED ?= $(shell date +%j)
 MUTANTS ?= 80
@@ -25,25 +18,24 @@ LOWEST_TESTS ?= tests/integration/chaos/workload/test_s3_clients.py tests/unit/c
 JUDGES := tests/unit/test_outcome.py tests/unit/report/test_result.py tests/unit/test_stats.py tests/unit/search/scenarios/test_june_judge.py tests/unit/search/scenarios/test_july_judge.py
 
 ### More tests
-.PHONY: package answers test-lowest test-lowest-alone test-proofs mutants mutants-sample controls oracle conformance commands clients applications systems browser s3-clients proxy-long storage-long fuzz
-package: $(VENV)/.dev ## build the source archive and the wheel, install them elsewhere, and try them
-	$(PYTEST) tests/package $(PYTEST_ARGS)
+.PHONY: package test-lowest mutants mutants-sample controls oracle conformance commands clients applications systems browser s3-clients proxy-long storage-long fuzz
 
-answers: $(VENV)/.dev ## compare the verdicts of all commands on one small shop; part of test-slow
-	$(PYTEST) tests/answers $(PYTEST_ARGS)
+# `make stage-NAME` runs the tests that tests/stages.toml gives to a stage of CI.
+# Below, a stage that needs programs has them as prerequisites.
+stage-%: $(VENV)/.dev
+	STRAYBIT_REQUIRE_DOCKER=1 STRAYBIT_APPLICATIONS= $(PYTEST) --stage $* $(PYTEST_ARGS)
+
+stage-docker-backend stage-s3-clients: $(S3_READY)
+stage-docker-backend stage-s3-clients: export STRAYBIT_S3_CLIENTS = $(S3_CLIENTS)/bin
+
+package: stage-package ## build the source archive and the wheel, install them elsewhere, and try them
 
 # pytest 7.4 needs `pythonpath` for relative imports between test modules.
-test-lowest test-lowest-alone $(LOWEST)/.lowest: BIN := $(LOWEST)/bin
-test-lowest: $(LOWEST)/.lowest ## run the quick tests of the plugin and the commands, and the chaos suite in the simulator, with the lowest version of every dependency
+test-lowest $(LOWEST)/.lowest: BIN := $(LOWEST)/bin
+test-lowest: $(LOWEST)/.lowest ## run the quick tests of the plugin and the commands, and the chaos suite in the simulator, with the lowest version of every dependency; needs the whole machine
 	STRAYBIT_LOWEST=1 $(PYTEST) -o pythonpath=. tests/unit/test_versions.py $(LOWEST_TESTS) -m 'not proof and not alone and $(HERE)' $(PYTEST_ARGS)
 	$(BIN)/pytest examples/chaos --straybit-backend=sim --straybit-report=$(abspath $(OUT))/lowest -p no:cacheprovider $(PYTEST_ARGS)
-
-test-lowest-alone: $(LOWEST)/.lowest ## run the README's test on processes with the lowest versions; needs the whole machine
 	STRAYBIT_LOWEST=1 $(PYTEST) -o pythonpath=. tests/plugin/test_plugin.py -m 'alone and $(HERE)' $(PYTEST_ARGS)
-
-test-proofs: $(VENV)/.dev ## run the long tests: every defence off and on, killed and slow nodes, random operations
-	$(PYTEST) $(SPREAD_CLUSTERS) -m 'proof and not alone and $(HERE)' $(PYTEST_ARGS)
-	$(PYTEST) $(ALONE) -m 'proof and alone and $(HERE)' $(PYTEST_ARGS)
 
 mutants: $(VENV)/.dev ## plant MUTANTS small defects in the code that decides verdicts, and check that tests fail; SEED chooses them (default: the date)
 	$(BIN)/python benchmarks/mutants.py --seed $(SEED) --count $(MUTANTS)
@@ -54,32 +46,33 @@ mutants-sample: $(VENV)/.dev ## plant twelve defects in modules whose tests take
 controls: $(VENV)/.dev ## run 10,000 simulated and 500 real trials that change nothing while nodes fail, and check that there is no alarm
 	STRAYBIT_SIMULATED_TRIALS=10000 STRAYBIT_TRIALS=500 $(BIN)/pytest --timeout 7200 -m 'not docker' tests/cluster/test_controls.py $(PYTEST_ARGS)
 
-oracle: $(VENV)/.dev $(PORCUPINE) ## compare the checker of linearizability with Porcupine on 30,000 histories
-	STRAYBIT_PORCUPINE=$(PORCUPINE) $(PYTEST) -rP tests/oracle $(PYTEST_ARGS)
+oracle: stage-oracle ## compare the checker of linearizability with Porcupine on 30,000 histories
+stage-oracle: $(PORCUPINE)
+stage-oracle: export STRAYBIT_PORCUPINE = $(PORCUPINE)
+stage-oracle: PYTEST += -rfERP
 
-conformance: $(VENV)/.dev $(TOXIPROXY) ## compare the proxy with the real Toxiproxy, and test it with the clients for Node and Go
-	@command -v npm >/dev/null || { echo "the client for Node is fetched with npm, and there is none on the path: install Node.js" >&2; exit 2; }
-	STRAYBIT_CLIENTS=$(CACHE)/clients STRAYBIT_TOXIPROXY=$(TOXIPROXY) $(PYTEST) tests/integration/faults/test_clients.py tests/integration/faults/test_conformance.py tests/integration/faults/test_toxics.py $(PYTEST_ARGS)
+conformance: stage-conformance $(TOXIPROXY) ## compare the proxy with the real Toxiproxy, and test it with the clients for Node and Go
+	STRAYBIT_TOXIPROXY=$(TOXIPROXY) $(PYTEST) tests/integration/faults/test_conformance.py tests/integration/faults/test_toxics.py $(PYTEST_ARGS)
+stage-conformance: npm
+stage-conformance: export STRAYBIT_CLIENTS = $(CACHE)/clients
 
-# These three files have targets of their own.
-OWN_TARGETS := $(addprefix --ignore=tests/integration/,faults/test_clients.py nodes/storage/test_clients.py report/test_browser.py)
-commands: $(VENV)/.dev $(S3_READY) $(MONGOD) ## run commands, and clients of databases and brokers, with flipped bits; needs the programs in .ci/run
-	STRAYBIT_AWS=$(S3_CLIENTS)/bin/aws STRAYBIT_MONGOD=$(MONGOD) $(PYTEST) $(SPREAD_CLUSTERS) tests/integration tests/docs $(OWN_TARGETS) -m 'fetched$(AND_ONLY)' $(PYTEST_ARGS)
+commands: stage-commands ## run commands, and clients of databases and brokers, with flipped bits; needs the programs in .ci/run
+stage-commands: $(S3_READY) $(MONGOD)
+stage-commands: export STRAYBIT_AWS = $(S3_CLIENTS)/bin/aws
+stage-commands stage-clients: export STRAYBIT_MONGOD = $(MONGOD)
 
-clients: $(VENV)/.dev client-programs ## flip a random amount between real servers and their usual clients in four languages; needs the programs in .ci/run
-	STRAYBIT_DRIVERS=$(DRIVERS) STRAYBIT_MONGOD=$(MONGOD) $(PYTEST) tests/clients $(PYTEST_ARGS)
+clients: stage-clients ## flip a random amount between real servers and their usual clients in four languages; needs the programs in .ci/run
+stage-clients: client-programs
+stage-clients: export STRAYBIT_DRIVERS = $(DRIVERS)
 
-applications: $(VENV)/.dev ## follow a value through real applications; APPLICATIONS chooses; run it as `.ci/engine make applications`
-	STRAYBIT_APPLICATIONS='$(APPLICATIONS)' $(PYTEST) tests/applications $(PYTEST_ARGS)
+applications: image $(VENV)/.dev ## follow a value through real applications; APPLICATIONS chooses; run it as `.ci/engine make applications`
+	STRAYBIT_REQUIRE_DOCKER=1 STRAYBIT_APPLICATIONS='$(APPLICATIONS)' $(PYTEST) tests/applications $(PYTEST_ARGS)
 
-systems: $(VENV)/.dev ## repeat the main findings in etcd, NATS, PostgreSQL, Valkey and S3, with straybit and by hand; needs the programs in .ci/run
-	$(PYTEST) $(SPREAD) tests/systems $(PYTEST_ARGS)
+systems: stage-systems ## repeat the main findings in etcd, NATS, PostgreSQL, Valkey and S3, with straybit and by hand; needs the programs in .ci/run
 
-browser: $(VENV)/.dev ## test reports in Chromium: on a phone, without scripts, and from a hostile journal; needs Chromium
-	$(PYTEST) tests/integration/report/test_browser.py -m fetched $(PYTEST_ARGS)
+browser: stage-browser ## test reports in Chromium: on a phone, without scripts, and from a hostile journal; needs Chromium
 
-s3-clients: $(VENV)/.dev $(S3_READY) ## test a storage node with aws, s3cmd, rclone and the MinIO client
-	STRAYBIT_S3_CLIENTS=$(S3_CLIENTS)/bin $(PYTEST) tests/integration/nodes/storage/test_clients.py $(PYTEST_ARGS)
+s3-clients: stage-s3-clients ## test a storage node with aws, s3cmd, rclone and the MinIO client
 
 proxy-long: $(VENV)/.dev ## test the proxy with 300,000 random conversations, 100,000 streams, 105,000 flips, and 10 GB compared byte by byte
 	STRAYBIT_EXAMPLES=100000 $(BIN)/pytest --timeout 7200 --durations=4 tests/unit/faults/proxy/test_owners.py tests/unit/faults/proxy/test_editing.py

@@ -1,5 +1,5 @@
 """For all tests: Ctrl-C works, a busy machine is no failure,
-and a missing container engine is reported.
+and a missing container engine is reported. tests/support/stage_plugin.py adds `--stage`.
 """
 
 import gc
@@ -22,13 +22,13 @@ from straybit.quoting import gate
 from straybit_faults.descriptors import raise_descriptor_limit
 
 TESTS = Path(__file__).parent
-SLOW_FOLDERS = {"docs", "plugin", "quality", "released"}
-"""Folders whose tests are all marked `slow`."""
 REQUIRED = "STRAYBIT_REQUIRE_DOCKER"
 """Set by `make test-docker` and CI: there a missing engine is a failure, and no skip."""
 
 # In its importlib mode, pytest adds no folder to the path.
 sys.path.insert(0, str(TESTS / "support"))
+
+pytest_plugins = ["stage_plugin"]
 
 settings.register_profile("straybit", deadline=None, suppress_health_check=[HealthCheck.too_slow])
 settings.register_profile("few", settings.get_profile("straybit"), max_examples=20)
@@ -96,18 +96,8 @@ def pytest_sessionstart(session):
 
 @pytest.hookimpl(tryfirst=True)  # before markers are looked at
 def pytest_collection_modifyitems(items):
-    """What starts containers by the dozen is left to the proofs,
-    some folders to `make test-slow`, and the tests in long.txt to `.ci/run long`.
-    """
-    lines = (TESTS / "long.txt").read_text().splitlines()
-    long_tests = tuple(f"tests/{line}" for line in lines if line and not line.startswith("#"))
+    """Skip the tests that need Linux on other systems."""
     for item in items:
-        if item.nodeid.startswith(long_tests):
-            item.add_marker("long")
-        if item.path.relative_to(TESTS).parts[0] in SLOW_FOLDERS:
-            item.add_marker("slow")
-        if item.get_closest_marker("docker") and item.get_closest_marker("long_in_containers"):
-            item.add_marker("proof")
         if sys.platform != "linux" and (mark := item.get_closest_marker("linux")):
             item.add_marker(pytest.mark.skip(reason=f"it needs Linux's {mark.args[0]}"))
 

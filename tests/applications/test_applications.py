@@ -13,7 +13,7 @@ import pytest
 
 from straybit_faults.identity import matches
 
-pytestmark = [pytest.mark.fetched, pytest.mark.timeout(3600)]
+pytestmark = [pytest.mark.docker, pytest.mark.timeout(3600)]
 
 HERE = Path(__file__).parent
 STRAYBIT = str(Path(sys.executable).with_name("straybit"))

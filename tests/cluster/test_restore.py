@@ -33,7 +33,6 @@ def test_no_recovery_does_nothing(gossip):
 
 
 @pytest.mark.slow
-@pytest.mark.long_in_containers
 def test_rolling_restart_restarts_everyone(cluster):
     """A rolling restart replaces every process, one server after another,
     and the cluster is steady afterwards.
@@ -82,7 +81,6 @@ def test_node_that_keeps_its_state_is_caught_at_the_gate(cluster):
 
 
 @pytest.mark.slow
-@pytest.mark.long_in_containers
 def test_killed_node_comes_back_with_a_staged_restore(backend):
     """A node that is dead when the restore begins is started first, so that it is restored too."""
     with backend.start(Topology.gossip_only(3)) as cluster:

@@ -12,8 +12,6 @@ from straybit.targets.reference.control import Control
 from straybit.targets.reference.on_processes import ProcessBackend
 from straybit_nodes.topology import Topology
 
-pytestmark = pytest.mark.long_in_containers
-
 GOSSIP = Topology.gossip_only(3)
 ONLY_PROCESSES = pytest.mark.parametrize("backend", ["process"], indirect=True, scope="session")
 """For what containers have otherwise, or not at all; tests/docker has what holds for them."""

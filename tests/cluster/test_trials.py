@@ -10,7 +10,6 @@ from straybit.chaos.trial.trial import Trial
 from straybit_nodes.defences import parse_defences
 from straybit_nodes.topology import Topology
 
-pytestmark = pytest.mark.long_in_containers
 ON_PROCESSES = pytest.mark.parametrize("backend", ["process"], indirect=True)
 """Freezing a container takes longer than a message,
 and who ended one is tested in tests/docker/test_containers.py.

@@ -86,10 +86,7 @@ def run_suite(pytester, ending):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(
-    "moment",
-    [pytest.param(moment, marks=() if "end" in moment else pytest.mark.long) for moment in ENDINGS],
-)
+@pytest.mark.parametrize("moment", ENDINGS)
 def test_the_run_fails_and_names_the_last_fault(pytester, moment):
     """That is a failure, and not a missing verdict. The report says so, too."""
     result = run_suite(pytester, ENDINGS[moment])
@@ -127,7 +124,6 @@ def test_next(cluster): pass
 
 
 @pytest.mark.docker
-@pytest.mark.long
 def test_a_cluster_that_its_fixture_has_stopped_is_no_late_harm(
     pytester, docker_engine, monkeypatch
 ):

@@ -50,7 +50,6 @@ def test_a_loss_that_drops_nothing_has_no_verdict(cluster):
         trial.watch(0.5)
 
 
-@pytest.mark.long
 @pytest.mark.parametrize("other", [Isolate("node-3"), Kill("node-3")], ids=repr)
 @pytest.mark.parametrize("straybit_budgets", [{"recovered": 30.0}])
 def test_a_loss_combines_with_an_outage(cluster, other):

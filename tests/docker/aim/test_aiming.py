@@ -135,7 +135,6 @@ def test_a_flip_follows_a_write(cluster):
     assert trial.record.replay.startswith("straybit replay")
 
 
-@pytest.mark.long
 def test_a_write_that_cannot_be_seen_is_found_by_its_size(cluster, caplog):
     """The user is told that the flip is a guess."""
     with switched_on(cluster, "secret"):

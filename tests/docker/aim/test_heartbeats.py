@@ -8,7 +8,7 @@ import pytest
 from straybit import BitFlip, InvalidTrial
 from straybit.targets.reference.clusters import Clusters
 
-pytestmark = [pytest.mark.docker, pytest.mark.long, pytest.mark.timeout(400)]
+pytestmark = [pytest.mark.docker, pytest.mark.timeout(400)]
 
 
 @pytest.fixture(scope="module")

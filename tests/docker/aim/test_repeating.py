@@ -77,7 +77,6 @@ def test_a_replay_has_the_workload_and_its_ledger(compose, replay, file):
     assert (trial.outcome, trial.replay.startswith(command)) == ("SILENT", True)
 
 
-@pytest.mark.long
 @pytest.mark.parametrize("file", [REPLICAS])
 def test_a_campaign_provokes_the_writes_of_a_group(compose, straybit, replay, file, tmp_path):
     """Only a write uses that port, so the replay command must provoke one, too."""

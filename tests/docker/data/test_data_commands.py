@@ -70,7 +70,6 @@ def test_a_reset_neither_erases_nor_hides_writes(start):
         cluster.trial(Kill(cluster.leader())).play()
 
 
-@pytest.mark.long
 @pytest.mark.parametrize(
     ("defect", "message"),
     [
@@ -89,7 +88,6 @@ def test_printing_an_id_is_not_enough(start, defect, message):
         cluster.trial(Kill("node#1")).play()
 
 
-@pytest.mark.long
 @pytest.mark.parametrize(
     ("commands", "message"),
     [
@@ -127,7 +125,6 @@ def test_put_and_get_alone_take_both_workloads(start):
         cluster.trial(Kill("node"), workload="mixed").play()
 
 
-@pytest.mark.long
 @pytest.mark.parametrize("get", ["cat /tmp/$$KEY", "cat /tmp/$$KEY || echo nil"])
 def test_a_get_that_mishandles_an_absent_key_is_an_error(start, get):
     """The message says what it must do."""

@@ -89,7 +89,6 @@ def test_the_store(cluster):
 """
 
 
-@pytest.mark.long
 def test_bit_rot_says_what_to_change(run_suite):
     """A fault that was never applied is no failure, and an unknown rejection is shown."""
     description = {

@@ -60,7 +60,7 @@ def run_suite(docker_engine, tmp_path):
 
 @pytest.mark.parametrize(
     ("on_damage", "result"),
-    [("cp /backup /data/ids", "PASSED"), pytest.param("exit 1", "FAILED", marks=pytest.mark.long)],
+    [("cp /backup /data/ids", "PASSED"), ("exit 1", "FAILED")],
 )
 def test_an_unnamed_check_is_shown_with_its_pattern(run_suite, on_damage, result):
     """The other lines of a restart are left out."""
@@ -70,7 +70,6 @@ def test_an_unnamed_check_is_shown_with_its_pattern(run_suite, on_damage, result
     assert "warning:" not in output.lower()
 
 
-@pytest.mark.long
 def test_a_log_is_needed_only_to_tell_a_refusal_from_a_crash(run_suite):
     """A kill needs none."""
     output = run_suite(KILL + ROT, logging={"driver": "none"})
@@ -96,7 +95,6 @@ def test_a_limit_is_named_and_gives_no_verdict(run_suite):
     assert "1 passed, 2 errors" in output
 
 
-@pytest.mark.long
 def test_a_limit_that_is_too_low_for_any_test_is_named(run_suite):
     """The user's commands are not blamed."""
     output = run_suite(KILL, pids_limit=10)

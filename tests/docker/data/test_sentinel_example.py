@@ -38,7 +38,6 @@ def test_the_writes_of_the_isolated_leader_are_lost(run_example):
     assert re.match(headline, test["results"][0]["message"])
 
 
-@pytest.mark.long
 def test_waiting_for_a_replica_loses_nothing(run_example, capfd):
     """The pass says what it has read, and how long the failover took."""
     test = run_example("1")

@@ -2,7 +2,7 @@
 
 import pytest
 
-pytestmark = [pytest.mark.docker, pytest.mark.long, pytest.mark.timeout(1200)]
+pytestmark = [pytest.mark.docker, pytest.mark.timeout(1200)]
 
 OPTIONS = ("--budget=20s", "--wait=20s", "--only=worker killed", "--only=COMMIT invoice lost")
 

@@ -12,6 +12,9 @@ import tomllib
 from pathlib import Path
 
 import pytest
+from known_harm import find_unknown_harm
+
+from straybit.report.write import load_result
 
 pytestmark = [pytest.mark.docker, pytest.mark.timeout(1800)]
 
@@ -81,10 +84,8 @@ AFTER_POWER_LOSS = {
     **dict.fromkeys(["garage", "seaweedfs"], "failed [A-Z]+"),
 }
 EXITS_ON_A_FULL_DISK = ("etcd", "mongodb")
-MAY_FAIL_A_STORM = ("sentinel", "valkey-cluster", "minio", "garage")
-"""A short storm may get as far as the losses of these stores. All others must pass."""
-QUICK = ("redis", "etcd", "garage")
-"""These are part of every CI run, and run already when `init` comes. straybit starts the others."""
+STARTED_BY_THE_USER = ("redis", "etcd", "garage")
+"""These run already when `init` comes. straybit starts the others."""
 
 FULL_DISK_TEST = """\
 from contextlib import suppress
@@ -166,28 +167,29 @@ def keep_version(project, store):
     (REPORTS / store / "version.txt").write_text(output)
 
 
-@pytest.mark.parametrize(
-    ("store", "has_storm"),
-    [
-        *((store, store == "redis") for store in QUICK),  # a storm takes a minute or two
-        *(pytest.param(one, True, marks=pytest.mark.long) for one in VERDICTS if one != "redis"),
-    ],
-    ids={True: "with-storm", False: "without-storm"}.get,
-)
-def test_the_drafted_suite_tells_the_truth(project, store, has_storm):
+def test_a_known_store_needs_no_edit(project, tmp_path):
+    """One drafted test shows that quickly. The stages of the stores run all of them."""
+    draft_suite(project, "redis", is_running=False)
+
+    output, verdicts = run_suite(project, tmp_path / "report", "-k", KILL)
+
+    assert_verdicts(verdicts, {KILL: INTACT}, output)
+
+
+@pytest.mark.parametrize("store", STORES)
+def test_the_drafted_suite_tells_the_truth(project, store):
     """Each test passes or fails as the store deserves."""
-    draft_suite(project, store, is_running=store in QUICK)
-    patterns = VERDICTS[store] | {POWER: AFTER_POWER_LOSS[store]}
-    if has_storm:
-        patterns[STORM] = "passed|failed" if store in MAY_FAIL_A_STORM else "passed"
-    options = [] if has_storm else ["-k", f"not {STORM}"]
+    draft_suite(project, store, is_running=store in STARTED_BY_THE_USER)
+    report = REPORTS / store / "drafted"
 
-    output, verdicts = run_suite(project, REPORTS / store / "drafted", *options)
+    output, verdicts = run_suite(project, report)
 
-    assert_verdicts(verdicts, patterns, output)
+    (storm_test,) = (test for test in load_result(report).tests if test.id.endswith(STORM))
+    assert find_unknown_harm(store, storm_test) == [], output
+    del verdicts[STORM]
+    assert_verdicts(verdicts, VERDICTS[store] | {POWER: AFTER_POWER_LOSS[store]}, output)
 
 
-@pytest.mark.long
 @pytest.mark.parametrize("store", STORES)
 def test_full_disks_lose_nothing(project, store):
     """The drafted description also serves this fault, for which `init` drafts no test."""

@@ -74,7 +74,6 @@ def test_only_the_drafted_test_skips_itself_without_permission(project):
     assert "1 failed" in output
 
 
-@pytest.mark.long
 def test_blanks_are_filled_in_and_give_more_tests(project):
     """The password is in no variable, so `init` cannot log in."""
     project.start(REDIS.format(options="--requirepass tulip-7Hq2"))

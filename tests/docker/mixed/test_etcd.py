@@ -14,7 +14,7 @@ from straybit import Isolate, Kill, Pause, Storm, TrialFailed
 from straybit.chaos.checkers.keys.promises import check_linearizability
 from straybit.chaos.storm.coverage import describe_storm
 
-pytestmark = [pytest.mark.docker, pytest.mark.long, pytest.mark.timeout(1800)]
+pytestmark = [pytest.mark.docker, pytest.mark.timeout(1800)]
 
 MEMBERS = ("a", "b", "c")
 

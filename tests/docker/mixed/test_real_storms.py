@@ -4,7 +4,7 @@ import pytest
 
 from straybit import Storm, TrialFailed
 
-pytestmark = [pytest.mark.docker, pytest.mark.long, pytest.mark.timeout(1200)]
+pytestmark = [pytest.mark.docker, pytest.mark.timeout(1200)]
 
 
 def test_a_storm_finds_the_lost_writes_of_sentinel(start):

@@ -8,7 +8,7 @@ from straybit import FaultyBalancer, Kill
 from straybit.chaos.checkers.keys.promises import check_promises
 from straybit.chaos.checkers.ledger import describe_data
 
-pytestmark = [pytest.mark.docker, pytest.mark.long, pytest.mark.timeout(900)]
+pytestmark = [pytest.mark.docker, pytest.mark.timeout(900)]
 
 MAX_TRIALS = 8
 

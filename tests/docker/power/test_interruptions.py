@@ -10,7 +10,7 @@ from straybit import PowerLoss
 from straybit.backends.containers.engine import EngineError, ask_docker
 from straybit.chaos.errors import UnsupportedError
 
-pytestmark = [pytest.mark.docker, pytest.mark.long, pytest.mark.timeout(600)]
+pytestmark = [pytest.mark.docker, pytest.mark.timeout(600)]
 
 NODE = {
     "image": "python:3.12-slim",

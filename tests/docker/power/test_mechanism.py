@@ -28,7 +28,6 @@ def writer_image(project, tmp_path):
     ask_docker(["rmi", project])
 
 
-@pytest.mark.long
 def test_synced_data_is_never_lost(writer_image, start, compose_file):
     """Plain writes are, or some of them if the cut is torn, and the result names their file."""
     service = {"image": writer_image, "command": "/writer", "volumes": ["/data"], "init": True}
@@ -104,7 +103,6 @@ def test_another_loop_device_is_never_harmed(engine):
     assert output.split() == [*["refused"] * 8, "19.99", "True"]
 
 
-@pytest.mark.long
 def test_the_doctor_tells_whether_disks_work(engine, monkeypatch):
     """Without its privileges, the agent fails as it does on a rootless engine."""
     assert check_private_disks(engine, print).ok

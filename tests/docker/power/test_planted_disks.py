@@ -5,7 +5,7 @@ import pytest
 from straybit import BitRot, EmptyDisk, FullDisk, InvalidTrial, PowerLoss, TrialFailed
 from straybit.chaos.errors import UnsupportedError
 
-pytestmark = [pytest.mark.docker, pytest.mark.long, pytest.mark.timeout(600)]
+pytestmark = [pytest.mark.docker, pytest.mark.timeout(600)]
 
 NODE = {
     "image": "python:3.12-slim",

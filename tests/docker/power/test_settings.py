@@ -100,7 +100,6 @@ def test_redis_that_always_syncs_loses_nothing(start, redis):
     trial.expect_recovered(within_s=30)
 
 
-@pytest.mark.long
 @pytest.mark.parametrize("is_safe", [False, True], ids=["unsafe", "safe"])
 @pytest.mark.parametrize("store", ["redis", "postgres", "etcd", "garage"])
 def test_a_setting_shows_three_times_in_a_row(request, start, store, is_safe):
@@ -120,7 +119,6 @@ def test_a_setting_shows_three_times_in_a_row(request, start, store, is_safe):
             restore_volumes(cluster)
 
 
-@pytest.mark.long
 def test_minio_fills_an_emptied_disk_again(start, tmp_path):
     """Reads succeed all the time, so only the files show that."""
     subprocess.run([ROOT / ".ci/store-image", "minio"], check=True)
@@ -136,7 +134,6 @@ def test_minio_fills_an_emptied_disk_again(start, tmp_path):
     assert any("minio2 lacks" in line for one in trial.history.probes for line in one.problems)
 
 
-@pytest.mark.long
 @pytest.mark.parametrize("store", ["seaweedfs", "minio"])
 def test_an_object_store_loses_acknowledged_objects(start, store):
     """It loses none if its disk is synced first. docs/results/clusters.md describes both."""

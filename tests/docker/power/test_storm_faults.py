@@ -25,7 +25,6 @@ def test_nodes_that_are_killed_together_keep_their_addresses(start, compose_file
         assert [cluster.exec(node, "hostname -i") for node in "ab"] == before
 
 
-@pytest.mark.long
 @pytest.mark.parametrize("fault", [PowerLoss, EmptyDisk, FullDisk, BitRot])
 def test_a_named_fault_of_a_disk_comes_first(start, compose_file, fault):
     """This store has one copy, no checksum and no sync, and ignores errors."""

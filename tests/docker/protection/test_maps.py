@@ -86,7 +86,6 @@ def test_it_finds_the_holes_and_the_checksum(check, straybit):
     assert rows[PRICE]["why"] in run_pasted(rows[PRICE])
 
 
-@pytest.mark.long
 def test_the_opposite_checksums_give_the_opposite_map(check):
     """A refusal to start is a rejection. The user's own cluster is restored if it may be."""
     add_hint("may_restore: [node-1, node-2, node-3]")
@@ -100,7 +99,6 @@ def test_the_opposite_checksums_give_the_opposite_map(check):
         assert {line[:6] for line in lines} == {"sbdata"}
 
 
-@pytest.mark.long
 def test_a_control_finds_nothing_and_the_users_files_are_left_out(check):
     """Without `may_restore`, no container is replaced, and no file is touched."""
     compose("up", "--wait")
@@ -111,7 +109,6 @@ def test_a_control_finds_nothing_and_the_users_files_are_left_out(check):
     assert compose("ps", "--quiet") == containers
 
 
-@pytest.mark.long
 def test_serf_protects_its_events_but_not_its_state(check):
     """Nobody tells it where to look."""
     file = EXAMPLES / "real-cluster" / "compose.yaml"
@@ -123,7 +120,6 @@ def test_serf_protects_its_events_but_not_its_state(check):
     run_pasted(rows[push_pull], file, runs=3)
 
 
-@pytest.mark.long
 def test_garage_protects_its_blocks_but_not_its_metadata(check):
     """The printed test of a file fails, too."""
     file = EXAMPLES / "garage" / "compose.yaml"

@@ -12,7 +12,7 @@ from straybit.targets.compose.containers.services import ComposeServices
 from straybit.targets.compose.disks import volumes
 from straybit.targets.compose.disks.agent import AgentContainer, VolumeRefusedError
 
-pytestmark = [pytest.mark.docker, pytest.mark.long, pytest.mark.timeout(600)]
+pytestmark = [pytest.mark.docker, pytest.mark.timeout(600)]
 
 NODES = ("straybit-rot-planted-a-1", "straybit-rot-planted-b-1")
 RECORD = BitRot("a", path="*.record")

@@ -50,7 +50,6 @@ def test_redis_refuses_a_rotten_snapshot(cluster):
         trial.expect_recovered()
 
 
-@pytest.mark.long
 @on("redis")
 def test_a_healthy_replica_that_loses_data_is_spread(cluster):
     """A cut leaves no bytes to search for, so the replica is read without the primary."""
@@ -59,7 +58,6 @@ def test_a_healthy_replica_that_loses_data_is_spread(cluster):
     assert "while primary was stopped" in trial.record.why
 
 
-@pytest.mark.long
 @on("redis")
 def test_a_control_finds_nothing(cluster):
     """The snapshot and the restart do no harm by themselves."""
@@ -67,7 +65,6 @@ def test_a_control_finds_nothing(cluster):
         trial.expect_outcome("MASKED")
 
 
-@pytest.mark.long
 @on("etcd")
 def test_etcd_serves_rot_in_its_database(cluster):
     """The other members keep the right value."""
@@ -75,7 +72,6 @@ def test_etcd_serves_rot_in_its_database(cluster):
         trial.expect_outcome("SILENT")
 
 
-@pytest.mark.long
 @on("etcd")
 def test_etcd_refuses_a_rotten_log(cluster):
     """Each record of the WAL has a CRC."""
@@ -84,7 +80,6 @@ def test_etcd_refuses_a_rotten_log(cluster):
     assert "a refuses to start" in trial.record.why
 
 
-@pytest.mark.long
 @on("postgres")
 def test_postgres_serves_rot_without_checksums(cluster):
     """Nothing is logged."""
@@ -92,7 +87,6 @@ def test_postgres_serves_rot_without_checksums(cluster):
         trial.expect_outcome("SILENT")
 
 
-@pytest.mark.long
 @on("postgres-checksums")
 def test_postgres_detects_rot_with_checksums(cluster):
     """The server runs, but every query of that page fails."""
@@ -101,7 +95,6 @@ def test_postgres_detects_rot_with_checksums(cluster):
     assert "db refuses to return the data" in trial.record.why
 
 
-@pytest.mark.long
 @on("postgres-checksums")
 @pytest.mark.parametrize("damage", [{"zero": 8192}, {"truncate": True}], ids=str)
 def test_postgres_loses_rows_despite_checksums(cluster, damage):
@@ -110,7 +103,6 @@ def test_postgres_loses_rows_despite_checksums(cluster, damage):
         trial.expect_outcome("SILENT")
 
 
-@pytest.mark.long
 @on("minio")
 def test_minio_never_serves_a_rotten_shard(cluster):
     """It reads the shard, and returns the right data."""

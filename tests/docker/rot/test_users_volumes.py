@@ -14,7 +14,7 @@ from straybit.targets.cluster import cluster_of
 from straybit.targets.compose.disks.agent import VolumeRefusedError
 from straybit.targets.start import start_target
 
-pytestmark = [pytest.mark.docker, pytest.mark.long, pytest.mark.timeout(600)]
+pytestmark = [pytest.mark.docker, pytest.mark.timeout(600)]
 
 PROJECT = "straybit-rot-user"
 NODE = f"{PROJECT}-a-1"

@@ -242,6 +242,7 @@ def test_error_reply_keeps_http2_well_formed(upstream: Any, is_busy: bool) -> No
     assert not decoder.header_table.dynamic_entries
 
 
+@pytest.mark.slow  # grpcio belongs to the extra `dev`
 @pytest.mark.parametrize(
     ("stream", "ordinal", "status", "code", "executed"),
     [
@@ -256,7 +257,8 @@ def test_error_reply_fails_a_grpc_call(
     local_proxy: Any, *, stream: str, ordinal: int, status: int, code: str, executed: list[bytes]
 ) -> None:
     """grpcio reports the code, and its next call succeeds."""
-    grpc = pytest.importorskip("grpc")
+    import grpc
+
     calls: list[bytes] = []
 
     def place(order: bytes, _: object) -> bytes:

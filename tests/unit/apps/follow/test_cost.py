@@ -30,7 +30,6 @@ def calls_to_plan(orders, price_of):
 
 
 @pytest.mark.slow
-@pytest.mark.long
 @pytest.mark.parametrize(
     "price_of",
     [lambda _: b"19.99", lambda number: b"%d.99" % (19 + number)],

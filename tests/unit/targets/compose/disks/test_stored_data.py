@@ -13,7 +13,7 @@ from straybit.targets.compose.disks.stored_data import (
 )
 
 
-class MemoryClient(ObjectClient):
+class MemoryClient:
     def __init__(self):
         self.values = {}
 
@@ -24,11 +24,15 @@ class MemoryClient(ObjectClient):
         return self.values
 
 
+class Objects(ClientAccess, ObjectClient):
+    """Counts as a store of objects, and needs no S3 server."""
+
+
 @pytest.mark.parametrize("missed", [b"0134", b"25"])
 def test_a_node_that_missed_the_objects_of_one_size_gets_another(missed):
     """Every third object is large, and these are preferred to all small ones."""
-    session = StoreSession(DataStore("S3", {"lb": MemoryClient()}), LIVE)
-    session.seed(5)
+    session = StoreSession(DataStore("S3", {"lb": Objects(MemoryClient())}), LIVE)
+    assert session.seed(5) == ""
     await_every_size(session, lambda value: value[-1] not in missed)
     needles = [needle.data for needle in workload_data([session]).needles]
     assert b"".join(data[-1:] for data in needles if data.startswith(b"sbdata")) == b"258013467"

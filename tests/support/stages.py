@@ -1,0 +1,138 @@
+"""The stages of CI in tests/stages.toml: which one runs a test, and which ones a change affects.
+
+.ci/run calls this before anything is installed, so it uses only the standard library.
+"""
+
+from __future__ import annotations
+
+import argparse
+import subprocess
+import sys
+import tomllib
+from collections.abc import Collection, Iterable, Mapping, Sequence
+from dataclasses import dataclass
+from fnmatch import fnmatchcase
+from pathlib import Path, PurePosixPath
+
+ROOT = Path(__file__).parents[2]
+MARKED_KINDS = ("docker", "fetched", "alone", "proof", "slow")
+"""A test with several of these markers is of the first kind."""
+
+
+def kind_of(markers: Collection[str]) -> str:
+    """Return the kind of a test with these markers, which says what it needs."""
+    return next((kind for kind in MARKED_KINDS if kind in markers), "quick")
+
+
+@dataclass(frozen=True)
+class Stage:
+    """`tests` are beginnings of ids, from the root. A stage that only runs commands has none."""
+
+    name: str
+    kinds: Sequence[str] = ()
+    tests: Sequence[str] = ()
+
+    def may_have_tests_in(self, path: str) -> bool:
+        """Return whether a file or folder is inside one of its entries, or contains one."""
+        return any(path.startswith(entry) or entry.startswith(path) for entry in self.tests)
+
+
+@dataclass(frozen=True)
+class Stages:
+    """`affects` has patterns of stage names for beginnings of paths."""
+
+    by_name: Mapping[str, Stage]
+    affects: Mapping[str, Sequence[str]]
+    affected_by_anything: Sequence[str] = ()
+
+    @classmethod
+    def parse(cls, text: str) -> Stages:
+        table = tomllib.loads(text)
+        by_name = {}
+        for name, fields in table["stages"].items():
+            tests = [f"tests/{entry}" for entry in fields.get("tests", ())]
+            by_name[name] = Stage(name, fields.get("kinds", ()), tests)
+        return cls(by_name, table["affects"], table["affected_by_anything"])
+
+    @classmethod
+    def load(cls) -> Stages:
+        return cls.parse((ROOT / "tests" / "stages.toml").read_text())
+
+    def claim(self, test_id: str, kind: str) -> tuple[str, str] | None:
+        """Return the stage of a test, and the entry that decides: the longest that matches."""
+        claims = [
+            (stage.name, entry)
+            for stage in self.by_name.values()
+            if kind in stage.kinds
+            for entry in stage.tests
+            if test_id.startswith(entry)
+        ]
+        return max(claims, key=lambda claim: len(claim[1]), default=None)
+
+    def named(self, patterns: Collection[str]) -> set[str]:
+        """Return the names that match any of these shell patterns."""
+        return {name for name in self.by_name for one in patterns if fnmatchcase(name, one)}
+
+    def affected_by(self, paths: Iterable[str]) -> list[str]:
+        """Return the stages that changes of these files can affect, in the order of the table."""
+        names: set[str] = set()
+        for path in paths:
+            names |= self.named(self.affected_by_anything) | self._affected_by_file(path)
+        return [name for name in self.by_name if name in names]
+
+    def _affected_by_file(self, path: str) -> set[str]:
+        entries = [entry for entry in self.affects if path.startswith(entry)]
+        listed = self.named(self.affects[max(entries, key=len)]) if entries else set()
+        scope = _scope_of_test_file(path)
+        owners = {name for name, stage in self.by_name.items() if stage.may_have_tests_in(scope)}
+        if entries or owners:
+            return listed | owners
+        return set(self.by_name)
+
+
+def _scope_of_test_file(path: str) -> str:
+    """Tests share fixtures and compose files within each folder of tests/."""
+    file = PurePosixPath(path)
+    if file.parts[0] != "tests" or len(file.parts) < 3 or file.match("test_*.py"):
+        return path
+    return f"tests/{file.parts[1]}/"
+
+
+def changed_since(commit: str) -> list[str]:
+    """Return the files that differ from a commit, also uncommitted and new ones."""
+    difference = ["diff", "--name-only", "--no-renames", "-z", "--end-of-options", commit, "--"]
+    untracked = ["ls-files", "--others", "--exclude-standard", "-z"]
+    paths = []
+    for arguments in (difference, untracked):
+        git = subprocess.run(
+            ["git", *arguments], cwd=ROOT, capture_output=True, text=True, check=False
+        )
+        if git.returncode:
+            print(f"Cannot compare the tree with {commit}: {git.stderr.strip()}", file=sys.stderr)
+            sys.exit(2)
+        paths += filter(None, git.stdout.split("\0"))
+    return paths
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(
+        description="Print names of stages, or the kinds of test in one."
+    )
+    question = parser.add_mutually_exclusive_group()
+    question.add_argument("--touched", metavar="COMMIT", help="only those that changes can affect")
+    question.add_argument("--kinds", metavar="STAGE")
+    arguments = parser.parse_args()
+
+    stages = Stages.load()
+    if arguments.kinds is not None:
+        lines = list(stages.by_name[arguments.kinds].kinds)
+    elif arguments.touched is not None:
+        lines = stages.affected_by(changed_since(arguments.touched))
+    else:
+        lines = list(stages.by_name)
+    for line in lines:
+        print(line)
+
+
+if __name__ == "__main__":
+    main()
