@@ -19,7 +19,9 @@ def test_killed_node_refuses_and_comes_back_at_its_port(gossip):
     pid, address = gossip.pid("gossip-2"), control.address
     gossip.kill("gossip-2")
     assert not gossip.in_service("gossip-2")
-    with pytest.raises(NodeSilentError, match="refused"):
+    # The engine may still hold the published port, and then resets the connection.
+    error = "refused|reset" if gossip.backend == "docker" else "refused"
+    with pytest.raises(NodeSilentError, match=error):
         control.healthz()
     gossip.restart("gossip-2")
     assert control.healthz().state == "running"
