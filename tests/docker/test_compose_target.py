@@ -171,17 +171,9 @@ def test_commands_take_a_compose_file(shop, straybit, tmp_path):
         text in (tmp_path / "one" / "report.html").read_text()
         for text in ("LPUSH orders", "arg2", "backend docker")
     )
-    options = [
-        "--sample",
-        "test:web/request",
-        "--field",
-        "body",
-        "--margin",
-        "40%",
-        "--out",
-        tmp_path / "map",
-    ]
-    done = straybit("campaign", file, *options, timeout=250)
+    # Few trials: most of them crash the worker, and the engine doubles its delay with each restart.
+    options = ["--sample=test:web/request", "--field=body", "--margin=49%"]
+    done = straybit("campaign", file, *options, "--out", tmp_path / "map", timeout=250)
     assert done.returncode == 1, done.stderr
     found = read_map(tmp_path / "map" / "map.json")
     assert (found.tried > 3, found.invalid, found.detected.control_detected) == (True, 0, 0)
