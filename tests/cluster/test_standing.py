@@ -199,21 +199,20 @@ def test_a_small_one_ends_when_it_is_told_to(small):
 
 
 @pytest.mark.docker
-def test_containers_outlive_a_keeper_that_was_killed(docker_engine, tmp_path):
-    """Status and down do not claim that the containers are gone; they say how to remove them."""
+def test_the_containers_of_a_killed_keeper_are_removed(docker_engine, tmp_path, until):
+    """Its guardian removes them. Status and down cannot know that, and say how to remove them."""
     with commands_in(tmp_path) as straybit:
         words = [sys.executable, "-c", START + STAY, "docker", straybit.folder]
         with subprocess.Popen(words, stdout=subprocess.PIPE) as parent:
             assert parent.stdout.readline() == b"up\n"
             card = read_cluster_file(straybit.folder)
-            os.kill(card.pid, signal.SIGKILL)
-        with left_of(card.run) as left:
-            for command in ("status", "down"):
-                said = straybit("cluster", command, code=2)
-                assert f"`straybit sweep` removes its containers ({card.run})" in said
-            assert len(left()) == 5 + 2 + 1
-            swept = json.loads(straybit("sweep", "--dry-run", "--json"))
-            assert [run["alive"] for run in swept if run["run"] == card.run] == [False]
+            with left_of(card.run) as left:
+                assert left()
+                os.kill(card.pid, signal.SIGKILL)
+                until(lambda: not left(), timeout_s=60)
+        for command in ("status", "down"):
+            said = straybit("cluster", command, code=2)
+            assert f"`straybit sweep` removes its containers ({card.run})" in said
 
 
 def test_a_client_can_use_what_up_says(up):
