@@ -51,7 +51,7 @@ docs: $(VENV)/.docs ## build the documentation site in build/docs; every warning
 	@echo "build/docs/index.html"
 
 clean: ## remove everything that these targets created
-	rm -rf $(VENV) $(LOWEST) $(OUT) build .mypy_cache .ruff_cache .pytest_cache .hypothesis
+	rm -rf $(VENV) .venv-readme $(LOWEST) $(OUT) build .mypy_cache .ruff_cache .pytest_cache .hypothesis
 
 help:
 	@awk -f make/help.awk Makefile
