@@ -150,6 +150,9 @@ def test_backend_outlives_its_fork_server(until):
 
 def test_start_that_takes_too_long_is_an_error(backend, monkeypatch):
     """A start that exceeds its budget says what was not ready and for how long it was waited."""
+    # Nodes may be ready at the first look, whatever the budget. These never meet each other.
+    monkeypatch.setattr(Control, "resume", lambda _: None)
+    monkeypatch.setattr(Control, "exchange", lambda _, _peer: None)
     monkeypatch.setattr(backend, "start_s", 0.001)
     with pytest.raises(BackendError, match=r"within 0\.001 s"):
         backend.start(GOSSIP)
