@@ -10,6 +10,8 @@ from types import FrameType, TracebackType
 
 from straybit_faults.flip import FlipIdError
 
+_LABEL = "INVALID: "
+
 
 class Retry(Enum):
     """Whether a test without a verdict may be tried again."""
@@ -31,8 +33,8 @@ class _TrialError(Exception):
     def __init__(self, message: str, replay: str = "") -> None:
         super().__init__(message)
         self.replay = replay
-        self.reason = message.partition("\n")[0].removeprefix("INVALID: ")
-        """The message without any advice."""
+        self.reason = message.partition("\n")[0]
+        """The first line of the message, without any advice."""
 
 
 class TrialFailed(_TrialError, AssertionError):
@@ -54,10 +56,17 @@ class InvalidTrial(_TrialError):
     """The trial proves nothing: the flip was not delivered, or the system was not steady before it.
 
     This is an error and not a failure, so `pytest.raises(TrialFailed)` does not accept it.
+    `message` gives the reason in its first line, and any advice below it.
+    The exception puts `INVALID: ` before that, unless it is already there.
+    `reason` is the first line without that word, and `explanation` is the whole text without it.
     """
 
+    _label = _LABEL
+
     def __init__(self, message: str, replay: str = "", *, retry: Retry = Retry.NEVER) -> None:
-        super().__init__(message, replay)
+        self.explanation = message.removeprefix(_LABEL)
+        super().__init__(self.explanation, replay)
+        self.args = (message if message.startswith(_LABEL) else self._label + message,)
         self.retry = retry
 
 
@@ -66,6 +75,8 @@ class TargetError(InvalidTrial):
 
     The message names the target and the method, and says what to do.
     """
+
+    _label = ""  # the message is about a mistake to correct, often outside any trial
 
 
 class UnknownCheckError(ValueError):

@@ -63,7 +63,7 @@ class Rounds:
             while (round_ := self._attempt(steps, review)).number not in self.histories:
                 if not had_faults or self._has_other_cause(began, load=host.excuse):
                     raise InvalidTrial(
-                        f"INVALID: round {round_.number} could not begin: {round_.reason}",
+                        f"round {round_.number} could not begin: {round_.reason}",
                         retry=Retry.SLOWER if host.excuse else Retry.NEVER,
                     )
                 slowdown = MAX_SLOWDOWN if host.excuse or host.overload else 1
@@ -112,7 +112,7 @@ class Rounds:
             was_unready = trial.history.unsteady or isinstance(error, TargetError)
             if trial.history.faults or not was_unready:
                 raise
-            reason = next(iter(trial.history.unsteady), str(error))
+            reason = next(iter(trial.history.unsteady), error.explanation)
             return self._add(msgspec.structs.replace(round_, kinds=(), reason=reason), trial)
 
         self._require_no_exit_before(trial.history)
@@ -159,12 +159,12 @@ class Rounds:
             self.retry = Retry.SLOWER
         if any(rot.refusal for rot in findings.rots):
             raise InvalidTrial(
-                f"INVALID: in round {round_.number}, a node has rightly refused a damaged file, "
+                f"in round {round_.number}, a node has rightly refused a damaged file, "
                 f"so the storm cannot go on: {round_.reason}\nGive BitRot a trial of its own."
             )
         if harm := next(describe_harm(findings), ""):
             raise InvalidTrial(
-                f"INVALID: {round_.reason}\nThat may have caused this, in round {round_.number} "
+                f"{round_.reason}\nThat may have caused this, in round {round_.number} "
                 f"of the storm: {harm}",
                 retry=self.retry,
             )

@@ -241,7 +241,7 @@ class StormTrial:
             self._void(f"{doubt}\nIn a storm, hold_s makes the faults longer.")
 
     def _void(self, reason: str) -> NoReturn:
-        raise InvalidTrial(f"INVALID: {reason}", retry=self._rounds.retry)
+        raise InvalidTrial(reason, retry=self._rounds.retry)
 
     def _fail(self, number: int, reason: str) -> NoReturn:
         record = self.record

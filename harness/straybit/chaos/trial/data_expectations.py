@@ -54,9 +54,7 @@ def check_available(history: TrialHistory, within_s: float, *, until: float) -> 
     lasted_s = until - fault_began_at(history)
     for store in _stores_with_spared_nodes(history):
         if store.layout.why_stopped and store.layout.stopped_at <= until:
-            raise InvalidTrial(
-                f"INVALID: {store.layout.why_stopped}, so expect_available cannot tell"
-            )
+            raise InvalidTrial(f"{store.layout.why_stopped}, so expect_available cannot tell")
         availability = check_availability(history, store, until=until)
         after_s = availability.after_s
         nodes = " or ".join(spared_nodes(history, store))
@@ -72,14 +70,14 @@ def check_available(history: TrialHistory, within_s: float, *, until: float) -> 
             continue
         else:
             raise InvalidTrial(
-                "INVALID: the fault ended before writes had succeeded for long enough; "
+                "the fault ended before writes had succeeded for long enough; "
                 "call expect_available at the end of the `with` block"
             )
         failure += f", expected within {within_s:g} s of the fault"
         if availability.last_error:
             failure += f"\nThe last error: {availability.last_error}"
         if excuse:
-            raise InvalidTrial(f"INVALID: {excuse}; {failure}", retry=Retry.SLOWER)
+            raise InvalidTrial(f"{excuse}; {failure}", retry=Retry.SLOWER)
         raise TrialFailed(failure)
 
 
@@ -108,7 +106,7 @@ def require_kept(promise: promises.PromiseFindings) -> None:
     if promise.verdict is PromiseVerdict.BROKEN:
         raise TrialFailed(f"The promise of {promise.name} was broken {promise.reason}")
     if promise.verdict is PromiseVerdict.UNCHECKED:
-        raise InvalidTrial(f"INVALID: no verdict on {promise.name}: {promise.reason}")
+        raise InvalidTrial(f"no verdict on {promise.name}: {promise.reason}")
 
 
 def check_fresh_listings(history: TrialHistory) -> None:
@@ -132,7 +130,7 @@ def check_no_duplicates(history: TrialHistory) -> None:
     if lines := list(filter(None, map(describe_duplicates, stores))):
         raise TrialFailed("\n".join(lines))
     if reason := next(filter(None, (why_uncounted(store, history) for store in stores)), ""):
-        raise InvalidTrial(f"INVALID: no verdict on duplicates: {reason}")
+        raise InvalidTrial(f"no verdict on duplicates: {reason}")
 
 
 def check_fresh_reads(history: TrialHistory) -> None:
@@ -153,11 +151,11 @@ def check_fresh_reads(history: TrialHistory) -> None:
     for store in store_logs(history):
         if not store.layout.replicas:
             raise InvalidTrial(
-                "INVALID: no node showed all writes before the fault, "
+                "no node showed all writes before the fault, "
                 "so a stale read looks like a read of another shard"
             )
         if not telling_reads(store, fault_at, history.reverted or fault_at):
             raise InvalidTrial(
-                "INVALID: no write was acknowledged and then read during the fault; "
+                "no write was acknowledged and then read during the fault; "
                 "hold it for longer, with trial.expect_available or trial.watch"
             )

@@ -50,4 +50,4 @@ def describe_refusal(event: TrialEvent) -> str:
     """Say why the table has no transition for an event."""
     if event is BEGIN:  # the old receipts still exist, and would be mistaken for new ones
         return "this trial has already run; create a new one for each `with` block"
-    return "INVALID: this trial has not begun; use it in a `with` statement"
+    return "this trial has not begun; use it in a `with` statement"

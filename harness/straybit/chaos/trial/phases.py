@@ -177,7 +177,7 @@ class Phases:
     @property
     def _observer(self) -> Observer:
         if self._started_observer is None:
-            raise InvalidTrial("INVALID: this trial has not begun; use it in a `with` statement")
+            raise InvalidTrial("this trial has not begun; use it in a `with` statement")
         return self._started_observer
 
     @property
@@ -247,9 +247,7 @@ class Phases:
 
     def _require_steady(self) -> None:
         if problems := self.history.unsteady:
-            raise InvalidTrial(
-                f"INVALID: the system was not steady before the fault: {problems[0]}"
-            )
+            raise InvalidTrial(f"the system was not steady before the fault: {problems[0]}")
 
     def _reserve(self) -> None:
         def release() -> None:

@@ -65,7 +65,7 @@ class Repair:
         advice = self._observer.subject.system.probe_advice
         reason = f"so there is no recovery to measure. {advice}".strip()
         raise InvalidTrial(
-            f"INVALID: nothing went wrong within {self._prober.symptom_timeout_s:g} s, "
+            f"nothing went wrong within {self._prober.symptom_timeout_s:g} s, "
             f"{reason} Also check that the fault begins before `expect_recovery`, "
             "and is repaired inside the block."
         )
@@ -90,7 +90,7 @@ class Repair:
             may_pass = host_problems(self.history) and not self.history.limits_reached
             if may_pass and not findings.is_harm_proven:
                 retry = Retry.AGAIN if is_in_time else Retry.SLOWER
-            raise InvalidTrial(f"INVALID: {reason}", retry=retry)
+            raise InvalidTrial(reason, retry=retry)
 
         harm = self._describe_harm(findings)
         overrun = "" if is_in_time else _describe_overrun(findings)
@@ -98,7 +98,7 @@ class Repair:
             if harm:
                 raise TrialFailed(harm)
             reason, retry = doubt
-            raise InvalidTrial(f"INVALID: {reason}", retry=retry)
+            raise InvalidTrial(reason, retry=retry)
         self.recovery = Recovery(
             test=self.history.title, problem=problem, took_s=bounds.at_most_s, budget_s=limit_s
         )

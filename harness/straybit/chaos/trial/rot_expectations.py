@@ -55,7 +55,7 @@ def check_repaired(findings: TrialFindings, within_s: float) -> None:
         message = _describe_delay(f"{receipt} was seen repaired", at_most_s, within_s)
         if at_least_s <= within_s:
             last_seen = format_duration(at_least_s)
-            raise InvalidTrial(f"INVALID: {message}, but it was last checked after {last_seen}")
+            raise InvalidTrial(f"{message}, but it was last checked after {last_seen}")
         _fail(message, unless=excuse_delay(findings.history, at_least_s, limit_s=within_s))
 
 
@@ -76,7 +76,7 @@ def _fail_absent(
     if findings.has_wrong_data or findings.crashed:
         _fail(f"{next(describe_harm(findings))}\n{message}")
     if not rot.was_met and (doubt := doubt_about_disks(findings)):
-        raise InvalidTrial(f"INVALID: {doubt}")
+        raise InvalidTrial(doubt)
     if rot.latest.is_down:
         _fail(message)
     waited_s = rot.latest.ended - rot.rot.receipt.at
@@ -85,5 +85,5 @@ def _fail_absent(
 
 def _fail(message: str, *, unless: str = "") -> NoReturn:
     if unless:
-        raise InvalidTrial(f"INVALID: {unless}; {message}", retry=Retry.SLOWER)
+        raise InvalidTrial(f"{unless}; {message}", retry=Retry.SLOWER)
     raise TrialFailed(message)

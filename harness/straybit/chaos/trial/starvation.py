@@ -49,14 +49,12 @@ class StarvationWatch:
             return error
         first_line = str(error).partition("\n")[0] or type(error).__name__
         if isinstance(error, ProxySilentError):
-            return InvalidTrial(
-                f"INVALID: straybit's own proxy failed: {first_line}", retry=Retry.AGAIN
-            )
+            return InvalidTrial(f"straybit's own proxy failed: {first_line}", retry=Retry.AGAIN)
         if isinstance(error, StillRunningError):
-            return InvalidTrial(f"INVALID: {first_line}", retry=Retry.AGAIN)
+            return InvalidTrial(first_line, retry=Retry.AGAIN)
         engine_failure = find_engine_failure(self._backend, self._earlier_exits)
         if cause := engine_failure or self._starved_client(error):
-            return InvalidTrial(f"INVALID: {cause}; {first_line}", retry=Retry.SLOWER)
+            return InvalidTrial(f"{cause}; {first_line}", retry=Retry.SLOWER)
         return None
 
     def _starved_client(self, error: Exception) -> str:

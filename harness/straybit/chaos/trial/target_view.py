@@ -112,7 +112,7 @@ class TargetView(Guard):
         self._instruments.add_flips(flips)
         self.application_replicas = self._system.application_replicas
         if self._workload is None and (failures := self._plan_uploads(flips)):
-            raise InvalidTrial(f"INVALID: {failures[0]}")
+            raise InvalidTrial(failures[0])
 
     def _plan_uploads(self, flips: Sequence[Flip] = ()) -> tuple[str, ...]:
         """Add to `uploads`, and return what went wrong when they were tried without a fault."""

@@ -496,7 +496,7 @@ class Trial(Phases):
             self._fail(escape)
         if not can_see_spread(findings):
             raise InvalidTrial(
-                self._with_context(f"INVALID: {NO_STATE}, so cannot tell whether damage spread")
+                self._with_context(f"{NO_STATE}, so cannot tell whether damage spread")
             )
         if unchecked := list(describe_unchecked(record, findings)):
             self._fail(f"cannot tell whether the damage spread: {'; '.join(unchecked)}")
@@ -638,7 +638,7 @@ class Trial(Phases):
             self._void(reason, choose_retry(findings))
 
     def _void(self, reason: str, retry: Retry) -> NoReturn:
-        message = self._with_context(f"INVALID: {reason}")
+        message = self._with_context(reason)
         raise InvalidTrial(message, self.history.replay, retry=retry)
 
     def _fail(self, message: str, *, unless: str = "") -> NoReturn:

@@ -129,7 +129,7 @@ class Trials:
             limits = system.limits_reached(began) if isinstance(system, InstrumentedSystem) else ()
             if not limits:
                 raise
-            message = f"INVALID: {limits[0]}"
+            message = limits[0]
             if limits[0] not in str(failure):
                 message += f"\nThat may have caused this: {failure}"
             raise InvalidTrial(message).with_traceback(failure.__traceback__) from None

@@ -58,8 +58,9 @@ def describe_failure(
     if excinfo is None:
         return PytestResult(status=report.outcome, message=message_of(report))
     if isinstance(excinfo.value, TrialFailed | InvalidTrial | FlipIdError | pytest.fail.Exception):
-        text = without_printed_test(str(excinfo.value), storms)
-        lines = text.removeprefix("INVALID: ").splitlines()
+        error = excinfo.value
+        text = error.explanation if isinstance(error, InvalidTrial) else str(error)
+        lines = without_printed_test(text, storms).splitlines()
         own_lines = [line for line in lines if not line.startswith(("flip: ", "replay: "))]
         message = _clean("\n".join(explain_ids(own_lines)))[:MAX_MESSAGE_LENGTH]
         traceback = ""
