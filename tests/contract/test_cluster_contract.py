@@ -149,7 +149,7 @@ class Contract:
     def test_a_recovery_can_miss_its_budget(self, cluster, fault, repair):
         """The failure says how long it took."""
         getattr(cluster, fault)("gossip-2")
-        with pytest.raises((TrialFailed, InvalidTrial), match="recovery took"):
+        with pytest.raises((TrialFailed, InvalidTrial), match="expected within"):
             with cluster.expect_recovery(within_s=1e-6):
                 getattr(cluster, repair)("gossip-2")
 
@@ -230,7 +230,7 @@ class OwnContract(Contract):
             trial.expect_recovered(within_s=1.2)
         with cluster.fault(Kill("gossip-3")):
             pass
-        with pytest.raises((TrialFailed, InvalidTrial), match="recovery took|nothing went wrong"):
+        with pytest.raises((TrialFailed, InvalidTrial), match="expected within|nothing went wrong"):
             with cluster.expect_recovery(within_s=1.5):
                 pass
 

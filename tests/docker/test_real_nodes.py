@@ -88,7 +88,7 @@ class TestEachTestCanFail:
 
     def test_with_a_budget_of_10_ms(self, cluster):
         """The partition has a receipt."""
-        with pytest.raises(NOT_PASSED, match="the budget is 10 ms"):
+        with pytest.raises(NOT_PASSED, match="expected within 0.01 s"):
             with cluster.partition("gossip-3") as partition, cluster.expect_recovery(budget="10ms"):
                 partition.heal()
         assert partition.dropped > 0

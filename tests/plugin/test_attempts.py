@@ -94,7 +94,7 @@ def test_a_missed_budget_is_never_tried_again_at_the_same_speed(run):
     result, factors = run(NO_RECOVERY, "--straybit-slow-motion=2", taken=0.9)
     result.assert_outcomes(errors=1)
     assert factors == [2]
-    result.stdout.fnmatch_lines(["*the budget is 10 s in slow motion by 2*"])
+    result.stdout.fnmatch_lines(["*expected within 10 s in slow motion by 2*"])
 
 
 def test_a_failed_expectation_is_not_tried_again(run):

@@ -7,7 +7,6 @@ import pytest
 from straybit import BitFlip, FaultyBalancer, InvalidTrial, Kill, Toxic, TrialFailed
 from straybit.chaos.errors import UnknownCheckError
 from straybit.journal.result import fold
-from straybit.report.facts import seconds
 from straybit.targets.reference.alarms import _subtract
 from straybit.targets.reference.system import ClusterSystem
 from straybit_faults.flip import FlipIdError
@@ -77,7 +76,7 @@ def test_there_is_no_recovery_without_damage(cluster):
 
 @pytest.mark.parametrize("limit", [{"within_s": 0.01}, {"within_s": "10ms"}, {"budget": "10ms"}])
 def test_a_recovery_is_measured_beyond_its_budget(cluster, limit):
-    """The failure has the measured time and the budget, in the format of the summary."""
+    """The failure has the measured time and the budget."""
     running = cluster(defences=ALL)
     with pytest.raises(TrialFailed) as failure:
         with running.partition("eu") as partition, running.expect_recovery(**limit):
@@ -86,7 +85,7 @@ def test_a_recovery_is_measured_beyond_its_budget(cluster, limit):
     assert recovery.took_s > recovery.budget_s == 0.01
     assert "as failed" in recovery.problem
     headline = str(failure.value).splitlines()[0]
-    assert headline == f"recovery took {seconds(recovery.took_s)}; the budget is 10 ms"
+    assert headline == f"recovered after {recovery.took_s:.2f} s, expected within 0.01 s"
 
 
 @pytest.mark.parametrize(
@@ -128,7 +127,7 @@ def test_only_the_restore_repairs_a_poisoned_cluster(cluster):
     with running.trial(VERSION) as trial:
         trial.expect_outcome("SPREAD")
     with pytest.raises(
-        TrialFailed, match=r"did not recover within 10(\.1)? s; the budget is 0\.2 s: .*version"
+        TrialFailed, match=r"did not recover \(.*version.*within 0\.2 s; straybit waited 10(\.1)? s"
     ):
         with running.expect_recovery():
             pass

@@ -19,7 +19,6 @@ from straybit.chaos.checkers.ledger import (
     fault_began_at,
     store_logs,
 )
-from straybit.chaos.checkers.load import excuse_absence, excuse_delay
 from straybit.chaos.checkers.readings import StoreLog
 from straybit.chaos.checkers.recovery import (
     RecoveryBounds,
@@ -244,16 +243,6 @@ class TrialFindings:
     def describe_problems(self) -> str:
         """Return the first few reasons why the system has not recovered, as one line."""
         return "; ".join(self.recovery.problems[:MAX_PROBLEMS_SHOWN])
-
-    def excuse_recovery(self, limit_s: float) -> str:
-        """Return the load that explains why the recovery missed a limit, or an empty string."""
-        history = self.history
-        bounds = self.recovery
-        if bounds.is_late(limit_s):
-            return excuse_delay(history, bounds.at_least_s, limit_s=limit_s)
-        if not self.stays_broken or not bounds.problems or self.is_sticky or self.crashed:
-            return ""
-        return excuse_absence(history, bounds.at_least_s, limit_s=limit_s)
 
     # -- all together ------------------------------------------------------------------------------
 

@@ -53,20 +53,6 @@ class RecoveryBounds(msgspec.Struct, frozen=True, kw_only=True):
         """Return whether the system has recovered, and is known to have taken too long."""
         return self.at_most_s is not None and self.at_least_s > limit_s
 
-    def with_cause(self, failure: str) -> str:
-        """Add what delayed the recovery to the message of a missed limit."""
-        if self.fault:
-            failure += f"\nThat was after {self.fault}."
-        return f"{failure}\nThe last problem: {self.last_problem}" if self.last_problem else failure
-
-    def describe_gap(self, limit_s: float) -> str:
-        """Say why there is no verdict on a limit that lies between the bounds."""
-        return (
-            f"recovery took between {format_duration(self.at_least_s)} and "
-            f"{format_duration(self.at_most_s or 0.0)}, expected within {limit_s:g} s. "
-            f"{self.why_vague}"
-        )
-
 
 def check_recovery(history: TrialHistory) -> RecoveryBounds:
     """Return the bounds of the slowest recovery in a trial."""

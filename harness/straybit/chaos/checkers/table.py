@@ -16,6 +16,7 @@ from straybit.chaos.checkers.symptoms import (
     unconfirmed_returns,
     unnoticed_outages,
 )
+from straybit.chaos.checkers.timeliness import Timing, judge_recovery
 from straybit.chaos.durations import format_duration
 from straybit.chaos.history.records import TESTS_OWN_PROBE, TrialHistory
 from straybit.target import Answer
@@ -47,11 +48,11 @@ def _crashes_and_hangs(findings: TrialFindings) -> Iterator[str]:
 
 def exceeded_budgets(findings: TrialFindings) -> Iterator[str]:
     """Yield a late recovery. A detection stands if only the machine may have made it late."""
-    limit_s = findings.recovery_limit_s
-    bounds = findings.recovery
-    is_excused = findings.detections and findings.excuse_recovery(limit_s)
-    if bounds.is_late(limit_s) and not is_excused:
-        yield f"recovered after {bounds.at_most_s:.2f} s, over the budget of {limit_s:g} s"
+    if findings.recovery.at_most_s is None:
+        return
+    verdict = judge_recovery(findings)
+    if verdict.timing is Timing.MISSED or (verdict.excuse and not findings.detections):
+        yield verdict.failure
 
 
 def _bad_recovery(findings: TrialFindings) -> Iterator[str]:
@@ -63,7 +64,7 @@ def _bad_recovery(findings: TrialFindings) -> Iterator[str]:
 def _detections(findings: TrialFindings) -> Iterator[str]:
     if checks := sorted({detection.by for detection in findings.detections}):
         reason = f"detected by {', '.join(checks)}, and no wrong value was accepted"
-        if excuse := findings.excuse_recovery(findings.recovery_limit_s):
+        if excuse := judge_recovery(findings).excuse:
             reason += f"; the recovery was late, but {excuse}"
         yield "; ".join((reason, *findings.history.left_out))
 

@@ -8,6 +8,7 @@ from straybit.backends.stalls import describe_stall
 from straybit.chaos.checkers.clients import describe_damage
 from straybit.chaos.checkers.findings import TrialFindings
 from straybit.chaos.checkers.load import has_stalled
+from straybit.chaos.checkers.timeliness import judge_recovery
 from straybit.chaos.checkers.uploads import describe_unjudged
 from straybit.chaos.errors import Retry
 from straybit.chaos.history.operations import TrialStage
@@ -151,7 +152,7 @@ def blame_host(findings: TrialFindings) -> str:
     only_lasting_damage_counts = all(period.is_disruptive for period in history.faults)
     if stall and not is_broken and not only_lasting_damage_counts:
         return f"{stall}, which may have hidden a short-lived wrong value"
-    cause = findings.excuse_recovery(findings.recovery_limit_s)
+    cause = judge_recovery(findings).excuse
     if cause and (is_broken or history.asserts_recovery):
         return f"{cause}, which may have delayed the recovery"
     return ""
@@ -162,27 +163,8 @@ def excuse_outcome(findings: TrialFindings, outcome: Outcome, expected: Collecti
     if outcome is Outcome.DEGRADED and findings.clients.lost:
         return findings.history.load.excuse
     if Outcome.DEGRADED in {outcome, *expected}:
-        return findings.excuse_recovery(findings.recovery_limit_s)
+        return judge_recovery(findings).excuse
     return ""
-
-
-def find_timing_doubt(
-    findings: TrialFindings, limit_s: float, *, failure: str
-) -> tuple[str, Retry] | None:
-    """Return why a recovery has neither met nor missed a limit, or None if it has a verdict.
-
-    `failure` is the message for a missed limit.
-    """
-    bounds = findings.recovery
-    load = findings.history.load
-    if bounds.meets(limit_s):
-        return None
-    if bounds.at_most_s is not None and not bounds.is_late(limit_s):
-        retry = Retry.SLOWER if load.excuse or load.overload else Retry.NEVER
-        return bounds.describe_gap(limit_s), retry
-    if excuse := findings.excuse_recovery(limit_s):
-        return f"{excuse}; {failure}", Retry.SLOWER
-    return None
 
 
 def choose_retry(findings: TrialFindings) -> Retry:

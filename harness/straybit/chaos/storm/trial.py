@@ -20,7 +20,7 @@ from straybit.chaos.storm.plans import DrawnPlans, RoundPlan, repeat_plan
 from straybit.chaos.storm.rounds import Rounds
 from straybit.chaos.storm.source import REPETITIONS, write_test
 from straybit.chaos.storm.value import DEFAULT_SECONDS, Storm
-from straybit.chaos.storm.verdicts import judge_recovery
+from straybit.chaos.storm.verdicts import recovery_verdict
 from straybit.chaos.trial import data_expectations
 from straybit.chaos.trial.audit import MIN_CATCH_UP_S
 from straybit.chaos.trial.budgets import budgets_with, to_seconds
@@ -184,7 +184,7 @@ class StormTrial:
                 self._fail(round_.number, round_.reason)
             if round_.recovery and round_.recovery.at_most_s > limit_s:
                 findings = TrialFindings(self._rounds.histories[round_.number])
-                verdict, doubts[round_.number] = judge_recovery(findings, limit_s)
+                verdict, doubts[round_.number] = recovery_verdict(findings, limit_s)
                 if verdict is RoundVerdict.FAILED:
                     record.budget_s = limit_s
                     self._fail(round_.number, doubts[round_.number])

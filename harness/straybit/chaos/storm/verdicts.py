@@ -11,6 +11,7 @@ from straybit.chaos.checkers.findings import TrialFindings
 from straybit.chaos.checkers.ledger import shards_of
 from straybit.chaos.checkers.recovery import RecoveryBounds, check_recoveries
 from straybit.chaos.checkers.table import describe_harm, why_unconfirmed, why_untimed
+from straybit.chaos.checkers.timeliness import Timing, judge_recovery
 from straybit.chaos.checkers.validity import blame_host, host_problems, why_invalid
 from straybit.chaos.history.operations import Origin, Status, TrialStage
 from straybit.chaos.history.records import FaultPeriod, TrialHistory
@@ -78,7 +79,7 @@ def _decide(findings: TrialFindings) -> tuple[RoundVerdict, str]:
         return RoundVerdict.UNPROVEN, cause
     if harm := _describe_harm(findings):
         return RoundVerdict.FAILED, "\n".join(dict.fromkeys([*harm, *history.effects]))
-    verdict, reason = judge_recovery(findings, findings.recovery_limit_s)
+    verdict, reason = recovery_verdict(findings, findings.recovery_limit_s)
     if verdict is not RoundVerdict.FAILED and (doubt := why_invalid(findings)):
         return RoundVerdict.UNPROVEN, doubt
     if verdict is RoundVerdict.PASSED and not history.stores and _why_untimed(history):
@@ -113,20 +114,15 @@ def _unreadable_nodes(findings: TrialFindings) -> Iterator[str]:
             yield f"did not recover: some hot keys cannot be read through {node}: {error}"
 
 
-def judge_recovery(findings: TrialFindings, limit_s: float) -> tuple[RoundVerdict, str]:
+def recovery_verdict(findings: TrialFindings, limit_s: float) -> tuple[RoundVerdict, str]:
     """Return whether a round without harm has recovered within a limit, and if not, why."""
-    slowest = findings.recovery
-    if slowest.at_most_s is None:  # a node has refused a damaged file
+    if findings.recovery.at_most_s is None:  # a node has refused a damaged file
         return RoundVerdict.UNPROVEN, findings.describe_problems()
-    final = _final_recovery(findings)
-    if slowest.is_late(limit_s):
-        late = final if final.is_late(limit_s) else slowest
-        failure = f"recovered after {late.at_most_s:.2f} s, expected within {limit_s:g} s"
-        if excuse := findings.excuse_recovery(limit_s):
-            return RoundVerdict.UNPROVEN, f"{excuse}; {failure}"
-        return RoundVerdict.FAILED, late.with_cause(failure)
-    if findings.history.faults and not final.meets(limit_s):
-        return RoundVerdict.UNPROVEN, final.describe_gap(limit_s)
+    verdict = judge_recovery(findings, limit_s, final=_final_recovery(findings))
+    if verdict.timing is Timing.MISSED:
+        return RoundVerdict.FAILED, verdict.message
+    if verdict.excuse or (verdict.is_doubt and findings.history.faults):
+        return RoundVerdict.UNPROVEN, verdict.message
     return RoundVerdict.PASSED, ""
 
 

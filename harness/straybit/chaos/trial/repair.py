@@ -7,8 +7,8 @@ from contextlib import contextmanager
 
 from straybit.chaos.checkers.findings import TrialFindings
 from straybit.chaos.checkers.table import describe_harm
-from straybit.chaos.checkers.validity import find_timing_doubt, host_problems, why_invalid
-from straybit.chaos.durations import format_duration
+from straybit.chaos.checkers.timeliness import Timing, judge_recovery
+from straybit.chaos.checkers.validity import host_problems, why_invalid
 from straybit.chaos.errors import InvalidTrial, Retry, TrialFailed
 from straybit.chaos.history.records import RecoveryStart
 from straybit.chaos.instruments import HealthProbe
@@ -82,26 +82,26 @@ class Repair:
             return observer.end()
 
     def _judge(self, findings: TrialFindings, problem: str) -> None:
-        bounds = findings.recovery
-        limit_s = findings.recovery_limit_s
-        is_in_time = bounds.meets(limit_s)
+        verdict = judge_recovery(findings)
         if reason := why_invalid(findings):
             retry = Retry.NEVER
             may_pass = host_problems(self.history) and not self.history.limits_reached
             if may_pass and not findings.is_harm_proven:
-                retry = Retry.AGAIN if is_in_time else Retry.SLOWER
+                retry = Retry.AGAIN if verdict.timing is Timing.IN_TIME else Retry.SLOWER
             raise InvalidTrial(reason, retry=retry)
 
         harm = self._describe_harm(findings)
-        overrun = "" if is_in_time else _describe_overrun(findings)
-        if doubt := find_timing_doubt(findings, limit_s, failure=overrun):
+        if verdict.is_doubt:
             if harm:
                 raise TrialFailed(harm)
-            reason, retry = doubt
-            raise InvalidTrial(reason, retry=retry)
+            raise InvalidTrial(verdict.message, retry=verdict.retry)
         self.recovery = Recovery(
-            test=self.history.title, problem=problem, took_s=bounds.at_most_s, budget_s=limit_s
+            test=self.history.title,
+            problem=problem,
+            took_s=findings.recovery.at_most_s,
+            budget_s=findings.recovery_limit_s,
         )
+        overrun = verdict.message
         if findings.has_lost_writes and harm in overrun:
             raise TrialFailed(harm)
         if failures := [line for line in (harm, overrun) if line]:
@@ -111,15 +111,3 @@ class Repair:
         if self._is_in_trial or not (findings.has_wrong_data or findings.crashed):
             return ""
         return next(describe_harm(findings))
-
-
-def _describe_overrun(findings: TrialFindings) -> str:
-    bounds = findings.recovery
-    budget = format_duration(findings.recovery_limit_s)
-    if (slow_motion := findings.history.traits.slow_motion) > 1:
-        budget += f" in slow motion by {slow_motion}"
-    if bounds.at_most_s is not None:
-        took = format_duration(bounds.at_most_s)
-        return bounds.with_cause(f"recovery took {took}; the budget is {budget}")
-    waited = format_duration(bounds.at_least_s)
-    return f"did not recover within {waited}; the budget is {budget}: {bounds.problems[0]}"

@@ -18,11 +18,11 @@ from straybit.chaos.checkers.load import excuse_absence, excuse_delay, patience_
 from straybit.chaos.checkers.record import outcome_if_logged
 from straybit.chaos.checkers.rot import REPAIR, RotFindings
 from straybit.chaos.checkers.table import NO_STATE, describe_harm, why_untimed
+from straybit.chaos.checkers.timeliness import Timing, judge_recovery
 from straybit.chaos.checkers.validity import (
     choose_retry,
     describe_missing_logs,
     excuse_outcome,
-    find_timing_doubt,
     why_invalid,
 )
 from straybit.chaos.errors import (
@@ -525,21 +525,14 @@ class Trial(Phases):
         if findings.has_lost_writes:
             lines = [findings.data_problems[0], *self.history.effects, bounds.problems[0]]
             self._fail("\n".join(dict.fromkeys(lines)))
-        if bounds.at_most_s is None:
-            result = "did not recover"
-            if self._system.steady_s:
-                result += f" and stay steady for {self._system.steady_s:g} s"
-            result += f" ({findings.describe_problems()})"
-        else:
-            result = f"recovered after {bounds.at_most_s:.2f} s"
-        failure = f"{result}, expected within {within_s:g} s"
-        if doubt := find_timing_doubt(findings, within_s, failure=failure):
-            self._void(*doubt)
-        if not bounds.meets(within_s):
+        verdict = judge_recovery(findings, within_s, steady_s=self._system.steady_s)
+        if verdict.is_doubt:
+            self._void(verdict.message, verdict.retry)
+        if verdict.timing is Timing.MISSED:
             deferred = self._deferred_failures()
             if deferred and self._require_ended().outcome is Outcome.DEGRADED:
                 deferred.pop(self, None)  # it is the same failure, which is raised only once
-            self._fail("\n".join([bounds.with_cause(failure), *self.history.effects]))
+            self._fail("\n".join([verdict.message, *self.history.effects]))
         if reason := why_untimed(self.history):
             self._void(f"{reason}. {self._system.probe_advice}".strip(), Retry.NEVER)
 

@@ -10,7 +10,8 @@ from straybit.chaos.checkers.load import patience_s, stretch
 from straybit.chaos.checkers.record import judge_history
 from straybit.chaos.checkers.recovery import check_recovery
 from straybit.chaos.checkers.symptoms import unnoticed_outages
-from straybit.chaos.checkers.validity import find_timing_doubt, why_invalid
+from straybit.chaos.checkers.timeliness import Timing, judge_recovery
+from straybit.chaos.checkers.validity import why_invalid
 from straybit.chaos.errors import Retry
 from straybit.chaos.history.operations import TrialStage
 from straybit.chaos.history.records import (
@@ -125,9 +126,12 @@ class TestRecovery:
     def test_the_doubt_names_the_slow_probe(self):
         """On an idle machine, another attempt would not help."""
         findings = TrialFindings(outage_history(probes=self.SLOW_PROBE))
-        reason, retry = find_timing_doubt(findings, 3, failure="late")
-        assert "between 1 s and 5 s, expected within 3 s. The probe `traffic` took 3 s" in reason
-        assert retry is Retry.NEVER
+        verdict = judge_recovery(findings, 3)
+        assert (
+            "between 1 s and 5 s, expected within 3 s. The probe `traffic` took 3 s"
+            in verdict.message
+        )
+        assert (verdict.timing, verdict.retry) == (Timing.UNCLEAR, Retry.NEVER)
 
     def test_a_slow_repair_is_late_without_any_failed_probe(self):
         """The lower bound is the end of the repair."""

@@ -83,7 +83,7 @@ CASES = [
     ({"states": [reading(silent=("c",))]}, ("HANG", "ignored", "c stopped responding")),
     (
         {"probes": recovery_after(5.1)},
-        ("DEGRADED", "ignored", "recovered after 5.10 s, over the budget of 5 s"),
+        ("DEGRADED", "ignored", "recovered after 5.10 s, expected within 5 s"),
     ),
     ({"probes": recovery_after(5.0)}, ("MASKED", "ignored", NO_EFFECT)),
     ({"probes": recovery_after(9.0), "recovery": STAGED}, ("MASKED", "ignored", NO_EFFECT)),

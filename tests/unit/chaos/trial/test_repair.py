@@ -74,14 +74,14 @@ def test_the_clock_stops_at_the_end_of_the_first_healthy_probe(measure):
 )
 def test_a_busy_machine_excuses_only_a_moderate_delay(measure, broken_s, host, error):
     """A recovery without a verdict is not recorded."""
-    with pytest.raises(error, match="the budget is 1 s"):
+    with pytest.raises(error, match="expected within 1 s"):
         measure(broken_s, **host)
     assert len(measure.recorded) == (error is TrialFailed)
 
 
 def test_a_late_recovery_quotes_the_last_failed_probe(measure):
     """The time alone does not say what to fix."""
-    with pytest.raises(TrialFailed, match="the budget is 1 s\nThe last problem: db is down"):
+    with pytest.raises(TrialFailed, match="expected within 1 s\nThe last problem: db is down"):
         measure(1.5)
 
 
@@ -94,7 +94,7 @@ def test_a_recovery_in_time_counts_on_a_busy_machine(measure):
 @pytest.mark.parametrize(("budget_s", "waited"), [(1.0, "10 s"), (20.0, r"40(\.1)? s")])
 def test_the_wait_is_twice_the_budget_or_the_default_budget(measure, budget_s, waited):
     """The failure says what is still wrong."""
-    with pytest.raises(TrialFailed, match=f"did not recover within {waited}; .*: db is down$"):
+    with pytest.raises(TrialFailed, match=rf"did not recover \(db is down.*waited {waited}$"):
         measure(100, budget_s=budget_s)
 
 
@@ -110,13 +110,13 @@ def test_a_failure_inside_the_block_stays_a_failure(measure):
 
 def test_a_fault_that_ended_before_the_block_counts_from_its_end(measure, cluster):
     """The time between the two is part of the recovery."""
-    with pytest.raises(TrialFailed, match=r"recovery took 3\.5 s"):
+    with pytest.raises(TrialFailed, match=r"recovered after 3\.5\d s"):
         measure(0.5, ended=cluster.clock.now() - 3)
 
 
 def test_a_system_with_wrong_values_has_not_recovered(measure):
     """That all nodes are healthy is not enough."""
-    with pytest.raises(TrialFailed, match=r"did not recover .*: db holds price = 99\.99"):
+    with pytest.raises(TrialFailed, match=r"did not recover \(.*db holds price = 99\.99"):
         measure(0.5, state=lambda: {"price": 99.99})
 
 

@@ -622,8 +622,8 @@ def test_a_receiver_that_freezes_is_a_hang(cluster):
     ("believes", "takes_s", "outcome", "why"),
     [
         (False, 0.9, "MASKED", "no check detected the flip, and nothing differs"),
-        (False, 1.9, "DEGRADED", r"recovered after 1\.9\d s, over the budget of 1 s"),
-        (False, 2.3, "DEGRADED", r"recovered after 2\.3\d s, over the budget of 1 s"),
+        (False, 1.9, "DEGRADED", r"recovered after 1\.9\d s, expected within 1 s"),
+        (False, 2.3, "DEGRADED", r"recovered after 2\.3\d s, expected within 1 s"),
         (False, 10.3, "DEGRADED", "did not recover: not yet"),
         (True, 0.9, "SILENT", "gossip-2 holds .*"),
         (True, 1.3, "SILENT", "gossip-2 holds .*"),
@@ -687,7 +687,7 @@ def test_a_restore_has_a_budget_of_its_own(cluster):
     record = one.finish(sticky=True)
     assert (record.outcome, record.why, record.sticky) == (
         "DEGRADED",
-        "recovered after 4.00 s, over the budget of 3 s",
+        "recovered after 4.00 s, expected within 3 s",
         True,
     )
     assert record.at_s == pytest.approx(5)
