@@ -230,7 +230,7 @@ class OwnContract(Contract):
             trial.expect_recovered(within_s=1.2)
         with cluster.fault(Kill("gossip-3")):
             pass
-        with pytest.raises((TrialFailed, InvalidTrial), match="expected within|nothing went wrong"):
+        with pytest.raises((TrialFailed, InvalidTrial), match="expected within|no probe noticed"):
             with cluster.expect_recovery(within_s=1.5):
                 pass
 
@@ -239,7 +239,7 @@ class OwnContract(Contract):
         monkeypatch.setattr("straybit.chaos.trial.prober.PROBLEM_TIMEOUT_S", 0.1)
         with cluster.trial(Pause("bystander")) as trial:
             trial.budgets["recovered"] = 1.0
-        with pytest.raises(InvalidTrial, match="nothing went wrong without bystander"):
+        with pytest.raises(InvalidTrial, match="no probe noticed the outage of bystander"):
             trial.expect_recovered(within_s=60)
         with cluster.fault(Pause("bystander")), pytest.raises(InvalidTrial, match="must notice"):
             with cluster.expect_recovery(within_s=0.1):

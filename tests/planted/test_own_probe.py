@@ -95,7 +95,7 @@ def test_a_probe_that_never_fails_has_no_verdict(simulated):
     watch(simulated, [])
     trial = simulated.trial(*BOTH)
     trial.play()
-    with pytest.raises(InvalidTrial, match="nothing went wrong without gossip-1, gossip-2"):
+    with pytest.raises(InvalidTrial, match="did not notice the outage of gossip-1, gossip-2"):
         trial.expect_recovered()
 
 

@@ -49,9 +49,7 @@ def test_evidence_about_one_node_says_nothing_about_another(simulated, plan):
     see_only(simulated, "gossip-1")
     trial = simulated.trial(*plan)
     trial.play()
-    with pytest.raises(
-        InvalidTrial, match=r"(nothing went wrong without|no probe named) gossip-2,"
-    ):
+    with pytest.raises(InvalidTrial, match=r"(notice.* the outage of|no probe named) gossip-2,"):
         trial.expect_recovered()
 
 

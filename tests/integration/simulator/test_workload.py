@@ -16,6 +16,8 @@ from straybit.chaos.errors import TargetError, UnsupportedError
 from straybit.chaos.history.file import append_histories, read_histories
 from straybit.chaos.history.records import MachineLoad
 from straybit.report.suite.lanes import WriteCounts, check_data
+from straybit.report.suite.story import list_spans
+from straybit.targets.reference.system import ClusterSystem
 from straybit_nodes.defences import parse_defences
 from straybit_nodes.topology import Topology
 
@@ -214,6 +216,20 @@ def test_load_stretches_a_longer_budget_only_once(start):
     with pytest.raises(TrialFailed, match="missing on gossip-2"):
         trial.expect_recovered(within_s=10)
     assert 20 <= running.clock.now() - history.reverted < 25
+
+
+def test_a_probe_that_misses_failed_writes_is_named(start):
+    """The message does not claim that all went well, and the page shows no endless recovery."""
+    running, nodes = start()
+    running.use_system(ClusterSystem(running, steady=lambda _: []))
+    with running.trial(Isolate("gossip-1")) as trial:
+        for node in nodes:
+            node.refuses_until = running.clock.now() + 2
+        trial.watch(4)
+    miss = r"straybit_steady did not notice the outage of gossip-1, although \d+ of .* failed"
+    with pytest.raises(InvalidTrial, match=miss):
+        trial.expect_recovered()
+    assert "recovery" not in {span.kind for span in list_spans(running.system.trials, [])}
 
 
 def test_a_failed_read_is_named_and_is_no_loss(start):

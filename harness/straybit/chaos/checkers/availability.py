@@ -73,6 +73,17 @@ def has_every_write_failed(history: TrialHistory, store: StoreLog) -> bool:
     return False
 
 
+def count_failed_writes(history: TrialHistory) -> int:
+    """Return how many writes failed since the first fault, on nodes that refused none before."""
+    fault_at = fault_began_at(history)
+    count = 0
+    for store in store_logs(history):
+        failed = [write for write in store.writes if not write.is_ok]
+        refusing = {write.node for write in failed if write.ended < fault_at}
+        count += sum(write.node not in refusing for write in failed)
+    return count
+
+
 def _writes_by_node(
     store: StoreLog, nodes: Collection[str], *, since: float, until: float
 ) -> dict[str, list[Operation]]:

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping
 
+from straybit.chaos.checkers.availability import count_failed_writes
 from straybit.chaos.checkers.findings import TrialFindings
 from straybit.chaos.checkers.ledger import describe_data
 from straybit.chaos.checkers.objects import all_answers
@@ -159,7 +160,14 @@ def why_untimed(history: TrialHistory) -> str:
             f"no probe named {names}, and another fault may have caused the problems that were "
             "seen, so there is no recovery to measure; a probe must name each node that it misses"
         )
-    return f"nothing went wrong without {names}, so there is no recovery to measure"
+    has_own_probe = any(
+        result.name == TESTS_OWN_PROBE for probes in history.probes for result in probes.results
+    )
+    subject = f"the probe {TESTS_OWN_PROBE} did not notice" if has_own_probe else "no probe noticed"
+    miss = f"{subject} the outage of {names}"
+    if count := count_failed_writes(history):
+        miss += f", although {count:,} of straybit's writes failed"
+    return f"{miss}, so there is no recovery to measure"
 
 
 def why_unconfirmed(history: TrialHistory) -> str:

@@ -65,7 +65,7 @@ class Repair:
         advice = self._observer.subject.system.probe_advice
         reason = f"so there is no recovery to measure. {advice}".strip()
         raise InvalidTrial(
-            f"nothing went wrong within {self._prober.symptom_timeout_s:g} s, "
+            f"no probe noticed a problem within {self._prober.symptom_timeout_s:g} s, "
             f"{reason} Also check that the fault begins before `expect_recovery`, "
             "and is repaired inside the block."
         )

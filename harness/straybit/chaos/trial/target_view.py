@@ -45,7 +45,10 @@ class TargetView(Guard):
         self._custom_probe = steady
         self.has_tests_own_probe = steady is not None
         if steady is not None:
-            self.probe_advice = ""
+            self.probe_advice = (
+                f"{TESTS_OWN_PROBE} replaces all other probes. Make it report this fault, "
+                "or remove it, so that straybit uses its own probes and writes."
+            )
         self._endpoints: S3Endpoints = getattr(self.backend, "s3_endpoints", None) or S3Endpoints()
         self._only_uploads = checksum != DEFAULT_CHECKSUM
         self.probe_log = self._endpoints.probe_log

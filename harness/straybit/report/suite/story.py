@@ -164,6 +164,9 @@ def _recovery_spans(trial: Trial, record: records.Trial) -> Iterator[TimelineSpa
     if record.outcome is Outcome.INVALID or trial.recovering_since is None:
         return
     limit_s = trial.recovery_limit_s
+    has_recovered = TrialFindings(trial.history).recovery.at_most_s is not None
+    if has_recovered and record.phases.recovered_s is None:
+        return  # no probe could time it, and a span without an end would mean "never"
     was_broken = any(probes.problems for probes in trial.history.probes)
     if limit_s is None and not (was_broken and record.phases.recovered_s):
         return
