@@ -4,10 +4,12 @@ from __future__ import annotations
 
 import threading
 import time
+from collections import deque
 from collections.abc import Callable
 from contextlib import suppress
 from typing import Self
 
+from straybit.backends.lost_time import MAX_LOST_SHARE, OVERLOAD_SHARE, LostTime
 from straybit.backends.processor_time import MIN_IDLE_SHARE, measure_time
 from straybit.compat.clusters import WatchAttributes
 from straybit_faults.client import ProxyError, ProxyServer
@@ -24,6 +26,8 @@ MAX_SHARE_OF_OTHER_PROGRAMS = 0.3
 """Share of processor time above which other programs may cause timeouts."""
 OVERLOAD_AFTER_S = 3.0
 """How long the processors must be fully busy for the machine to count as overloaded."""
+MAX_LOSSES = 10_000
+"""How many of the latest losses a watch keeps. A busy machine adds one or two each second."""
 PING_INTERVAL_S = 0.25
 """How often the proxy is called."""
 MAX_PING_S = 0.5
@@ -42,6 +46,7 @@ class HostWatch(WatchAttributes):
     `taken` is the largest share of the processors that other programs took between two samples.
     Samples are `look_s` seconds apart.
     `full_s` is the longest time without idle processors.
+    `losses` says when each stall, load or overload took place.
     `proxy` can stall without this process, since the engine may be another machine.
     That counts as a stall of this one.
     `sleep` waits up to the given seconds and returns whether to stop; `clock` returns seconds.
@@ -71,6 +76,9 @@ class HostWatch(WatchAttributes):
         self.late_s = 0.0
         self.taken = 0.0
         self.full_s = 0.0
+        self._losses: deque[LostTime] = deque(maxlen=MAX_LOSSES)
+        self._busy_at: float | None = None  # the time of the latest sample, if that found load
+        self._lock = threading.Lock()
 
     def __enter__(self) -> Self:
         self._thread.start()
@@ -103,12 +111,28 @@ class HostWatch(WatchAttributes):
             return f"the processors were fully busy for {self.full_s:.0f} s"
         return ""
 
+    @property
+    def losses(self) -> tuple[LostTime, ...]:
+        """The periods in which the system lost time. They may overlap.
+
+        If the latest sample found load, the heaviest load is assumed until the next one.
+        So a wait does not end on time that later turns out to have been lost.
+        """
+        with self._lock:
+            if self._busy_at is None:
+                return tuple(self._losses)
+            unmeasured = LostTime(
+                self._busy_at, self._due + self._sample_interval_s, MAX_LOST_SHARE
+            )
+            return (*self._losses, unmeasured)
+
     def _watch(self) -> None:
         previous = None
         fractions = iter(FIRST_INTERVALS)
         fraction = next(fractions)
         sampled_at = self._clock()
         last_idle_at = sampled_at
+        measured_until = sampled_at
         self._due = sampled_at + TICK_S
         while not self._sleep(TICK_S):
             now = self._tick()
@@ -117,13 +141,36 @@ class HostWatch(WatchAttributes):
             fraction = next(fractions, 1.0)
             sample = self._measure(on_process=self._tick)
             self._tick()
-            previous = previous or sample
-            self.taken = max(self.taken, sample.others_since(previous))
-            if sample.idle_since(previous) > MIN_IDLE_SHARE:
+            if previous is None or sample.idle_since(previous) > MIN_IDLE_SHARE:
                 last_idle_at = now
-            self.full_s = max(self.full_s, now - last_idle_at)
+            if previous is not None:
+                taken = sample.others_since(previous)
+                self._add_sample(measured_until, now, taken=taken, last_idle_at=last_idle_at)
+                measured_until = now
             previous = sample
             sampled_at = now
+
+    def _add_sample(self, began: float, ended: float, *, taken: float, last_idle_at: float) -> None:
+        losses = []
+        if taken > MAX_SHARE_OF_OTHER_PROGRAMS:
+            losses.append(LostTime(began, ended, min(taken, MAX_LOST_SHARE)))
+        if ended - last_idle_at >= OVERLOAD_AFTER_S:
+            is_new = began - last_idle_at < OVERLOAD_AFTER_S
+            losses.append(LostTime(last_idle_at if is_new else began, ended, OVERLOAD_SHARE))
+        with self._lock:
+            self.taken = max(self.taken, taken)
+            self.full_s = max(self.full_s, ended - last_idle_at)
+            self._losses += losses
+            self._busy_at = ended if losses else None
+
+    def _add_stall(self, began: float, ended: float) -> None:
+        self.late_s = max(self.late_s, ended - began)
+        if ended - began <= self.stall_s:
+            return
+        with self._lock:
+            if self._losses and self._losses[-1].began == began:  # the same stall goes on
+                self._losses.pop()
+            self._losses.append(LostTime(began, ended, 1.0))
 
     def _ping(self) -> None:
         while self._proxy is not None and not self._stop.wait(PING_INTERVAL_S):
@@ -139,9 +186,9 @@ class HostWatch(WatchAttributes):
         so `measure_time` also calls this method before it reads each process.
         """
         now = self._clock()
-        self.late_s = max(self.late_s, now - self._due)
+        self._add_stall(self._due, now)
         pinged_at = self._pinged_at
         if pinged_at is not None and now - pinged_at > MAX_PING_S:
-            self.late_s = max(self.late_s, now - pinged_at)
+            self._add_stall(pinged_at, now)
         self._due = now + TICK_S
         return now

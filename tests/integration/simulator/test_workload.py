@@ -9,6 +9,7 @@ import msgspec
 import pytest
 
 from straybit import BitFlip, InvalidTrial, Isolate, Kill, Pause, Toxic, TrialFailed
+from straybit.backends.lost_time import LostTime
 from straybit.chaos.checkers.ledger import describe_data
 from straybit.chaos.checkers.record import judge_history
 from straybit.chaos.cluster import with_workload
@@ -216,6 +217,23 @@ def test_load_stretches_a_longer_budget_only_once(start):
     with pytest.raises(TrialFailed, match="missing on gossip-2"):
         trial.expect_recovered(within_s=10)
     assert 20 <= running.clock.now() - history.reverted < 25
+
+
+def test_a_loss_takes_one_budget_and_the_lost_time(start, tmp_path):
+    """One busy second does not multiply the wait, and the stored history says when it was."""
+    running, nodes = start()
+    with running.trial(Isolate("gossip-1")) as trial:
+        nodes[1].data.clear()
+        trial.expect_outcome("SILENT")
+    history = trial.history
+    history.traits = msgspec.structs.replace(history.traits, collapses_under_load=False)
+    busy_second = LostTime(history.reverted + 1, history.reverted + 2, 0.75)
+    history.load = MachineLoad(excuse="busy", taken=1.0, losses=(busy_second,))
+    with pytest.raises(TrialFailed, match="missing on gossip-2"):
+        trial.expect_recovered(within_s=10)
+    assert 10.75 <= running.clock.now() - history.reverted < 12
+    append_histories(tmp_path / "histories", [history])
+    assert next(read_histories(tmp_path / "histories")).load.losses == (busy_second,)
 
 
 def test_a_probe_that_misses_failed_writes_is_named(start):

@@ -1,5 +1,6 @@
 """Detecting a host that stalls or is busy with other programs."""
 
+import itertools
 import os
 from types import SimpleNamespace
 from unittest.mock import patch
@@ -55,6 +56,43 @@ def test_a_stall_is_as_long_as_the_longest_oversleeping():
 def test_what_no_time_out_can_mind_is_no_stall():
     """A delay up to the limit does not invalidate a verdict."""
     assert watch(TICK_S + STALL_S * 0.9).excuse == ""
+
+
+def samples(*busy_ticks):
+    """Return samples between which other programs took this many of 100 ticks."""
+    totals = [0, *itertools.accumulate(busy_ticks)]
+    return [ProcessorTime(busy, 100 * index - busy) for index, busy in enumerate(totals)]
+
+
+def periods(host):
+    """Return the losses of a watch, with times that count from its start."""
+    return [
+        (round(one.began - 100, 1), round(one.ended - 100, 1), one.share) for one in host.losses
+    ]
+
+
+def test_each_long_stall_is_a_loss():
+    """Short ones excuse nothing."""
+    assert periods(watch(1.0, 0.1, 2.0)) == [(0.0, 1.0, 1.0), (1.1, 3.1, 1.0)]
+
+
+def test_a_busy_second_is_lost_only_once():
+    """The samples before and after it find an idle machine."""
+    host = watch(*[TICK_S] * 150, looks=samples(0, 60, 10))
+    assert periods(host) == [(0.6, 1.7, 0.6)]
+
+
+def test_load_counts_until_a_sample_finds_none():
+    """The time since the last sample may have been lost, too."""
+    host = watch(*[TICK_S] * 50, looks=samples(60))
+    assert periods(host) == [(0.0, 0.6, 0.6), (0.6, 2.0, 0.75)]
+
+
+def test_an_overload_is_lost_from_its_start():
+    """It is only known to be one after three seconds."""
+    looks = [ProcessorTime(busy=100 * index, ours={1: 100 * index}) for index in range(6)]
+    host = watch(*[TICK_S] * 300, looks=[*looks, ProcessorTime(500, 100, ours={1: 500})])
+    assert periods(host) == [(0.1, 3.7, 0.5), (3.7, 4.7, 0.5)]
 
 
 def test_on_the_real_clock_it_ends_when_told():

@@ -52,6 +52,12 @@ def receipt_of(seq=0, **changed):
     return Receipt(**unknown | facts | changed)
 
 
+class PlannedWatch(HostWatch):
+    """A watch whose losses the test sets."""
+
+    losses = None
+
+
 class FakeClock(Clock):
     """A clock that only advances during waits."""
 
@@ -203,6 +209,7 @@ class FakeCluster:
         self.late_s = 0.0
         self.taken = 0.0
         self.full_s = 0.0
+        self.losses = None
         self.deaf = False
         self.travel_s = 0.001
         self.gone = ()
@@ -233,7 +240,7 @@ class FakeCluster:
 
     def watch_host(self):
         """A machine that stands still for `late_s`, is full for `full_s`,
-        and of which others take `taken`.
+        and of which others take `taken`. That lasts all the time, unless there are `losses`.
         """
         naps = iter((self.late_s,))
         clock = SimpleNamespace(now=0.0)
@@ -243,7 +250,8 @@ class FakeCluster:
             clock.now += nap or 0.0
             return nap is None
 
-        watch = HostWatch(0.3, sleep=sleep, clock=lambda: clock.now)
+        watch = PlannedWatch(0.3, sleep=sleep, clock=lambda: clock.now)
+        watch.losses = self.losses
         watch.taken, watch.full_s = self.taken, self.full_s
         return watch
 

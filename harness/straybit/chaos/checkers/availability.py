@@ -9,7 +9,7 @@ from collections.abc import Collection, Iterator, Sequence
 import msgspec
 
 from straybit.chaos.checkers.ledger import fault_began_at, store_logs
-from straybit.chaos.checkers.load import stretch
+from straybit.chaos.checkers.load import net_time_s
 from straybit.chaos.checkers.readings import StoreLog
 from straybit.chaos.history.operations import Operation
 from straybit.chaos.history.records import TrialHistory
@@ -45,7 +45,7 @@ def check_availability(history: TrialHistory, store: StoreLog, *, until: float) 
     steady_s = STEADY_S * history.traits.slow_motion
     series = []
     for writes in by_node.values():
-        if ends := _last_successes(writes, until, max_pause_s=stretch(history, steady_s)):
+        if ends := _last_successes(history, writes, until, max_pause_s=steady_s):
             series.append(ends)
     errors = [write.error for writes in by_node.values() for write in writes if write.error]
     last_error = errors[-1] if errors else ""
@@ -95,14 +95,18 @@ def _writes_by_node(
 
 
 def _last_successes(
-    writes: Sequence[Operation], until: float, *, max_pause_s: float
+    history: TrialHistory, writes: Sequence[Operation], until: float, *, max_pause_s: float
 ) -> list[float]:
     """Return the ends of the successes since the last failure or long pause, in order."""
     failed_at = max((write.began for write in writes if not write.is_ok), default=None)
     ends = sorted(write.ended for write in writes if failed_at is None or write.began > failed_at)
     first = len(ends)
     following = until
-    while first and following - ends[first - 1] <= max_pause_s:
+    while first:
+        since = ends[first - 1]
+        pause_s = following - since
+        if pause_s > max_pause_s and net_time_s(history, pause_s, since=since) > max_pause_s:
+            break
         first -= 1
         following = ends[first]
     return ends[first:]

@@ -1,45 +1,134 @@
-"""How much of a delay a busy machine can explain."""
+"""How much of a delay a busy machine can explain.
+
+A limit counts only the time that the system really had: the time that has passed,
+without what was lost in that same period to stalls and to other programs.
+"""
 
 from __future__ import annotations
 
-from straybit.chaos.history.records import TrialHistory
+import itertools
+from collections.abc import Iterable
+
+import msgspec
+
+from straybit.backends.lost_time import MAX_LOST_SHARE, OVERLOAD_SHARE, LostTime
+from straybit.chaos.history.records import MachineLoad, TrialHistory
 from straybit.target import QUIET_S
 
-MAX_SLOWDOWN = 4.0
+MAX_SLOWDOWN = 1 / (1 - MAX_LOST_SHARE)
 """The largest factor by which a busy machine is assumed to slow a system down."""
-OVERLOAD_SLOWDOWN = 2.0
-"""The factor for processors that are never idle, even if the system itself keeps them busy."""
+TOLERANCE_S = 1e-6
+"""Times that differ by less are equal. A pause may end a little early."""
 
 
-def stretch(history: TrialHistory, seconds: float) -> float:
-    """Return how long something may have taken here that takes `seconds` on an idle machine."""
-    load = history.load
-    slowdown = OVERLOAD_SLOWDOWN if load.overload else 1.0
+class Slowdown(msgspec.Struct, frozen=True):
+    """What the machine did to one period: its longest stall, and a factor for the rest."""
+
+    factor: float = 1.0
+    stall_s: float = 0.0
+
+    def net_s(self, seconds: float) -> float:
+        """Return how long the period would have lasted on an idle machine."""
+        return (seconds - self.stall_s) / self.factor
+
+
+def measure_slowdown(load: MachineLoad, seconds: float, *, since: float) -> Slowdown:
+    """Return the slowdown of the period that begins at `since` and lasts `seconds`."""
+    if load.losses is None:
+        return _worst_slowdown(load)
+    losses = _clip(load.losses, since, since + seconds)
+    if not losses:
+        return Slowdown()
+    stall_s = max((loss.ended - loss.began for loss in losses if loss.share == 1), default=0.0)
+    running_s = seconds - stall_s
+    net_s = max(seconds - _total_s(losses), running_s / MAX_SLOWDOWN)
+    return Slowdown(running_s / net_s if running_s > TOLERANCE_S else 1.0, stall_s)
+
+
+def _worst_slowdown(load: MachineLoad) -> Slowdown:
+    """Without the times of the load, its worst sample may have lasted all the time."""
+    share = OVERLOAD_SHARE if load.overload else 0.0
     if not load.excuse:
-        return seconds * slowdown
-    if history.traits.collapses_under_load:
-        slowdown = MAX_SLOWDOWN
-    share_left = max(1 - load.taken, 1 / MAX_SLOWDOWN)
-    return seconds * max(slowdown, 1 / share_left) + load.late_s
+        return Slowdown(1 / (1 - share))
+    share = max(share, min(load.taken, MAX_LOST_SHARE))
+    return Slowdown(1 / (1 - share), load.late_s)
+
+
+def _clip(losses: Iterable[LostTime], since: float, until: float) -> list[LostTime]:
+    return [
+        LostTime(max(loss.began, since), min(loss.ended, until), loss.share)
+        for loss in losses
+        if max(loss.began, since) < min(loss.ended, until)
+    ]
+
+
+def _total_s(losses: list[LostTime]) -> float:
+    """Return the lost seconds. Where losses overlap, only the largest share counts."""
+    waiting = sorted(losses, key=lambda loss: loss.began, reverse=True)
+    edges = sorted({edge for loss in losses for edge in (loss.began, loss.ended)})
+    active: list[LostTime] = []
+    total_s = 0.0
+    for began, ended in itertools.pairwise(edges):
+        while waiting and waiting[-1].began <= began:
+            active.append(waiting.pop())
+        active = [loss for loss in active if loss.ended > began]
+        total_s += (ended - began) * max((loss.share for loss in active), default=0.0)
+    return total_s
+
+
+# -- waits -----------------------------------------------------------------------------------------
+
+
+def load_for_waits(history: TrialHistory) -> MachineLoad:
+    """Return the load that extends a wait. More time is no help if load breaks the system."""
+    return MachineLoad() if history.traits.collapses_under_load else history.load
+
+
+def time_left_s(load: MachineLoad, timeout_s: float, *, since: float, at: float) -> float:
+    """Return what is left of a timeout at the time `at`; 0 if it has run out."""
+    elapsed_s = at - since
+    left_s = timeout_s - measure_slowdown(load, elapsed_s, since=since).net_s(elapsed_s)
+    return left_s if left_s > TOLERANCE_S else 0.0
 
 
 def patience_s(history: TrialHistory, timeout_s: float) -> float:
-    """Return how long to wait for an event before the machine cannot explain its absence."""
-    return timeout_s if history.traits.collapses_under_load else stretch(history, timeout_s)
+    """Return how long to wait under the worst load."""
+    slowdown = _worst_slowdown(load_for_waits(history))
+    return timeout_s * slowdown.factor + slowdown.stall_s
 
 
-def excuse_delay(history: TrialHistory, took_s: float, *, limit_s: float) -> str:
+# -- verdicts --------------------------------------------------------------------------------------
+
+
+def excusable_slowdown(history: TrialHistory, seconds: float, *, since: float) -> Slowdown:
+    """Return how much the machine may have slowed down something that took `seconds`.
+
+    A system that collapses under load stays slow after it, so any load explains the maximum.
+    """
+    load = history.load
+    if history.traits.collapses_under_load and load.excuse:
+        return Slowdown(MAX_SLOWDOWN, load.late_s)
+    return measure_slowdown(load, seconds, since=since)
+
+
+def net_time_s(history: TrialHistory, seconds: float, *, since: float) -> float:
+    """Return the least that something which took `seconds` would take on an idle machine."""
+    return excusable_slowdown(history, seconds, since=since).net_s(seconds)
+
+
+def excuse_delay(history: TrialHistory, took_s: float, *, since: float, limit_s: float) -> str:
     """Return the load that explains why an event came too late, or an empty string."""
-    if took_s > stretch(history, limit_s):
+    if net_time_s(history, took_s, since=since) > limit_s:
         return ""
     return history.load.excuse or history.load.overload
 
 
-def excuse_absence(history: TrialHistory, waited_s: float, *, limit_s: float) -> str:
+def excuse_absence(history: TrialHistory, waited_s: float, *, since: float, limit_s: float) -> str:
     """Return the load that explains why an event has not come yet, or an empty string."""
-    if history.traits.collapses_under_load or waited_s < stretch(history, limit_s):
+    if history.traits.collapses_under_load:
         return history.load.excuse
-    return ""
+    is_early = time_left_s(history.load, limit_s, since=since, at=since + waited_s) > 0
+    return history.load.excuse if is_early else ""
 
 
 def has_stalled(history: TrialHistory) -> bool:

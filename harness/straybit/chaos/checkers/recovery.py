@@ -35,6 +35,8 @@ class RecoveryBounds(msgspec.Struct, frozen=True, kw_only=True):
     at_most_s: float | None = None
     since: float | None = None
     """The time from which `at_most_s` counts."""
+    at_least_since: float | None = None
+    """The time from which `at_least_s` counts, if that is not `since`."""
     problems: tuple[str, ...] = ()
     """What is still wrong."""
     why_vague: str = ""
@@ -44,6 +46,11 @@ class RecoveryBounds(msgspec.Struct, frozen=True, kw_only=True):
 
     fault: str = ""
     """The description of the fault, if that ended before the trial's block did."""
+
+    @property
+    def broken_since(self) -> float:
+        """The time from which `at_least_s` counts."""
+        return (self.since or 0.0) if self.at_least_since is None else self.at_least_since
 
     def meets(self, limit_s: float) -> bool:
         """Return whether the system is known to have recovered within the limit."""
@@ -60,8 +67,16 @@ def check_recovery(history: TrialHistory) -> RecoveryBounds:
     if recoveries[-1].at_most_s is None:
         return recoveries[-1]
     slowest = max(reversed(recoveries), key=lambda bounds: bounds.at_most_s or 0.0)
-    at_least_s = max(bounds.at_least_s for bounds in recoveries)
-    return msgspec.structs.replace(slowest, at_least_s=at_least_s)
+    longest = max(recoveries, key=attrgetter("at_least_s"))
+    return _raise_lower_bound(slowest, longest.at_least_s, since=longest.broken_since)
+
+
+def _raise_lower_bound(
+    bounds: RecoveryBounds, at_least_s: float, *, since: float
+) -> RecoveryBounds:
+    if at_least_s <= bounds.at_least_s:
+        return bounds
+    return msgspec.structs.replace(bounds, at_least_s=at_least_s, at_least_since=since)
 
 
 def check_recoveries(history: TrialHistory) -> list[RecoveryBounds]:
@@ -173,7 +188,7 @@ def without_data(
     if history.recovery is None or not times:
         return bounds
     waited_s = max(times) - history.recovery.began
-    return msgspec.structs.replace(bounds, at_least_s=max(bounds.at_least_s, waited_s))
+    return _raise_lower_bound(bounds, waited_s, since=history.recovery.began)
 
 
 def unseen_returns(history: TrialHistory, stores: Sequence[StoreLog]) -> list[str]:

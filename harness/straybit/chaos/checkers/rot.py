@@ -11,7 +11,7 @@ from functools import cached_property
 
 import msgspec
 
-from straybit.chaos.checkers.load import patience_s
+from straybit.chaos.checkers.load import load_for_waits, time_left_s
 from straybit.chaos.checkers.recovery import RecoveryBounds
 from straybit.chaos.history.records import TrialHistory
 from straybit.chaos.history.rot import ReadResult, RotHistory, RotRead, RotRound
@@ -35,17 +35,25 @@ class RotFindings:
     @cached_property
     def wrong(self) -> list[str]:
         """A line for each wrong answer. A node that lacks data has the budget to catch up."""
-        due = self.rot.receipt.at + patience_s(self._history, self._history.budgets["recovered"])
         lines: list[str] = []
         for probes in self.rot.rounds:
             lines += map(str, probes.reads_with(ReadResult.WRONG))
             is_final = probes is self.latest and self._history.recovery is not None
-            if is_final or (probes.began >= due and not (probes.unhealthy or self.rot.is_control)):
-                lines += map(str, probes.reads_with(ReadResult.MISSING))
+            missing = probes.reads_with(ReadResult.MISSING)
+            if missing and (is_final or self._is_overdue(probes)):
+                lines += map(str, missing)
         if text := self.rot.rotten_text:
             damages = [damage for state in self._history.states for damage in state.wrong]
             lines += [str(damage) for damage in damages if text in damage.value]
         return lines
+
+    def _is_overdue(self, probes: RotRound) -> bool:
+        """Return whether the node should have caught up before this round."""
+        if probes.unhealthy or self.rot.is_control:
+            return False
+        load = load_for_waits(self._history)
+        budget_s = self._history.budgets["recovered"]
+        return not time_left_s(load, budget_s, since=self.rot.receipt.at, at=probes.began)
 
     @cached_property
     def reached(self) -> dict[str, str]:

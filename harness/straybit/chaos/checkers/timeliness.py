@@ -72,7 +72,9 @@ def judge_recovery(
     if slowest.is_late(limit_s):
         late = final if final.is_late(limit_s) else slowest
         failure = f"recovered after {late.at_most_s:.2f} s, {expected}"
-        excuse = excuse_delay(findings.history, slowest.at_least_s, limit_s=limit_s)
+        excuse = excuse_delay(
+            findings.history, slowest.at_least_s, since=slowest.broken_since, limit_s=limit_s
+        )
         return _missed(failure, late, excuse=excuse)
 
     if final.meets(limit_s):
@@ -104,7 +106,9 @@ def _excuse_absence(findings: TrialFindings, limit_s: float) -> str:
     bounds = findings.recovery
     if not findings.stays_broken or not bounds.problems or findings.is_sticky or findings.crashed:
         return ""
-    return excuse_absence(findings.history, bounds.at_least_s, limit_s=limit_s)
+    return excuse_absence(
+        findings.history, bounds.at_least_s, since=bounds.broken_since, limit_s=limit_s
+    )
 
 
 def _describe_limit(limit_s: float, slow_motion: int) -> str:

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import msgspec
 
+from straybit.backends.lost_time import LostTime
 from straybit.chaos.history.operations import HotKeyLayout, Operation, StoreLayout, TrialStage
 from straybit.chaos.history.rot import RotHistory
 from straybit.compat.clusters import HistoryAttributes
@@ -182,12 +183,14 @@ class RecoveryStart(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class MachineLoad(msgspec.Struct, frozen=True, kw_only=True):
-    """The worst that the machine's `Watch` has seen."""
+    """The worst that the machine's `Watch` has seen, and when the system lost time."""
 
     late_s: float = 0.0
     taken: float = 0.0
     excuse: str = ""
     overload: str = ""
+    losses: tuple[LostTime, ...] | None = None
+    """These may overlap. None if the times are unknown, as in histories up to version 0.7."""
 
 
 class Doubt(msgspec.Struct, frozen=True):

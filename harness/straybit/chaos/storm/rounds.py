@@ -7,7 +7,6 @@ from collections.abc import Callable, Sequence
 import msgspec
 
 from straybit.chaos.checkers.findings import TrialFindings
-from straybit.chaos.checkers.load import MAX_SLOWDOWN
 from straybit.chaos.checkers.table import describe_harm
 from straybit.chaos.checkers.validity import choose_retry, host_problems
 from straybit.chaos.errors import InvalidTrial, LateHarmError, Retry, TargetError
@@ -17,6 +16,7 @@ from straybit.chaos.site import Site
 from straybit.chaos.storm.kinds import name_of_kind
 from straybit.chaos.storm.source import describe_plan
 from straybit.chaos.storm.verdicts import find_gaps, judge_round
+from straybit.chaos.trial.deadline import Deadline
 from straybit.chaos.trial.trial import Trial
 from straybit.chaos.trial.trials import Trials
 from straybit.journal.storms import RoundVerdict, StormRecord, StormRound
@@ -60,14 +60,14 @@ class Rounds:
         had_faults = any(one.faults for one in self._record.rounds)
         pause_s = FIRST_PAUSE_S
         with self._trials.system.backend.watch_host() as host:
+            deadline = Deadline.under(host, clock, self._record.budget_s)
             while (round_ := self._attempt(steps, review)).number not in self.histories:
                 if not had_faults or self._has_other_cause(began, load=host.excuse):
                     raise InvalidTrial(
                         f"round {round_.number} could not begin: {round_.reason}",
                         retry=Retry.SLOWER if host.excuse else Retry.NEVER,
                     )
-                slowdown = MAX_SLOWDOWN if host.excuse or host.overload else 1
-                if clock.now() - began >= self._record.budget_s * slowdown:
+                if deadline.has_passed():
                     raise LateHarmError(
                         "the cluster broke after it had recovered, "
                         f"for more than {self._record.budget_s:g} s: {round_.reason}"

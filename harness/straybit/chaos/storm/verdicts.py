@@ -29,7 +29,7 @@ def judge_round(
     statuses = _count_operations(history)
     recovery = None
     if history.faults and findings.recovery.at_most_s is not None and not _why_untimed(history):
-        bounds = _final_recovery(findings)
+        bounds = final_recovery(findings)
         recovery = RoundRecovery(
             kind=kinds[_last_fault(history).name],
             at_s=round((bounds.since or zero) - zero, 3),
@@ -118,7 +118,7 @@ def recovery_verdict(findings: TrialFindings, limit_s: float) -> tuple[RoundVerd
     """Return whether a round without harm has recovered within a limit, and if not, why."""
     if findings.recovery.at_most_s is None:  # a node has refused a damaged file
         return RoundVerdict.UNPROVEN, findings.describe_problems()
-    verdict = judge_recovery(findings, limit_s, final=_final_recovery(findings))
+    verdict = judge_recovery(findings, limit_s, final=final_recovery(findings))
     if verdict.timing is Timing.MISSED:
         return RoundVerdict.FAILED, verdict.message
     if verdict.excuse or (verdict.is_doubt and findings.history.faults):
@@ -126,7 +126,7 @@ def recovery_verdict(findings: TrialFindings, limit_s: float) -> tuple[RoundVerd
     return RoundVerdict.PASSED, ""
 
 
-def _final_recovery(findings: TrialFindings) -> RecoveryBounds:
+def final_recovery(findings: TrialFindings) -> RecoveryBounds:
     """Return the recovery from the end of the last fault. Before that, none is due."""
     history = findings.history
     if history.rot or not history.faults:

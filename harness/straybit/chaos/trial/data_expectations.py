@@ -8,12 +8,13 @@ from straybit.chaos.checkers.availability import check_availability, spared_node
 from straybit.chaos.checkers.duplicates import describe_duplicates, why_uncounted
 from straybit.chaos.checkers.keys import promises
 from straybit.chaos.checkers.ledger import fault_began_at, stale_reads, store_logs, telling_reads
-from straybit.chaos.checkers.load import excuse_absence, excuse_delay, patience_s
+from straybit.chaos.checkers.load import excuse_absence, excuse_delay
 from straybit.chaos.checkers.readings import StoreLog
 from straybit.chaos.durations import format_duration
 from straybit.chaos.errors import InvalidTrial, Retry, TrialFailed, UnsupportedError
 from straybit.chaos.history.records import TrialHistory
 from straybit.chaos.trial.observer import Observer
+from straybit.chaos.trial.prober import OVERDUE_S
 from straybit.journal.data_checks import PromiseVerdict
 
 
@@ -32,11 +33,12 @@ def await_available(observer: Observer, within_s: float, *, meanwhile: Callable[
     clock = observer.subject.clock
 
     def is_decided(store: StoreLog) -> bool:
-        limit_s = patience_s(history, within_s)
+        fault_at = fault_began_at(history)
+        deadline = observer.deadline(within_s + OVERDUE_S, since=fault_at)
         availability = check_availability(history, store, until=clock.now())
         if availability.after_s is None:
-            return clock.now() - fault_began_at(history) > limit_s
-        return availability.is_steady or availability.after_s > limit_s
+            return deadline.has_passed()
+        return availability.is_steady or deadline.has_passed(fault_at + availability.after_s)
 
     if observer.workload is not None and observer.workload.must_wait():
         raise UnsupportedError(
@@ -51,7 +53,8 @@ def await_available(observer: Observer, within_s: float, *, meanwhile: Callable[
 
 def check_available(history: TrialHistory, within_s: float, *, until: float) -> None:
     """Raise TrialFailed or InvalidTrial unless writes succeeded from `within_s` to `until`."""
-    lasted_s = until - fault_began_at(history)
+    fault_at = fault_began_at(history)
+    lasted_s = until - fault_at
     for store in _stores_with_spared_nodes(history):
         if store.layout.why_stopped and store.layout.stopped_at <= until:
             raise InvalidTrial(f"{store.layout.why_stopped}, so expect_available cannot tell")
@@ -62,10 +65,10 @@ def check_available(history: TrialHistory, within_s: float, *, until: float) -> 
             failure = (
                 f"writes through {nodes} kept succeeding only after {format_duration(after_s)}"
             )
-            excuse = excuse_delay(history, after_s, limit_s=within_s)
+            excuse = excuse_delay(history, after_s, since=fault_at, limit_s=within_s)
         elif after_s is None and lasted_s > within_s:
             failure = f"writes through {nodes} did not succeed after {format_duration(lasted_s)}"
-            excuse = excuse_absence(history, lasted_s, limit_s=within_s)
+            excuse = excuse_absence(history, lasted_s, since=fault_at, limit_s=within_s)
         elif availability.is_steady:
             continue
         else:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import math
 from collections import deque
-from collections.abc import Collection, Iterator
+from collections.abc import Callable, Collection, Iterator
 from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass, field
 from functools import partial
@@ -17,6 +17,7 @@ from straybit.chaos.checkers.clients import describe_damage, first_sent_at
 from straybit.chaos.checkers.damage import receivers_of
 from straybit.chaos.checkers.delivery import find_read_times, is_in_proxy, needs_reading
 from straybit.chaos.checkers.findings import TrialFindings
+from straybit.chaos.checkers.load import load_for_waits
 from straybit.chaos.checkers.objects import all_answers
 from straybit.chaos.checkers.uploads import unjudged_uploads
 from straybit.chaos.checkers.validity import host_problems
@@ -30,12 +31,13 @@ from straybit.chaos.history.records import (
     TrialHistory,
 )
 from straybit.chaos.instruments import HealthProbe
+from straybit.chaos.trial.deadline import Deadline, load_of
 from straybit.chaos.trial.states import compare_states
 from straybit.chaos.trial.subject import Subject
 from straybit.chaos.trial.workloads import WorkloadStart
 from straybit.chaos.workload.recorder import OperationLog, Recorder, next_event
 from straybit.chaos.workload.runner import Workload
-from straybit.target import Answer, Backend, State, Step, Watch
+from straybit.target import Answer, Backend, State, Step
 from straybit_faults.receipt import Receipt
 
 MAX_CLOCK_ERROR_S = 5.0
@@ -77,7 +79,7 @@ class Observer:
         self._periods: dict[Fault, FaultPeriod] = {}
         self._samples: deque[tuple[float, State]] = deque()
         self._last_sample: State = {}
-        self._watch: Watch | None = None
+        self._read_load: Callable[[], MachineLoad] | None = None
         self._own_log = OperationLog()
         self._last_probe = checkpoint.event
         self._earlier_requests = subject.requests.baseline(until=checkpoint.event)
@@ -117,10 +119,20 @@ class Observer:
                 stack.callback(self.workload.stop)
                 self.workload.start()
             if self.history.traits.time_scale:  # otherwise, nothing happens between two calls
-                self._watch = self._backend.watch_host()
-                stack.enter_context(self._watch)
+                stack.enter_context(self.watching_machine())
                 stack.enter_context(self._system.sampling_in_background(self._keep_sample))
             yield
+
+    @contextmanager
+    def watching_machine(self) -> Iterator[None]:
+        """Measure the load during the block. `watching` includes this."""
+        watch = self._backend.watch_host()
+        with watch:
+            self._read_load = partial(load_of, watch, self.history.load)
+            try:
+                yield
+            finally:
+                self._read_load = None
 
     # -- faults ------------------------------------------------------------------------------------
 
@@ -305,15 +317,20 @@ class Observer:
 
     def fetch_load(self) -> None:
         """Update the load of the machine."""
-        if (watch := self._watch) is None:
-            return
-        earlier = self.history.load
-        self.history.load = MachineLoad(
-            excuse=watch.excuse or earlier.excuse,
-            overload=watch.overload or earlier.overload,
-            late_s=max(watch.late_s, earlier.late_s),
-            taken=max(watch.taken, earlier.taken),
-        )
+        if self._read_load is not None:
+            self.history.load = self._read_load()
+
+    def deadline(self, timeout_s: float, *, since: float | None = None) -> Deadline:
+        """Return the end of a wait that begins at `since` (default: now).
+
+        The deadline fetches the load by itself, and moves by the time that was lost in the wait.
+        """
+
+        def read_load() -> MachineLoad:
+            self.fetch_load()
+            return load_for_waits(self.history)
+
+        return Deadline(self.subject.clock, timeout_s, since=since, read_load=read_load)
 
     def fetch_conditions(self) -> None:
         """Update the exits, the load and the clocks. This takes nothing from another observer."""

@@ -9,7 +9,6 @@ from contextlib import suppress
 from functools import partial
 
 from straybit.chaos.checkers.damage import excused_span
-from straybit.chaos.checkers.load import patience_s
 from straybit.chaos.checkers.symptoms import active_unnoticed, has_shared_symptom
 from straybit.chaos.history.operations import TrialStage
 from straybit.chaos.history.records import AUDIT_PROBE, TESTS_OWN_PROBE, ProbeResult, ProbeRound
@@ -23,6 +22,7 @@ from straybit.chaos.trial.audit import (
     write_probes,
 )
 from straybit.chaos.trial.budgets import wait_for
+from straybit.chaos.trial.deadline import Deadline
 from straybit.chaos.trial.observer import Observer
 
 PROBLEM_TIMEOUT_S = 10.0
@@ -123,7 +123,7 @@ class Prober:
         """Probe until the system is steady and undamaged, or until the time is up; then audit it.
 
         `within_s` counts from the start of the recovery; the default depends on the budget.
-        A busy machine gets more, in proportion.
+        A busy machine also gets the time that it has lost.
         """
         self._observer.stage = TrialStage.RECOVERY
         self._observer.fetch_side_faults()
@@ -148,6 +148,7 @@ class Prober:
 
     def _await_steady(self, since: float, timeout_s: float, *, due: float) -> None:
         time_scale = self._subject.traits.time_scale
+        deadline = self._observer.deadline(timeout_s * time_scale, since=since)
 
         def check() -> tuple[str, ...]:
             problems = self.check_recovered()
@@ -163,7 +164,7 @@ class Prober:
                 every_s=self._every_s,
                 for_s=self._subject.system.steady_s * time_scale,
                 also_at=due + OVERDUE_S,
-                give_up=partial(self._should_give_up, since, timeout_s * time_scale),
+                give_up=partial(self._should_give_up, deadline),
             )
         if self._history.probes[-1].results[-1].name != self._state.name:
             self._observer.read_state()
@@ -218,7 +219,7 @@ class Prober:
             return history.budgets[budget]
         return OVERRUN_FACTOR * self._subject.timeout_s(history.budgets, budget)
 
-    def _should_give_up(self, began: float, timeout_s: float) -> bool:
+    def _should_give_up(self, deadline: Deadline) -> bool:
         """Return whether the round that has just failed is the last one."""
         history = self._history
         if any(rot.rounds[-1].is_down for rot in history.rot):
@@ -228,11 +229,11 @@ class Prober:
         if is_everywhere and self._subject.system.is_beyond_recovery():
             return True
         self._observer.fetch_exits()
-        self._observer.fetch_load()
         has_crashed = any(not exit.host for exit in history.exits)
-        if not has_crashed and not (wrong and self._counts_passing_damage()):
-            timeout_s = patience_s(history, timeout_s)
-        return history.probes[-1].results[0].began >= began + timeout_s
+        round_began = history.probes[-1].results[0].began
+        if has_crashed or (wrong and self._counts_passing_damage()):
+            return deadline.is_due(round_began)
+        return deadline.has_passed(round_began)
 
     # -- one round ---------------------------------------------------------------------------------
 

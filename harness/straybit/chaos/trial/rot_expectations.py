@@ -34,7 +34,9 @@ def check_rot_detected(
             message = f"{message}\n{reaction}".rstrip()
             _fail_absent(findings, rot, message, limit_s=within_s)
         if took_s > within_s:
-            excuse = excuse_delay(findings.history, took_s, limit_s=within_s)
+            excuse = excuse_delay(
+                findings.history, took_s, since=rot.readable_since, limit_s=within_s
+            )
             _fail(_describe_delay(f"{damage} was detected", took_s, within_s), unless=excuse)
 
 
@@ -56,7 +58,8 @@ def check_repaired(findings: TrialFindings, within_s: float) -> None:
         if at_least_s <= within_s:
             last_seen = format_duration(at_least_s)
             raise InvalidTrial(f"{message}, but it was last checked after {last_seen}")
-        _fail(message, unless=excuse_delay(findings.history, at_least_s, limit_s=within_s))
+        excuse = excuse_delay(findings.history, at_least_s, since=receipt.at, limit_s=within_s)
+        _fail(message, unless=excuse)
 
 
 def with_suggested_checks(message: str, findings: TrialFindings) -> str:
@@ -79,8 +82,9 @@ def _fail_absent(
         raise InvalidTrial(doubt)
     if rot.latest.is_down:
         _fail(message)
-    waited_s = rot.latest.ended - rot.rot.receipt.at
-    _fail(message, unless=excuse_absence(findings.history, waited_s, limit_s=limit_s))
+    since = rot.rot.receipt.at
+    waited_s = rot.latest.ended - since
+    _fail(message, unless=excuse_absence(findings.history, waited_s, since=since, limit_s=limit_s))
 
 
 def _fail(message: str, *, unless: str = "") -> NoReturn:

@@ -14,7 +14,7 @@ from straybit.backends import BackendError
 from straybit.chaos.checkers.clients import first_sent_at
 from straybit.chaos.checkers.containment import can_see_spread, describe_escapes, describe_unchecked
 from straybit.chaos.checkers.findings import TrialFindings
-from straybit.chaos.checkers.load import excuse_absence, excuse_delay, patience_s
+from straybit.chaos.checkers.load import excuse_absence, excuse_delay
 from straybit.chaos.checkers.record import outcome_if_logged
 from straybit.chaos.checkers.rot import REPAIR, RotFindings
 from straybit.chaos.checkers.table import NO_STATE, describe_harm, why_untimed
@@ -281,21 +281,20 @@ class Trial(Phases):
             self._fail_undetected(by, within_s)
         if slowest_s > within_s:
             subject = f"{by} detected the flip" if by else "the flip was detected"
+            receipt = TrialFindings(self.history).detection.receipts[delays.index(slowest_s)]
             self._fail(
                 f"{subject} after {slowest_s:.2f} s, expected within {within_s:g} s",
-                unless=excuse_delay(self.history, slowest_s, limit_s=within_s),
+                unless=excuse_delay(
+                    self.history, slowest_s, since=receipt.sent or 0.0, limit_s=within_s
+                ),
             )
 
     def _await_detection(self, timeout_s: float, by: str | None) -> None:
         """Wait for the check, and on a busy machine longer, unless harm shows that it failed."""
-        began = self._clock.now()
-        remaining_s = timeout_s
-        while not self.wait_detected(remaining_s, by):
+        deadline = self._observer.deadline(timeout_s)
+        while not self.wait_detected(deadline.left_s(), by):
             self.look()
-            if self._findings().is_harm_proven:
-                return
-            remaining_s = began + patience_s(self.history, timeout_s) - self._clock.now()
-            if remaining_s <= 0:
+            if self._findings().is_harm_proven or deadline.has_passed():
                 return
 
     def _require_logs(self, by: str | None) -> None:
@@ -323,7 +322,12 @@ class Trial(Phases):
         if findings.has_wrong_data or findings.crashed:
             self._fail(message)
         waited_s = (history.ended or self._clock.now()) - first_sent_at(history)
-        self._fail(message, unless=excuse_absence(history, waited_s, limit_s=within_s))
+        self._fail(
+            message,
+            unless=excuse_absence(
+                history, waited_s, since=first_sent_at(history), limit_s=within_s
+            ),
+        )
 
     def _expect_rot_detected(self, by: str | None, within_s: float) -> None:
         self._watch_rot(lambda rot: rot.detected_after_s(by) is not None, within_s)
@@ -356,7 +360,8 @@ class Trial(Phases):
             self._rot_watch.wait_until(is_done, timeout_s)
             self.wait_delivered(self._system.sent_within_s)
         elif not all(map(is_done, self._findings().rots)) and self._is_undisturbed():
-            self._rot_watch.wait_until(is_done, timeout_s)
+            with self._observer.watching_machine():
+                self._rot_watch.wait_until(is_done, timeout_s)
             self._check_or_defer(self._resume())
         self._require_valid()
 
@@ -379,16 +384,18 @@ class Trial(Phases):
         self._finish_plan()
         within_s = self._stretched(within_s)
         obstacle = self._system.why_no_alarm()
+        since = self.history.start
         if not self._is_judged and self.wait_delivered(self._system.sent_within_s):
             if obstacle:
                 self.wait_felt(self._timeout_s("detected"))
             else:
+                since = self._clock.now()
                 self._await_alarm(within_s)
         self._require_valid()
         if obstacle:
             self._fail(f"no alarm was raised\n{obstacle}")
         if not self.alarms:
-            excuse = excuse_absence(self.history, within_s, limit_s=within_s)
+            excuse = excuse_absence(self.history, within_s, since=since, limit_s=within_s)
             self._fail(f"no alarm was raised within {within_s:g} s", unless=excuse)
         return self.alarms[0]
 
@@ -513,8 +520,9 @@ class Trial(Phases):
         self.recovery_limit_s = within_s
         findings = self._findings()
         bounds = findings.recovery
-        remaining_s = patience_s(self.history, within_s) - bounds.at_least_s
-        may_still_recover = bounds.problems and not findings.lasting_problems and remaining_s > 0
+        deadline = self._observer.deadline(within_s, since=bounds.broken_since)
+        has_time_left = not deadline.has_passed(bounds.broken_since + bounds.at_least_s)
+        may_still_recover = bounds.problems and not findings.lasting_problems and has_time_left
         if may_still_recover and self._is_undisturbed():
             self._check_or_defer(self._resume(within_s=within_s))
         self._check_recovered(within_s)

@@ -12,11 +12,12 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 from straybit.chaos.checkers.findings import TrialFindings
-from straybit.chaos.checkers.load import stretch
+from straybit.chaos.checkers.load import excusable_slowdown
 from straybit.chaos.checkers.recovery import RecoveryBounds, check_recoveries
 from straybit.chaos.history.file import HISTORIES, read_histories
 from straybit.chaos.history.records import TrialHistory
 from straybit.chaos.storm.coverage import coverage_by_kind
+from straybit.chaos.storm.verdicts import final_recovery
 from straybit.journal import records, suite
 from straybit.journal.file import JOURNAL, JournalDamaged, JournalRefused, read_journal
 from straybit.journal.storms import RoundRecovery, StormRecord, StormRound
@@ -155,12 +156,15 @@ class _Histories:
 
 def _with_load(bounds: RecoveryBounds | RoundRecovery, history: TrialHistory) -> RecoveryTime:
     assert bounds.at_most_s is not None
-    stall_s = stretch(history, 0.0)
+    # A round's own times count from the start of its storm.
+    timed = bounds if isinstance(bounds, RecoveryBounds) else final_recovery(TrialFindings(history))
+    took_s = bounds.at_least_s or bounds.at_most_s
+    slowdown = excusable_slowdown(history, took_s, since=timed.broken_since)
     return RecoveryTime(
         at_least_s=bounds.at_least_s,
         at_most_s=bounds.at_most_s,
-        slowdown=round(stretch(history, 1.0) - stall_s, 6),
-        stall_s=stall_s,
+        slowdown=round(slowdown.factor, 6),
+        stall_s=slowdown.stall_s,
     )
 
 

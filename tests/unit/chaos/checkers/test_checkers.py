@@ -2,11 +2,12 @@
 
 import pytest
 
+from straybit.backends.lost_time import LostTime
 from straybit.chaos.checkers.clients import check_clients
 from straybit.chaos.checkers.damage import check_damage, damage_handed_on
 from straybit.chaos.checkers.detection import check_detection
 from straybit.chaos.checkers.findings import TrialFindings
-from straybit.chaos.checkers.load import patience_s, stretch
+from straybit.chaos.checkers.load import load_for_waits, net_time_s, time_left_s
 from straybit.chaos.checkers.record import judge_history
 from straybit.chaos.checkers.recovery import check_recovery
 from straybit.chaos.checkers.symptoms import unnoticed_outages
@@ -176,10 +177,29 @@ class TestLoad:
             (STALLED, 6.5),
         ],
     )
-    def test_a_wait_grows_with_the_load(self, load, seconds):
-        """It grows at most fourfold, and by the length of a stall."""
-        history = flip_history(load=load)
-        assert stretch(history, 5) == patience_s(history, 5) == seconds
+    def test_without_its_times_the_worst_load_counts_throughout(self, load, seconds):
+        """Histories of released versions keep their verdicts."""
+        assert net_time_s(flip_history(load=load), seconds, since=0) == 5
+
+    @pytest.mark.parametrize(
+        ("losses", "net_s"),
+        [
+            ([], 10),
+            ([(12, 13, 0.75)], 9.25),
+            ([(0, 10, 0.75), (20, 30, 1)], 10),
+            ([(0, 12, 0.5), (19, 30, 0.5)], 8.5),
+            ([(0, 30, 0.5), (12, 14, 0.75), (13, 15, 1)], 3.75),
+            ([(11, 13, 1), (14, 16, 1)], 6),
+            ([(10, 12, 1), (12, 14, 1), (14, 16, 1), (16, 18, 1), (18, 20, 1)], 2),
+            ([(0, 30, 1)], 0),
+        ],
+        ids=["idle", "a second", "outside", "edges", "overlap", "stalls", "limit", "one stall"],
+    )
+    def test_only_the_time_that_was_lost_in_a_period_counts(self, losses, net_s):
+        """The period is from 10 to 20. The slowdown is at most fourfold, plus the longest stall."""
+        losses = tuple(LostTime(*loss) for loss in losses)
+        load = MachineLoad(taken=1.0, excuse="busy", losses=losses)
+        assert net_time_s(flip_history(load=load), 10, since=10) == pytest.approx(net_s)
 
     @pytest.mark.parametrize("load", [HALF_TAKEN, STALLED])
     @pytest.mark.parametrize(("waited_s", "outcome"), [(6, "INVALID"), (10, "DEGRADED")])
@@ -195,7 +215,8 @@ class TestLoad:
             traits=SystemTraits(collapses_under_load=True),
             probes=[probe(60, 61, "b is down")],
         )
-        assert (patience_s(history, 5), judge_history(history).outcome) == (5, "INVALID")
+        assert time_left_s(load_for_waits(history), 5, since=0, at=5) == 0
+        assert judge_history(history).outcome == "INVALID"
 
     @pytest.mark.parametrize("load", [HALF_TAKEN, STALLED])
     @pytest.mark.parametrize(

@@ -3,6 +3,7 @@
 import pytest
 
 from straybit.backends.exit_tracker import ENGINE
+from straybit.backends.lost_time import LostTime
 from straybit.chaos.errors import InvalidTrial, TrialFailed
 from straybit.chaos.faults.fault import FaultLog
 from straybit.chaos.history.records import TrialHistory
@@ -77,6 +78,34 @@ def test_a_busy_machine_excuses_only_a_moderate_delay(measure, broken_s, host, e
     with pytest.raises(error, match="expected within 1 s"):
         measure(broken_s, **host)
     assert len(measure.recorded) == (error is TrialFailed)
+
+
+@pytest.mark.parametrize(
+    ("busy_from_s", "busy_s", "broken_s", "error"),
+    [
+        (0, 1, 1.5, InvalidTrial),
+        (0, 1, 2.0, TrialFailed),
+        (-2, 2, 1.5, TrialFailed),
+        (0, 99, 3.5, InvalidTrial),
+        (0, 99, 4.5, TrialFailed),
+    ],
+)
+def test_load_excuses_only_the_time_that_it_took(
+    measure, cluster, busy_from_s, busy_s, broken_s, error
+):
+    """One busy second explains less than a second, and nothing if it came before the repair."""
+    began = cluster.clock.now() + busy_from_s
+    with pytest.raises(error, match="expected within 1 s"):
+        measure(broken_s, losses=[LostTime(began, began + busy_s, 0.75)], **BUSY)
+
+
+@pytest.mark.parametrize(("busy_s", "waited_s"), [(1, 20.75), (999, 80)])
+def test_a_dead_cluster_takes_two_budgets_and_the_lost_time(measure, cluster, busy_s, waited_s):
+    """One busy second does not multiply the wait."""
+    began = cluster.clock.now()
+    with pytest.raises(TrialFailed, match="did not recover"):
+        measure(999, budget_s=10, losses=[LostTime(began, began + busy_s, 0.75)], **BUSY)
+    assert cluster.clock.now() - began == pytest.approx(waited_s, abs=0.3)
 
 
 def test_a_late_recovery_quotes_the_last_failed_probe(measure):

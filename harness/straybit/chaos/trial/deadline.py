@@ -1,0 +1,83 @@
+"""The end of a wait, which a busy machine postpones by the time that the system has lost."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable
+from functools import partial
+
+from straybit.chaos.checkers.load import time_left_s
+from straybit.chaos.history.records import MachineLoad
+from straybit.chaos.steady import await_no_problems
+from straybit.target import Time, Watch
+
+
+class Deadline:
+    """The moment at which a system has had `timeout_s` seconds, from `since` (default: now) on.
+
+    `read_load` returns the load so far, and is called for each question.
+    A trial gets its deadlines from `Observer.deadline`, and other code from `under`.
+    """
+
+    def __init__(
+        self,
+        clock: Time,
+        timeout_s: float,
+        *,
+        read_load: Callable[[], MachineLoad],
+        since: float | None = None,
+    ) -> None:
+        self._clock = clock
+        self._timeout_s = timeout_s
+        self._read_load = read_load
+        self._since = clock.now() if since is None else since
+
+    @classmethod
+    def under(cls, watch: Watch, clock: Time, timeout_s: float) -> Deadline:
+        """Return a deadline that counts from now, and gets the load from a running watch."""
+        return cls(clock, timeout_s, read_load=partial(load_of, watch))
+
+    def left_s(self, at: float | None = None) -> float:
+        """Return the time that is left at `at` (default: now), if no more is lost."""
+        at = self._clock.now() if at is None else at
+        return time_left_s(self._read_load(), self._timeout_s, since=self._since, at=at)
+
+    def has_passed(self, at: float | None = None) -> bool:
+        """Return whether the time was up at `at` (default: now).
+
+        Pass the start of a probe or a read, so that a slow one does not use up the time.
+        """
+        return not self.left_s(at)
+
+    def is_due(self, at: float) -> bool:
+        """Return whether the time was up by the clock alone. Load is no excuse for harm."""
+        return at >= self._since + self._timeout_s
+
+    def await_no_problems(
+        self, probe: Callable[[], Iterable[str]], *, give_up: Callable[[], object] = lambda: False
+    ) -> tuple[str, ...]:
+        """Probe until nothing is wrong, the deadline has passed, or `give_up` returns true.
+
+        Return the remaining problems.
+        """
+        while True:
+            problems = await_no_problems(probe, self._clock, self.left_s(), give_up=give_up)
+            if not problems or give_up() or self.has_passed():
+                return problems
+
+
+def load_of(watch: Watch, earlier: MachineLoad | None = None) -> MachineLoad:
+    """Return what a watch has seen, together with the load from before it began.
+
+    The released protocol `Watch` has no `losses`, so a user's own watch tells only the worst load.
+    """
+    earlier = earlier or MachineLoad()
+    losses = getattr(watch, "losses", None)
+    if earlier.losses is None and (earlier.excuse or earlier.overload):
+        losses = None
+    return MachineLoad(
+        excuse=watch.excuse or earlier.excuse,
+        overload=watch.overload or earlier.overload,
+        late_s=max(watch.late_s, earlier.late_s),
+        taken=max(watch.taken, earlier.taken),
+        losses=None if losses is None else (*(earlier.losses or ()), *losses),
+    )
