@@ -12,7 +12,6 @@ from straybit.chaos.checkers.availability import find_symptoms, required_writers
 from straybit.chaos.checkers.keys.harm import KeyFindings, check_keys, reads_in_a_row
 from straybit.chaos.checkers.keys.logs import HotKeyLog
 from straybit.chaos.checkers.ledger import LedgerFindings, check_ledger, fault_began_at, store_logs
-from straybit.chaos.checkers.load import patience_s
 from straybit.chaos.checkers.objects import ObjectFindings
 from straybit.chaos.checkers.readings import USUAL_LAG_S, StoreLog, find_owed
 from straybit.chaos.history.operations import Operation, StoreLayout, TrialStage
@@ -129,9 +128,9 @@ def read_back_objects(observer: Observer, *, since: float, budget_s: float) -> N
     began = clock.now()
     observer.reread()
     rounds = []
+    deadline = observer.deadline(budget_s * history.traits.time_scale, since=since)
     while lagging := ObjectFindings(history).lagging(observer.stage):
-        observer.fetch_load()
-        if began >= since + patience_s(history, budget_s) * history.traits.time_scale:
+        if deadline.has_passed(began):
             return
         rounds.append(_audit_round(began, clock.now(), [f"{min(lagging)} was outdated"]))
         clock.pause(AUDIT_INTERVAL_S)
@@ -161,12 +160,12 @@ def audit_data(observer: Observer, *, since: float, budget_s: float) -> None:
     workload.stop()
     if workload.must_wait():
         return
-    stopped_at = observer.subject.clock.now()
+    budget = observer.deadline(budget_s, since=since)
+    catch_up = observer.deadline(MIN_CATCH_UP_S)
 
     def is_late(began: float) -> bool:
-        observer.fetch_load()
-        has_had_budget = not has_recovered or began >= since + patience_s(history, budget_s)
-        return has_had_budget and began >= stopped_at + patience_s(history, MIN_CATCH_UP_S)
+        has_had_budget = not has_recovered or budget.has_passed(began)
+        return has_had_budget and catch_up.has_passed(began)
 
     audit = _Audit(since, down, has_recovered, is_late)
     rounds = _audit_writes(observer, workload, audit)

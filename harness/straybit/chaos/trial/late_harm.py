@@ -10,13 +10,12 @@ from straybit.backends import BackendError
 from straybit.chaos.checkers.availability import required_writers
 from straybit.chaos.checkers.findings import TrialFindings
 from straybit.chaos.checkers.ledger import check_ledger, fault_began_at
-from straybit.chaos.checkers.load import MAX_SLOWDOWN
 from straybit.chaos.errors import InvalidTrial, LateHarmError, TargetError
 from straybit.chaos.history.operations import TrialStage
 from straybit.chaos.history.records import TrialHistory
 from straybit.chaos.instruments import InstrumentedSystem
-from straybit.chaos.steady import await_no_problems
 from straybit.chaos.trial.budgets import wait_for
+from straybit.chaos.trial.deadline import Deadline
 from straybit.chaos.trial.observer import Observer
 from straybit.chaos.trial.prober import OVERRUN_FACTOR
 from straybit.chaos.workload.session import StoreSession
@@ -89,11 +88,10 @@ class LateHarmWatch:
             observer.history.budgets, "recovered", subject.traits.slow_motion
         )
         with subject.backend.watch_host() as host:
-            problems = _await_working(observer, timeout_s, give_up=new_exits)
-        if problems and host.excuse:
-            if subject.traits.collapses_under_load:
-                return None
-            problems = _await_working(observer, MAX_SLOWDOWN * timeout_s, give_up=new_exits)
+            new_deadline = partial(Deadline.under, host, subject.clock, timeout_s)
+            problems = _await_working(observer, new_deadline, give_up=new_exits)
+        if problems and host.excuse and subject.traits.collapses_under_load:
+            return None
 
         if any(exit.host for exit in new_exits()):
             return None
@@ -101,21 +99,21 @@ class LateHarmWatch:
 
 
 def _await_working(
-    observer: Observer, timeout_s: float, *, give_up: Callable[[], object]
+    observer: Observer, new_deadline: Callable[[], Deadline], *, give_up: Callable[[], object]
 ) -> Sequence[str]:
     """Return what stays wrong. A test's own probe and clients may be gone by now."""
     subject = observer.subject
     if subject.system.has_tests_own_probe or give_up():
         return ()
     probe = partial(_check_health, subject.system)
-    if problems := await_no_problems(probe, subject.clock, timeout_s, give_up=give_up):
+    if problems := new_deadline().await_no_problems(probe, give_up=give_up):
         return problems
 
     fault_at = fault_began_at(observer.history)
     for session in observer.workload.sessions if observer.workload else ():
         store = session.store
         if store.outlives_test and not (store.has_own_probe or session.layout.why_stopped):
-            problems += _try_store(session, fault_at, timeout_s)
+            problems += _try_store(session, fault_at, new_deadline)
     return problems
 
 
@@ -129,7 +127,9 @@ def _check_health(system: InstrumentedSystem) -> Sequence[str]:
     return ()
 
 
-def _try_store(earlier: StoreSession, fault_at: float, timeout_s: float) -> tuple[str, ...]:
+def _try_store(
+    earlier: StoreSession, fault_at: float, new_deadline: Callable[[], Deadline]
+) -> tuple[str, ...]:
     """Write and read as the last trial could. Only new ids count, since a test may erase data."""
     writers = required_writers(earlier.so_far(), fault_at)
     readers = check_ledger(earlier.so_far()).read_through
@@ -150,8 +150,8 @@ def _try_store(earlier: StoreSession, fault_at: float, timeout_s: float) -> tupl
         lines = [f"{one.node} cannot be read: {one.error}" for one in failed]
         return [*lines, *filter(None, [session.why_unseen(holdings)])]
 
-    problems = await_no_problems(write, session.clock, timeout_s)
-    return problems or await_no_problems(read, session.clock, timeout_s)
+    problems = new_deadline().await_no_problems(write)
+    return problems or new_deadline().await_no_problems(read)
 
 
 def _describe(history: TrialHistory, problems: Sequence[str]) -> str:

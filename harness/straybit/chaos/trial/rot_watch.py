@@ -5,7 +5,6 @@ from __future__ import annotations
 import itertools
 from collections.abc import Callable, Sequence
 
-from straybit.chaos.checkers.load import patience_s
 from straybit.chaos.checkers.rot import RotFindings
 from straybit.chaos.disks import FileDamage
 from straybit.chaos.faults.fault import Fault
@@ -111,15 +110,15 @@ class RotWatch:
     def wait_until(self, is_done: Callable[[RotFindings], bool], timeout_s: float) -> None:
         """Run rounds until each file is done, or its node is down. A busy machine gets longer."""
         history = self._history
-        began = self._clock.now()
-        due = began
+        deadline = self._observer.deadline(timeout_s)
+        due = self._clock.now()
 
         def is_pending(findings: RotFindings) -> bool:
             return not (findings.latest.is_down or is_done(findings))
 
         while any(is_pending(RotFindings(rot, history)) for rot in history.rot):
             self._clock.pause(max(0.0, due - self._clock.now()))
-            is_last = self._clock.now() >= began + patience_s(history, timeout_s)
+            is_last = deadline.has_passed()
             self._run_round()
             if is_last:
                 return
