@@ -91,12 +91,6 @@ def time_left_s(load: MachineLoad, timeout_s: float, *, since: float, at: float)
     return left_s if left_s > TOLERANCE_S else 0.0
 
 
-def patience_s(history: TrialHistory, timeout_s: float) -> float:
-    """Return how long to wait under the worst load."""
-    slowdown = _worst_slowdown(load_for_waits(history))
-    return timeout_s * slowdown.factor + slowdown.stall_s
-
-
 # -- verdicts --------------------------------------------------------------------------------------
 
 
