@@ -65,7 +65,17 @@ FRONT_DOORS = (
 )
 """The features behind the commands. Only the command line and the plugin import them."""
 LAYERS = (
-    ("target", "environment", "outcome", "stats", "inputs", "quoting", "disk", "exports"),
+    (
+        "target",
+        "environment",
+        "lost_time",
+        "outcome",
+        "stats",
+        "inputs",
+        "quoting",
+        "disk",
+        "exports",
+    ),
     ("chaos.errors", "chaos.durations", "chaos.steady", "chaos.slow_motion"),
     ("chaos.history", "journal", "compat"),
     ("chaos.workload", "chaos.checkers.readings"),

@@ -9,9 +9,9 @@ from collections.abc import Callable
 from contextlib import suppress
 from typing import Self
 
-from straybit.backends.lost_time import MAX_LOST_SHARE, OVERLOAD_SHARE, LostTime
 from straybit.backends.processor_time import MIN_IDLE_SHARE, measure_time
 from straybit.compat.clusters import WatchAttributes
+from straybit.lost_time import MAX_LOST_SHARE, OVERLOAD_SHARE, LostTime
 from straybit_faults.client import ProxyError, ProxyServer
 
 TICK_S = 0.02

@@ -9,13 +9,13 @@ import msgspec
 import pytest
 
 from straybit import BitFlip, InvalidTrial, Isolate, Kill, Pause, Toxic, TrialFailed
-from straybit.backends.lost_time import LostTime
 from straybit.chaos.checkers.ledger import describe_data
 from straybit.chaos.checkers.record import judge_history
 from straybit.chaos.cluster import with_workload
 from straybit.chaos.errors import TargetError, UnsupportedError
 from straybit.chaos.history.file import append_histories, read_histories
 from straybit.chaos.history.records import MachineLoad
+from straybit.lost_time import LostTime
 from straybit.report.suite.lanes import WriteCounts, check_data
 from straybit.report.suite.story import list_spans
 from straybit.targets.reference.system import ClusterSystem

@@ -11,8 +11,8 @@ from collections.abc import Iterable
 
 import msgspec
 
-from straybit.backends.lost_time import MAX_LOST_SHARE, OVERLOAD_SHARE, LostTime
 from straybit.chaos.history.records import MachineLoad, TrialHistory
+from straybit.lost_time import MAX_LOST_SHARE, OVERLOAD_SHARE, LostTime
 from straybit.target import QUIET_S
 
 MAX_SLOWDOWN = 1 / (1 - MAX_LOST_SHARE)

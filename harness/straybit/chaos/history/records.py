@@ -9,10 +9,10 @@ from __future__ import annotations
 
 import msgspec
 
-from straybit.backends.lost_time import LostTime
 from straybit.chaos.history.operations import HotKeyLayout, Operation, StoreLayout, TrialStage
 from straybit.chaos.history.rot import RotHistory
 from straybit.compat.clusters import HistoryAttributes
+from straybit.lost_time import LostTime
 from straybit.target import Answer, Exit, Notice, Step
 from straybit_faults.receipt import Receipt
 

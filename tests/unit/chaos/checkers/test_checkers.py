@@ -2,7 +2,6 @@
 
 import pytest
 
-from straybit.backends.lost_time import LostTime
 from straybit.chaos.checkers.clients import check_clients
 from straybit.chaos.checkers.damage import check_damage, damage_handed_on
 from straybit.chaos.checkers.detection import check_detection
@@ -22,6 +21,7 @@ from straybit.chaos.history.records import (
     RecoveryStart,
     SystemTraits,
 )
+from straybit.lost_time import LostTime
 from straybit.target import Answer, Exit, Notice
 
 from ..conftest import receipt_of

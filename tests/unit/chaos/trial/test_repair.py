@@ -3,13 +3,13 @@
 import pytest
 
 from straybit.backends.exit_tracker import ENGINE
-from straybit.backends.lost_time import LostTime
 from straybit.chaos.errors import InvalidTrial, TrialFailed
 from straybit.chaos.faults.fault import FaultLog
 from straybit.chaos.history.records import TrialHistory
 from straybit.chaos.trial.observer import Checkpoint, Observer
 from straybit.chaos.trial.repair import Repair
 from straybit.chaos.trial.subject import Subject
+from straybit.lost_time import LostTime
 from straybit.target import Exit
 
 from .test_own_system import Shop
