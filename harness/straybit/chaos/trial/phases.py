@@ -3,25 +3,20 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from contextlib import ExitStack, contextmanager, suppress
+from contextlib import AbstractContextManager, ExitStack, contextmanager, suppress
 
 import msgspec
 
 from straybit.chaos.checkers.findings import TrialFindings
-from straybit.chaos.checkers.keys.promises import needs_more_reads
 from straybit.chaos.checkers.record import judge_history, make_record
 from straybit.chaos.checkers.recovery import check_recovery
-from straybit.chaos.checkers.symptoms import active_unnoticed
-from straybit.chaos.errors import InvalidTrial, UnsupportedError
+from straybit.chaos.errors import InvalidTrial
 from straybit.chaos.faults.fault import Fault, FaultLog
 from straybit.chaos.faults.plan import BoundStep, bind_flip
 from straybit.chaos.history.operations import TrialStage
 from straybit.chaos.history.records import (
     Damage,
     Doubt,
-    FaultPeriod,
-    PlannedStep,
-    ProbeRound,
     RecoveryStart,
     TrialHistory,
 )
@@ -30,23 +25,23 @@ from straybit.chaos.steady import await_no_problems
 from straybit.chaos.trial import lifecycle
 from straybit.chaos.trial.aftershock import run_aftershock
 from straybit.chaos.trial.budgets import budgets_with
+from straybit.chaos.trial.failures import with_context
+from straybit.chaos.trial.fault_driver import FaultDriver
 from straybit.chaos.trial.late_harm import LateHarmWatch
 from straybit.chaos.trial.lifecycle import TrialEvent, TrialState
+from straybit.chaos.trial.messages import MessageWatch
 from straybit.chaos.trial.observer import Checkpoint, Observer
 from straybit.chaos.trial.prober import Prober
 from straybit.chaos.trial.rot_watch import RotWatch
-from straybit.chaos.trial.schedule import Schedule
 from straybit.chaos.trial.states import silent_services
-from straybit.chaos.trial.subject import LOOK_INTERVAL_S, Subject
+from straybit.chaos.trial.steps import TrialSteps
+from straybit.chaos.trial.subject import Subject
 from straybit.chaos.trial.workloads import Workloads, WorkloadStart
 from straybit.compat.clusters import accepts_cluster
 from straybit.journal import records
 from straybit.target import System
 from straybit_faults.client import ProxyError
 from straybit_faults.flip import Flip
-
-POLL_INTERVAL_S = 0.02
-READS_POLL_S = 0.5
 
 
 class _Options(msgspec.Struct, frozen=True, kw_only=True):
@@ -62,6 +57,7 @@ class _Options(msgspec.Struct, frozen=True, kw_only=True):
 class Phases:
     """Runs a trial phase by phase. All that it learns goes into its `history`.
 
+    `FaultDriver` acts during the faults, `MessageWatch` follows flips, and `Prober` the recovery.
     `Trial` adds the `with` block and the expectations.
     """
 
@@ -96,10 +92,6 @@ class Phases:
             raise ValueError(
                 "a trial needs a flip, such as BitFlip('gossip-1:gossip-2', message='state', ...)"
             )
-        steps = [*map(BoundStep, untimed), *(plan or ())]
-        steps.sort(key=lambda step: step.fault.flip is None)
-        self._untimed = [step.fault for step in steps if not step.is_timed]
-        self._schedule = Schedule(steps, self._system.slow_motion)
         self._log = fault_log or FaultLog(self._clock)
         self._workloads = workloads
         self._tracer = tracer
@@ -125,41 +117,29 @@ class Phases:
         self.released_at: float | None = None
         """When the trial stopped using the system, with or without a verdict."""
         self.record: records.Trial | None = None
-        self._faults: list[Fault] = []
-        self._serial = next(self._system.backend.serials)
-        self._add_steps(steps)
+        steps = [*map(BoundStep, untimed), *(plan or ())]
+        self._steps = TrialSteps(self._system, self.history, steps)
         self._started_observer: Observer | None = None
         self._suspects: Sequence[str] = ()
         self._removal: RecoveryStart | None = None
         self._cleanup = ExitStack()  # releases the system and stops watching it
 
-    def _add_steps(self, steps: Sequence[BoundStep]) -> None:
-        """Make steps part of the plan. Raises FlipIdError, and ValueError for two equal flips."""
-        planned = [PlannedStep(step.fault.name, step.at_s, step.for_s, step.part) for step in steps]
-        flips = [(str(step.fault.flip), step.part, step.at_s) for step in steps if step.fault.flip]
-        for step in steps:
-            step.fault.join(self._system, f"t{self._serial:05}-{len(self._faults)}")
-            self._faults.append(step.fault)
-        if len(set(flips)) < len(flips):
-            raise ValueError(
-                "two flips of a trial are the same, and the second would undo the first; "
-                "remove one of them"
-            )
-        history = self.history
-        history.plan += tuple(planned)
-        self.flips = tuple(fault.flip for fault in self._faults if fault.flip)
-        history.flips = tuple(map(str, self.flips))
-        history.host_faults = tuple(fault.name for fault in self._faults if not fault.flip)
-        history.is_control = bool(self._faults) and all(fault.is_control for fault in self._faults)
-        self.faults = (*history.flips, *history.host_faults)
-        """The ids of the flips, and the names of the other faults."""
-
     def _move(self, event: TrialEvent) -> None:
         """Go to the next state. Raises InvalidTrial if the table has none."""
         following = lifecycle.TRANSITIONS[self.state].get(event)
         if following is None:
-            raise InvalidTrial(self._with_context(lifecycle.describe_refusal(event)))
+            raise InvalidTrial(with_context(self.history, lifecycle.describe_refusal(event)))
         self.state = following
+
+    @property
+    def flips(self) -> tuple[Flip, ...]:
+        """The flips of the trial."""
+        return self._steps.flips
+
+    @property
+    def faults(self) -> tuple[str, ...]:
+        """The ids of the flips, and the names of the other faults."""
+        return (*self.history.flips, *self.history.host_faults)
 
     @property
     def begun(self) -> bool:
@@ -171,18 +151,28 @@ class Phases:
         return self.state is TrialState.JUDGED
 
     @property
-    def _damages_files(self) -> bool:
-        return any(fault.damage for fault in self._faults)
-
-    @property
     def _observer(self) -> Observer:
         if self._started_observer is None:
             raise InvalidTrial("this trial has not begun; use it in a `with` statement")
         return self._started_observer
 
     @property
+    def _messages(self) -> MessageWatch:
+        return MessageWatch(
+            self._observer,
+            self._steps.faults,
+            log=self._log,
+            sends_traffic=self._options.drive,
+            is_judged=lambda: self._is_judged,
+        )
+
+    @property
+    def _driver(self) -> FaultDriver:
+        return FaultDriver(self._observer, self._steps, log=self._log, messages=self._messages)
+
+    @property
     def _rot_watch(self) -> RotWatch:
-        return RotWatch(self._observer, self._faults)
+        return RotWatch(self._observer, self._steps.faults)
 
     @property
     def started_at(self) -> float:
@@ -230,16 +220,15 @@ class Phases:
             self._late_harm.check(unless_recent=True)
             if self._tracer is not None:
                 self._tracer.start()
-            for fault in self._faults:
+            for fault in self._steps.faults:
                 fault.prepare()
             self._start_observing()
             if self.history.unsteady:
                 self._late_harm.check()
             self._late_harm.forget()
-            if require_steady or any(fault.needs_preparation for fault in self._faults):
+            if require_steady or any(fault.needs_preparation for fault in self._steps.faults):
                 self._require_steady()
-            self._apply([fault for fault in self._untimed if not fault.comes_last])
-            self._follow_plan()
+            self._driver.start()
         except BaseException:
             with self._cleanup, suppress(ProxyError):
                 self.revert()
@@ -288,213 +277,44 @@ class Phases:
 
     # -- during the faults -------------------------------------------------------------------------
 
-    def _apply(self, faults: Sequence[Fault]) -> None:
-        self._rot_watch.begin([fault for fault in faults if fault.damage])
-        for fault in faults:
-            if not fault.damage:
-                self._observer.apply(fault)
-
-    def _end_early(self, faults: Sequence[Fault]) -> None:
-        """End faults inside the block, after a last chance for their receipts and symptoms."""
-        if any(fault.links for fault in faults):
-            self.wait_delivered(self._system.sent_within_s)
-        self._await_evidence(faults)
-        self._look_for_symptoms(faults)
-        self._log.revert_each(faults)
-
-    def _await_evidence(self, faults: Iterable[Fault]) -> None:
-        for fault in filter(self._log.active.__contains__, faults):
-            is_alone = len(self._log.disruptions_since(self.history.start)) == 1
-            fault.await_evidence(Prober(self._observer).symptom_timeout_s, is_alone=is_alone)
-
-    def _follow_plan(self) -> None:
-        for change in self._schedule.due(self._clock.now):
-            if change.awaits_recovery:
-                Prober(self._observer).await_return()
-            elif change.is_end:
-                self._end_early(change.faults)
-            else:
-                self._apply(change.faults)
-
-    def _finish_plan(self) -> None:
-        while self._schedule.changes:
-            self._observe_fault(until=lambda: not self._schedule.changes)
-
-    @contextmanager
-    def _with_faults(self, faults: Sequence[Fault]) -> Iterator[None]:
+    def _with_faults(self, faults: Sequence[Fault]) -> AbstractContextManager[None]:
         """Add a step to the running trial, for the duration of the block."""
-        if any(fault.needs_preparation for fault in faults):
-            raise UnsupportedError(
-                f"{faults[0].name} must be prepared before the workload; "
-                "pass it to cluster.trial, in a Step if it is to come later"
-            )
-        at_s = round(self._clock.now() - self.history.start, 3)
-        self._add_steps([BoundStep(fault, at_s) for fault in faults])
-        self.history.replay = ""
-        self._system.add_flips([fault.flip for fault in faults if fault.flip])
-        self._observer.describe_system()
-        try:
-            self._apply(faults)
-            yield
-            self._end_early(faults)
-        finally:
-            self._log.revert_each(faults)
+        return self._driver.adding(faults)
 
     def _look_for_symptoms(self, faults: Iterable[Fault]) -> None:
         """Probe once if one of these is an outage that has not shown, unless that takes a flip."""
-        self._end_superseded()
-        self._observer.fetch_side_faults()
-        periods = filter(None, map(self._log.active.get, faults))
-        if active_unnoticed(self.history, periods) and not self._log.selects_messages():
-            Prober(self._observer).look_for_symptom()
-
-    def _end_superseded(self) -> None:
-        """End the outages of replaced services. It is too late to look for their symptoms."""
-        for fault in self._log.end_superseded():
-            if fault.first_symptom and not self._system.has_tests_own_probe:
-                self.history.probes.append(ProbeRound(TrialStage.FAULT, (fault.first_symptom,)))
+        self._driver.look_for_symptoms(faults)
 
     def settle(self) -> None:
         """Wait until every flip was delivered and read, then give the damage time to spread."""
-        history = self.history
-        self._finish_plan()
-        self._rot_watch.settle()
-        if history.hot_keys:
-            self._await_telling_reads()
-        history.delivery_timed_out = not self.wait_delivered(self._system.sent_within_s)
-        if history.delivery_timed_out or not history.receipts:
-            return
-        for _ in range(self._system.drives_after):
-            for link in history.links:
-                self.look()  # compare first, because more traffic may overwrite the damage
-                self._observer.drive(link)
-        self.wait_felt(self._timeout_s("detected"))
-        self.go_on()
-
-    def _await_telling_reads(self) -> None:
-        """Hold the faults for a slow store, until its promises can have a verdict."""
-
-        def is_enough() -> bool:
-            self._observer.fetch_log()
-            return not needs_more_reads(self.history)
-
-        timeout_s = Prober(self._observer).symptom_timeout_s
-        self._clock.wait_until(is_enough, timeout_s, every_s=READS_POLL_S)
-
-    def _hold(self, seconds: float) -> None:
-        """Wait for the flips to be delivered, then keep the faults and observe for this long."""
-        if not self.wait_delivered(self._system.sent_within_s):
-            return
-        deadline = self._clock.now() + seconds
-        while self._clock.now() < deadline:
-            self._observe_fault()
-
-    def _observe_fault(self, until: Callable[[], bool] = lambda: False) -> None:
-        """Let a moment of the faults pass."""
-        for link in self.history.links:
-            self._drive(link)
-        # A failover may hide an outage later on. But a toxic disturbs the probes, so an outage
-        # that will outlast all toxics waits for that.
-        patient = self._untimed if self.history.links else ()
-        self._look_for_symptoms(
-            [fault for fault in tuple(self._log.active) if fault not in patient]
-        )
-        for _ in self._pass_time():
-            self._follow_plan()
-            self._observer.fetch_side_faults()
-            if until():
-                return
-            if not self._log.selects_messages():  # time the recovery from steps that are over
-                Prober(self._observer).check_interlude()
-
-    def _pass_time(self) -> Iterator[None]:
-        """Yield around each step of `go_on`, which takes no time if a system acts on request."""
-        due = self._clock.now() + LOOK_INTERVAL_S
-        yield
-        for step in self._system.go_on():
-            self._observer.read_state(step)
-            yield
-        self._clock.pause(max(0.0, due - self._clock.now()))
+        self._driver.settle()
 
     def go_on(self) -> None:
         """Let the system run, and compare its state with the baseline after each step."""
-        for step in self._system.go_on():
-            self._observer.read_state(step)
+        self._driver.go_on()
 
     def look(self) -> tuple[Damage, ...]:
         """Compare the state with the baseline. Record the current damage, and return it."""
         return self._observer.read_state().wrong
 
-    def _drive(self, link: str) -> None:
-        """Send traffic, but first look for any damage that it could overwrite."""
-        self._look_if_due(after_each_receipt=True)
-        workload = self._observer.workload  # a system that was not steady has none
-        active = [fault for fault in self._faults if fault in self._log.active]
-        if self.history.unsteady or not any(fault.provoke(workload) for fault in active):
-            self._observer.drive(link)
-
-    def _look_if_due(self, *, after_each_receipt: bool = False) -> None:
-        history = self.history
-        interval_s = self._subject.look_interval_s
-        sent_times = [receipt.sent for receipt in history.receipts if receipt.sent is not None]
-        if interval_s is None or not sent_times:
-            return
-        looked_at = history.states[-1].at if history.states else min(sent_times)
-        is_unseen = after_each_receipt and max(sent_times) >= looked_at
-        if is_unseen or self._clock.now() >= looked_at + interval_s:
-            self.look()
-
     def wait_delivered(self, within_s: float) -> bool:
         """Send traffic until every flip is acknowledged; return whether that happened in time."""
-
-        def drive_and_check() -> bool:
-            unsent = self._unsent_periods()
-            if self._options.drive and (unsent or self._has_unsent_traffic()):
-                self._drive(unsent[0].links[0] if unsent else self.history.links[0])
-                unsent = self._unsent_periods()
-            if unsent:
-                return False
-            is_acknowledged = all(one.delivered is not None for one in self.history.receipts)
-            return is_acknowledged or self._ask_receivers().delivery.is_complete
-
-        return self._watch_until(drive_and_check, within_s)
-
-    def _has_unsent_traffic(self) -> bool:
-        return bool(self.history.links) and self._system.has_unsent_traffic()
+        return self._messages.wait_delivered(within_s)
 
     def unsent(self) -> tuple[Flip, ...]:
         """Return the flips that have not matched a message yet, according to the proxy."""
         if not self.begun:
             return self.flips
-        names = {period.name for period in self._unsent_periods()}
+        names = {period.name for period in self._messages.unsent_periods()}
         return tuple(flip for flip in self.flips if str(flip) in names)
-
-    def _unsent_periods(self) -> list[FaultPeriod]:
-        self._observer.fetch_receipts()
-        return [period for period in self.history.faults if period.links and not period.receipts]
 
     def wait_felt(self, within_s: float) -> bool:
         """Return whether every receiver is known to have read its flipped message in time."""
-        return self._watch_until(lambda: not self._ask_receivers().delivery.unconfirmed, within_s)
+        return self._messages.wait_felt(within_s)
 
     def wait_detected(self, within_s: float, by: str | None = None) -> bool:
         """Return whether the check `by` (default: any) noticed every flipped message in time."""
-        return self._watch_until(lambda: None not in self.noticed_after(by), within_s)
-
-    def _watch_until(self, condition: Callable[[], bool], within_s: float) -> bool:
-        """Wait, and compare the state meanwhile: the next message may overwrite the damage."""
-
-        def look_and_check() -> bool:
-            self._look_if_due()
-            return condition()
-
-        return self._clock.wait_until(look_and_check, within_s, every_s=POLL_INTERVAL_S)
-
-    def _ask_receivers(self) -> TrialFindings:
-        if not self._is_judged:
-            self._observer.fetch_reads()
-            self._observer.fetch_notices()
-        return TrialFindings(self.history)
+        return self._messages.watch_until(lambda: None not in self.noticed_after(by), within_s)
 
     def noticed_after(self, by: str | None = None) -> tuple[float | None, ...]:
         """Return, for each sent flip, the seconds until the check `by` (default: any) noticed it.
@@ -514,25 +334,17 @@ class Phases:
         If any toxic cannot be removed, raises the last ProxyError.
         """
         self._move(TrialEvent.REVERT)
-        self._schedule.changes.clear()
+        self._steps.schedule.changes.clear()
         if self._removal is not None:
             return
         try:
-            self._log.revert_each(fault for fault in self._faults if fault.links)
+            self._log.revert_each(fault for fault in self._steps.faults if fault.links)
             if await_effect:  # only now, because a toxic would disturb the probes
-                self._await_effect()
+                self._driver.await_effect()
         finally:
             self.history.reverted = self._clock.now()
-            self._log.revert_each(self._faults)
+            self._log.revert_each(self._steps.faults)
             self._removal = RecoveryStart(began=self.history.reverted, ended=self._clock.now())
-
-    def _await_effect(self) -> None:
-        self._end_superseded()
-        self._await_evidence(self._faults)
-        self._apply([fault for fault in self._untimed if fault.comes_last])
-        self._observer.fetch_side_faults()
-        if active_unnoticed(self.history, self.history.faults):
-            Prober(self._observer).await_each_symptom()
 
     def recover(self, *, since_s: float | None = None, budget: str = "recovered") -> None:
         """Wait until the system is steady and undamaged, then read back what was written.
@@ -577,7 +389,7 @@ class Phases:
             observer.stage = TrialStage.RECOVERY
             deadline = self._clock.now() + watch_s
             while self._clock.now() < deadline:
-                list(self._pass_time())
+                list(self._driver.pass_time())
                 Prober(observer).check_recovered()
             self._await_recovery(within_s)
             return self.finish()
@@ -635,11 +447,3 @@ class Phases:
         if not self._is_judged:
             self._observer.fetch_all()
         return TrialFindings(self.history)
-
-    def _with_context(self, message: str) -> str:
-        """Add the flips and the replay command to an error message."""
-        lines = [message]
-        lines += [f"flip: {flip}" for flip in self.flips]
-        if self.history.replay:
-            lines.append(f"replay: {self.history.replay}")
-        return "\n".join(lines)

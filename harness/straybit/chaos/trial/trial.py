@@ -6,30 +6,21 @@ import sys
 from collections.abc import Callable
 from contextlib import suppress
 from types import TracebackType
-from typing import NoReturn, Self
+from typing import Self
 
 import msgspec
 
 from straybit.backends import BackendError
-from straybit.chaos.checkers.clients import first_sent_at
-from straybit.chaos.checkers.containment import can_see_spread, describe_escapes, describe_unchecked
 from straybit.chaos.checkers.findings import TrialFindings
-from straybit.chaos.checkers.load import excuse_absence, excuse_delay
-from straybit.chaos.checkers.record import outcome_if_logged
+from straybit.chaos.checkers.load import excuse_absence
 from straybit.chaos.checkers.rot import REPAIR, RotFindings
-from straybit.chaos.checkers.table import NO_STATE, describe_harm, why_untimed
-from straybit.chaos.checkers.timeliness import Timing, judge_recovery
+from straybit.chaos.checkers.table import describe_harm
 from straybit.chaos.checkers.validity import (
-    choose_retry,
-    describe_missing_logs,
-    excuse_outcome,
     why_invalid,
 )
 from straybit.chaos.errors import (
     InvalidTrial,
-    Retry,
     TrialFailed,
-    UnknownCheckError,
     UnsupportedError,
     traceback_from,
 )
@@ -46,20 +37,32 @@ from straybit.chaos.trial.data_expectations import (
     require_mixed,
     require_workload,
 )
-from straybit.chaos.trial.phases import POLL_INTERVAL_S, Phases
+from straybit.chaos.trial.failures import fail, require_valid, with_context
+from straybit.chaos.trial.flip_expectations import (
+    check_contained,
+    check_detected,
+    describe_early_harm,
+    require_logs,
+    slowest_of,
+)
+from straybit.chaos.trial.messages import POLL_INTERVAL_S
+from straybit.chaos.trial.outcome_expectations import (
+    HARMLESS,
+    check_outcome,
+    check_recovered,
+    parse_outcomes,
+    with_expected,
+)
+from straybit.chaos.trial.phases import Phases
 from straybit.chaos.trial.rot_expectations import (
     check_repaired,
     check_rot_detected,
-    with_suggested_checks,
 )
-from straybit.chaos.trial.wording import describe_undetected, describe_unexpected, find_check
+from straybit.chaos.trial.wording import find_check
 from straybit.journal import records
-from straybit.outcome import DANGEROUS, Outcome
+from straybit.outcome import Outcome
 from straybit_faults.flip import FlipIdError
-from straybit_faults.names import suggest_alternatives
 
-HARMLESS = frozenset(Outcome) - DANGEROUS - {Outcome.INVALID, Outcome.NOTICED}
-"""Outcomes that pass without `expect_outcome`, provided that the system recovers."""
 ALARM_TIMEOUT_S = 20.0
 """Default time limit for an alarm. An alarm about a rate needs a few dozen requests."""
 
@@ -149,7 +152,9 @@ class Trial(Phases):
         findings = TrialFindings(self.history)
         if not (findings.has_wrong_data or findings.crashed) or why_invalid(self._findings()):
             return None
-        return TrialFailed(self._with_context(next(describe_harm(findings))), self.history.replay)
+        return TrialFailed(
+            with_context(self.history, next(describe_harm(findings))), self.history.replay
+        )
 
     def _keep_evidence(self, error: BaseException) -> None:
         """Record a trial whose block raised, for the report of its test.
@@ -219,11 +224,11 @@ class Trial(Phases):
         Inside the `with` block, the faults are held, from the time when every flip is delivered.
         After the block, this looks for a relapse or late damage, and judges the trial again.
         """
-        watch_s = self._stretched(seconds)
+        watch_s = self._in_slow_motion(seconds)
         if watch_s <= 0:
             return
         if not self._is_judged:
-            self._hold(watch_s)
+            self._driver.hold(watch_s)
             return
         if not self._is_undisturbed():
             raise UnsupportedError("call trial.watch before the next fault, trial or repair")
@@ -235,7 +240,7 @@ class Trial(Phases):
 
     def finish(self, *, sticky: bool | None = None) -> records.Trial:
         """See Phases; the record also has the expected outcome."""
-        self.record = self._with_expected(super().finish(sticky=sticky))
+        self.record = with_expected(super().finish(sticky=sticky), self._expected)
         self._suggest_checks()
         return self.record
 
@@ -255,18 +260,18 @@ class Trial(Phases):
         Raises TrialFailed if a message was missed, and InvalidTrial if a flip was not delivered.
         Raises UnknownCheckError if the system has no check of that name.
         """
-        if not self._damages_files:
+        if not self._steps.damages_files:
             self._require_messages("expect_detected")
-        if by is not None and not (self._damages_files and by == REPAIR):
+        if by is not None and not (self._steps.damages_files and by == REPAIR):
             by = find_check(by, self._system.checks)
         if within_s is None:
             within_s = self.budgets["detected"]
             timeout_s = self._timeout_s("detected")
         else:
-            within_s = self._stretched(within_s)
+            within_s = self._in_slow_motion(within_s)
             timeout_s = within_s
-        self._finish_plan()
-        if self._damages_files:
+        self._driver.finish_plan()
+        if self._steps.damages_files:
             self._expect_rot_detected(by, within_s)
             if not self.history.links:
                 return
@@ -274,20 +279,13 @@ class Trial(Phases):
             self._await_detection(timeout_s, by)
         self._require_valid()
 
-        delays = self.noticed_after(by)
-        slowest_s = None if None in delays else max(delay or 0.0 for delay in delays)
+        slowest_s = slowest_of(self.noticed_after(by))
         self.detection_limits += ((by, AssertedLimit(within_s, slowest_s)),)
+        findings = TrialFindings(self.history)
         if slowest_s is None:
-            self._fail_undetected(by, within_s)
-        if slowest_s > within_s:
-            subject = f"{by} detected the flip" if by else "the flip was detected"
-            receipt = TrialFindings(self.history).detection.receipts[delays.index(slowest_s)]
-            self._fail(
-                f"{subject} after {slowest_s:.2f} s, expected within {within_s:g} s",
-                unless=excuse_delay(
-                    self.history, slowest_s, since=receipt.sent or 0.0, limit_s=within_s
-                ),
-            )
+            self._early_harm_line = describe_early_harm(findings)
+        until = self.history.ended or self._clock.now()
+        check_detected(findings, by, within_s, system=self._system, until=until)
 
     def _await_detection(self, timeout_s: float, by: str | None) -> None:
         """Wait for the check, and on a busy machine longer, unless harm shows that it failed."""
@@ -297,46 +295,13 @@ class Trial(Phases):
             if self._findings().is_harm_proven or deadline.has_passed():
                 return
 
-    def _require_logs(self, by: str | None) -> None:
-        """Raise InvalidTrial if a missing log may have had the detection, and nothing is wrong."""
-        findings = TrialFindings(self.history)
-        if not self.history.missing_logs or findings.has_wrong_data or findings.crashed:
-            return
-        if missing := self._system.missing_logs(self.history.missing_logs, by):
-            self._void(describe_missing_logs("expect_detected", missing), Retry.NEVER)
-
-    def _fail_undetected(self, by: str | None, within_s: float) -> NoReturn:
-        self._require_logs(by)
-        history = self.history
-        findings = TrialFindings(history)
-        message = describe_undetected(findings, by, within_s, advice=self._system.check_advice)
-        if by is not None and history.receipts:
-            reaction = self._system.describe_reaction(by, history.receipts[0])
-            message = f"{message}\n{reaction}".rstrip()
-        if findings.has_wrong_data or findings.crashed:
-            self._early_harm_line = f"{next(describe_harm(findings))}\n"
-            message = self._early_harm_line + message
-        # In both cases, the flip would not have been rejected, however idle the machine was.
-        if by is not None and (reason := self._system.why_blind(by)):
-            self._fail(f"{message}\n{reason}")
-        if findings.has_wrong_data or findings.crashed:
-            self._fail(message)
-        waited_s = (history.ended or self._clock.now()) - first_sent_at(history)
-        self._fail(
-            message,
-            unless=excuse_absence(
-                history, waited_s, since=first_sent_at(history), limit_s=within_s
-            ),
-        )
-
     def _expect_rot_detected(self, by: str | None, within_s: float) -> None:
         self._watch_rot(lambda rot: rot.detected_after_s(by) is not None, within_s)
         findings = self._findings()
-        delays = [rot.detected_after_s(by) for rot in findings.rots]
-        slowest_s = None if None in delays else max(delay or 0.0 for delay in delays)
+        slowest_s = slowest_of([rot.detected_after_s(by) for rot in findings.rots])
         self.detection_limits += ((by, AssertedLimit(within_s, slowest_s)),)
         if slowest_s is None:
-            self._require_logs(by)
+            require_logs(findings, by, system=self._system)
         check_rot_detected(findings, by, within_s, system=self._system)
 
     def expect_repaired(self, *, within_s: float | str | None = None) -> None:
@@ -345,9 +310,9 @@ class Trial(Phases):
         `within_s` counts from the damage. The default is the budget `recovered`.
         Raises TrialFailed, or InvalidTrial if nothing shows that the node has read the damage.
         """
-        if not self._damages_files:
+        if not self._steps.damages_files:
             raise UnsupportedError("expect_repaired is about BitRot; use expect_recovered")
-        within_s = self.budgets["recovered"] if within_s is None else self._stretched(within_s)
+        within_s = self.budgets["recovered"] if within_s is None else self._in_slow_motion(within_s)
         self._watch_rot(lambda rot: rot.repaired_at is not None, within_s)
         if not self._is_judged:
             self._suggest_checks()
@@ -356,7 +321,7 @@ class Trial(Phases):
     def _watch_rot(self, is_done: Callable[[RotFindings], bool], timeout_s: float) -> None:
         """Wait for something that a test expects. A finished trial is then judged again."""
         if not self._is_judged:
-            self._finish_plan()
+            self._driver.finish_plan()
             self._rot_watch.wait_until(is_done, timeout_s)
             self.wait_delivered(self._system.sent_within_s)
         elif not all(map(is_done, self._findings().rots)) and self._is_undisturbed():
@@ -381,8 +346,8 @@ class Trial(Phases):
         Raises TrialFailed if there is no alarm within `within_s` seconds.
         """
         self._require_messages("expect_alarm")
-        self._finish_plan()
-        within_s = self._stretched(within_s)
+        self._driver.finish_plan()
+        within_s = self._in_slow_motion(within_s)
         obstacle = self._system.why_no_alarm()
         since = self.history.start
         if not self._is_judged and self.wait_delivered(self._system.sent_within_s):
@@ -393,10 +358,10 @@ class Trial(Phases):
                 self._await_alarm(within_s)
         self._require_valid()
         if obstacle:
-            self._fail(f"no alarm was raised\n{obstacle}")
+            fail(self.history, f"no alarm was raised\n{obstacle}")
         if not self.alarms:
             excuse = excuse_absence(self.history, within_s, since=since, limit_s=within_s)
-            self._fail(f"no alarm was raised within {within_s:g} s", unless=excuse)
+            fail(self.history, f"no alarm was raised within {within_s:g} s", unless=excuse)
         return self.alarms[0]
 
     def _await_alarm(self, within_s: float) -> None:
@@ -420,17 +385,17 @@ class Trial(Phases):
         Raises TrialFailed, here or at the end of the block.
         """
         self._require_workload("expect_available")
-        if self._damages_files:
+        if self._steps.damages_files:
             raise UnsupportedError(
                 "the workload pauses for BitRot, so expect_available cannot tell; use Kill"
             )
-        within_s = self._stretched(within_s)
+        within_s = self._in_slow_motion(within_s)
         self.history.available_within_s = within_s
         if not self._is_judged:
-            self._finish_plan()
+            self._driver.finish_plan()
             if not self.wait_delivered(self._system.sent_within_s):
                 self._require_valid()
-            await_available(self._observer, within_s, meanwhile=self._observe_fault)
+            await_available(self._observer, within_s, meanwhile=self._driver.observe_fault)
         check_available(self.history, within_s, until=self.history.reverted or self._clock.now())
         self._was_available = True
 
@@ -497,16 +462,7 @@ class Trial(Phases):
         Raises TrialFailed if the damage spread, or if an unreachable service may hide damage.
         Raises InvalidTrial if the system has no `state` or `read` to compare.
         """
-        record = self._require_ended()
-        findings = self._findings()
-        if escape := next(describe_escapes(record, findings), ""):
-            self._fail(escape)
-        if not can_see_spread(findings):
-            raise InvalidTrial(
-                self._with_context(f"{NO_STATE}, so cannot tell whether damage spread")
-            )
-        if unchecked := list(describe_unchecked(record, findings)):
-            self._fail(f"cannot tell whether the damage spread: {'; '.join(unchecked)}")
+        check_contained(self._require_ended(), self._findings())
 
     def expect_recovered(self, *, within_s: float | str | None = None) -> None:
         """Check that the system was steady within `within_s` seconds of the end of each fault.
@@ -516,7 +472,7 @@ class Trial(Phases):
         Raises TrialFailed, or InvalidTrial if the probes cannot tell.
         """
         self._require_ended()
-        within_s = self.budgets["recovered"] if within_s is None else self._stretched(within_s)
+        within_s = self.budgets["recovered"] if within_s is None else self._in_slow_motion(within_s)
         self.recovery_limit_s = within_s
         findings = self._findings()
         bounds = findings.recovery
@@ -528,21 +484,13 @@ class Trial(Phases):
         self._check_recovered(within_s)
 
     def _check_recovered(self, within_s: float) -> None:
-        findings = self._findings()
-        bounds = findings.recovery
-        if findings.has_lost_writes:
-            lines = [findings.data_problems[0], *self.history.effects, bounds.problems[0]]
-            self._fail("\n".join(dict.fromkeys(lines)))
-        verdict = judge_recovery(findings, within_s, steady_s=self._system.steady_s)
-        if verdict.is_doubt:
-            self._void(verdict.message, verdict.retry)
-        if verdict.timing is Timing.MISSED:
+        try:
+            check_recovered(self._findings(), within_s, system=self._system)
+        except TrialFailed:
             deferred = self._deferred_failures()
             if deferred and self._require_ended().outcome is Outcome.DEGRADED:
                 deferred.pop(self, None)  # it is the same failure, which is raised only once
-            self._fail("\n".join([verdict.message, *self.history.effects]))
-        if reason := why_untimed(self.history):
-            self._void(f"{reason}. {self._system.probe_advice}".strip(), Retry.NEVER)
+            raise
 
     def expect_outcome(self, *outcomes: Outcome | str) -> None:
         """Check that the trial has one of these outcomes.
@@ -555,24 +503,12 @@ class Trial(Phases):
         Raises TrialFailed, or InvalidTrial if the trial proves nothing and that was not expected.
         Raises UnknownCheckError if there is no outcome of that name.
         """
-        known = [str(outcome) for outcome in Outcome]
-        for name in outcomes:
-            if name not in known:
-                suggestion = suggest_alternatives(name, known, "there are")
-                raise UnknownCheckError(f"there is no outcome {name!r}; {suggestion}")
-        self._expected = frozenset(map(Outcome, outcomes))
+        self._expected = parse_outcomes(outcomes)
         if self.record is not None:
             if deferred := self._deferred_failures():
                 deferred.pop(self, None)
-            self.record = self._with_expected(self.record)
+            self.record = with_expected(self.record, self._expected)
             self._check_outcome(self.record)
-
-    def _with_expected(self, record: records.Trial) -> records.Trial:
-        """Return the record with `expected` set to an expected outcome, ideally the actual one."""
-        if not self._expected:
-            return record
-        expected = record.outcome if record.outcome in self._expected else min(self._expected)
-        return msgspec.structs.replace(record, expected=expected)
 
     def _check_or_defer(self, record: records.Trial) -> None:
         """Check the outcome, but defer a failure if the test can still call `expect_outcome`."""
@@ -593,35 +529,18 @@ class Trial(Phases):
         return getattr(self._trials, "unnamed", None)
 
     def _check_outcome(self, record: records.Trial) -> None:
-        findings = TrialFindings(self.history)
         if Outcome.DEGRADED in self._expected or self._expected - HARMLESS:
             self._late_harm.forget()
-        self._require_known_outcome(record.outcome, findings)
-        if record.outcome in self._expected:
-            return
-        if not self._expected and record.outcome in HARMLESS and not findings.stays_broken:
-            return
-        self._require_valid()
-        message = describe_unexpected(
-            record, findings, flips=self.flips, expected=self._expected, suspects=self._suspects
+        findings = TrialFindings(self.history)
+        check_outcome(
+            record, findings, expected=self._expected, flips=self.flips, suspects=self._suspects
         )
-        if record.outcome not in HARMLESS or findings.stays_broken:
-            self._fail(message)
-        self._fail(message, unless=excuse_outcome(findings, record.outcome, self._expected))
 
-    def _require_known_outcome(self, outcome: Outcome, findings: TrialFindings) -> None:
-        """Raise InvalidTrial if a missing log decides whether the outcome is an expected one."""
-        missing = self.history.missing_logs
-        if not missing or outcome is Outcome.INVALID:
-            return
-        if (outcome in self._expected) != (outcome_if_logged(findings) in self._expected):
-            self._void(describe_missing_logs("expect_outcome", missing), Retry.NEVER)
-
-    def _stretched(self, within_s: float | str) -> float:
+    def _in_slow_motion(self, within_s: float | str) -> float:
         return to_seconds(within_s) * self._system.slow_motion
 
     def _require_messages(self, method: str) -> None:
-        if not any(fault.links for fault in self._faults):
+        if not any(fault.links for fault in self._steps.faults):
             raise UnsupportedError(
                 f"{method} is about changed messages, and {self.summary} changes none; "
                 "use expect_recovered or expect_outcome"
@@ -629,22 +548,11 @@ class Trial(Phases):
 
     def _require_ended(self) -> records.Trial:
         if self.record is None:
-            self._fail("the trial is still running; call this method after the `with` block")
+            fail(
+                self.history, "the trial is still running; call this method after the `with` block"
+            )
         self._require_valid()
         return self.record
 
     def _require_valid(self) -> None:
-        findings = self._findings()
-        if reason := why_invalid(findings):
-            self._void(reason, choose_retry(findings))
-
-    def _void(self, reason: str, retry: Retry) -> NoReturn:
-        message = self._with_context(reason)
-        raise InvalidTrial(message, self.history.replay, retry=retry)
-
-    def _fail(self, message: str, *, unless: str = "") -> NoReturn:
-        """Raise TrialFailed, or InvalidTrial if `unless` names a load that explains the failure."""
-        if unless:
-            self._void(f"{unless}; {message}", Retry.SLOWER)
-        message = with_suggested_checks(message, TrialFindings(self.history))
-        raise TrialFailed(self._with_context(message), self.history.replay)
+        require_valid(self._findings())

@@ -1,0 +1,48 @@
+"""Raise the errors of a trial, with its flips and the command that replays it."""
+
+from __future__ import annotations
+
+from typing import NoReturn
+
+from straybit.chaos.checkers.findings import TrialFindings
+from straybit.chaos.checkers.validity import (
+    choose_retry,
+    why_invalid,
+)
+from straybit.chaos.errors import (
+    InvalidTrial,
+    Retry,
+    TrialFailed,
+)
+from straybit.chaos.history.records import TrialHistory
+from straybit.chaos.trial.rot_expectations import (
+    with_suggested_checks,
+)
+
+
+def with_context(history: TrialHistory, message: str) -> str:
+    """Add the flips and the replay command to an error message."""
+    lines = [message]
+    lines += [f"flip: {flip}" for flip in history.flips]
+    if history.replay:
+        lines.append(f"replay: {history.replay}")
+    return "\n".join(lines)
+
+
+def fail(history: TrialHistory, message: str, *, unless: str = "") -> NoReturn:
+    """Raise TrialFailed, or InvalidTrial if `unless` names a load that explains the failure."""
+    if unless:
+        void(history, f"{unless}; {message}", Retry.SLOWER)
+    message = with_suggested_checks(message, TrialFindings(history))
+    raise TrialFailed(with_context(history, message), history.replay)
+
+
+def void(history: TrialHistory, reason: str, retry: Retry = Retry.NEVER) -> NoReturn:
+    """Raise InvalidTrial."""
+    raise InvalidTrial(with_context(history, reason), history.replay, retry=retry)
+
+
+def require_valid(findings: TrialFindings) -> None:
+    """Raise InvalidTrial if the trial proves nothing."""
+    if reason := why_invalid(findings):
+        void(findings.history, reason, choose_retry(findings))

@@ -1,0 +1,187 @@
+"""Apply the faults of a trial when they are due, and observe the system while they last."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from contextlib import contextmanager
+
+from straybit.chaos.checkers.keys.promises import needs_more_reads
+from straybit.chaos.checkers.symptoms import active_unnoticed
+from straybit.chaos.errors import UnsupportedError
+from straybit.chaos.faults.fault import Fault, FaultLog
+from straybit.chaos.faults.plan import BoundStep
+from straybit.chaos.history.operations import TrialStage
+from straybit.chaos.history.records import (
+    ProbeRound,
+)
+from straybit.chaos.trial.messages import MessageWatch
+from straybit.chaos.trial.observer import Observer
+from straybit.chaos.trial.prober import Prober
+from straybit.chaos.trial.rot_watch import RotWatch
+from straybit.chaos.trial.steps import TrialSteps
+from straybit.chaos.trial.subject import LOOK_INTERVAL_S
+
+READS_POLL_S = 0.5
+
+
+class FaultDriver:
+    """Runs the part of a trial between its first fault and the revert."""
+
+    def __init__(
+        self, observer: Observer, steps: TrialSteps, *, log: FaultLog, messages: MessageWatch
+    ) -> None:
+        self.history = observer.history
+        self._observer = observer
+        self._system = observer.subject.system
+        self._clock = observer.subject.clock
+        self._steps = steps
+        self._schedule = steps.schedule
+        self._log = log
+        self._messages = messages
+        self._rot_watch = RotWatch(observer, steps.faults)
+
+    def start(self) -> None:
+        """Apply the faults that begin with the trial."""
+        self._apply([fault for fault in self._steps.untimed if not fault.comes_last])
+        self._follow_plan()
+
+    def _apply(self, faults: Sequence[Fault]) -> None:
+        self._rot_watch.begin([fault for fault in faults if fault.damage])
+        for fault in faults:
+            if not fault.damage:
+                self._observer.apply(fault)
+
+    def _end_early(self, faults: Sequence[Fault]) -> None:
+        """End faults inside the block, after a last chance for their receipts and symptoms."""
+        if any(fault.links for fault in faults):
+            self._messages.wait_delivered(self._system.sent_within_s)
+        self._await_evidence(faults)
+        self.look_for_symptoms(faults)
+        self._log.revert_each(faults)
+
+    def _await_evidence(self, faults: Iterable[Fault]) -> None:
+        for fault in filter(self._log.active.__contains__, faults):
+            is_alone = len(self._log.disruptions_since(self.history.start)) == 1
+            fault.await_evidence(Prober(self._observer).symptom_timeout_s, is_alone=is_alone)
+
+    def _follow_plan(self) -> None:
+        for change in self._schedule.due(self._clock.now):
+            if change.awaits_recovery:
+                Prober(self._observer).await_return()
+            elif change.is_end:
+                self._end_early(change.faults)
+            else:
+                self._apply(change.faults)
+
+    def finish_plan(self) -> None:
+        """Observe the system until every timed step has happened."""
+        while self._schedule.changes:
+            self.observe_fault(until=lambda: not self._schedule.changes)
+
+    @contextmanager
+    def adding(self, faults: Sequence[Fault]) -> Iterator[None]:
+        """Add a step to the running trial, for the duration of the block."""
+        if any(fault.needs_preparation for fault in faults):
+            raise UnsupportedError(
+                f"{faults[0].name} must be prepared before the workload; "
+                "pass it to cluster.trial, in a Step if it is to come later"
+            )
+        at_s = round(self._clock.now() - self.history.start, 3)
+        self._steps.add([BoundStep(fault, at_s) for fault in faults])
+        self.history.replay = ""
+        self._system.add_flips([fault.flip for fault in faults if fault.flip])
+        self._observer.describe_system()
+        try:
+            self._apply(faults)
+            yield
+            self._end_early(faults)
+        finally:
+            self._log.revert_each(faults)
+
+    def look_for_symptoms(self, faults: Iterable[Fault]) -> None:
+        """Probe once if one of these is an outage that has not shown, unless that takes a flip."""
+        self._end_superseded()
+        self._observer.fetch_side_faults()
+        periods = filter(None, map(self._log.active.get, faults))
+        if active_unnoticed(self.history, periods) and not self._log.selects_messages():
+            Prober(self._observer).look_for_symptom()
+
+    def _end_superseded(self) -> None:
+        """End the outages of replaced services. It is too late to look for their symptoms."""
+        for fault in self._log.end_superseded():
+            if fault.first_symptom and not self._system.has_tests_own_probe:
+                self.history.probes.append(ProbeRound(TrialStage.FAULT, (fault.first_symptom,)))
+
+    def settle(self) -> None:
+        """Wait until every flip was delivered and read, then give the damage time to spread."""
+        history = self.history
+        self.finish_plan()
+        self._rot_watch.settle()
+        if history.hot_keys:
+            self._await_telling_reads()
+        history.delivery_timed_out = not self._messages.wait_delivered(self._system.sent_within_s)
+        if history.delivery_timed_out or not history.receipts:
+            return
+        for _ in range(self._system.drives_after):
+            for link in history.links:
+                self._observer.read_state()  # first, because more traffic may overwrite the damage
+                self._observer.drive(link)
+        self._messages.wait_felt(self._observer.subject.timeout_s(history.budgets, "detected"))
+        self.go_on()
+
+    def _await_telling_reads(self) -> None:
+        """Hold the faults for a slow store, until its promises can have a verdict."""
+
+        def is_enough() -> bool:
+            self._observer.fetch_log()
+            return not needs_more_reads(self.history)
+
+        timeout_s = Prober(self._observer).symptom_timeout_s
+        self._clock.wait_until(is_enough, timeout_s, every_s=READS_POLL_S)
+
+    def hold(self, seconds: float) -> None:
+        """Wait for the flips to be delivered, then keep the faults and observe for this long."""
+        if not self._messages.wait_delivered(self._system.sent_within_s):
+            return
+        deadline = self._clock.now() + seconds
+        while self._clock.now() < deadline:
+            self.observe_fault()
+
+    def observe_fault(self, until: Callable[[], bool] = lambda: False) -> None:
+        """Let a moment of the faults pass."""
+        for link in self.history.links:
+            self._messages.drive(link)
+        # A failover may hide an outage later on. But a toxic disturbs the probes, so an outage
+        # that will outlast all toxics waits for that.
+        patient = self._steps.untimed if self.history.links else ()
+        self.look_for_symptoms([fault for fault in tuple(self._log.active) if fault not in patient])
+        for _ in self.pass_time():
+            self._follow_plan()
+            self._observer.fetch_side_faults()
+            if until():
+                return
+            if not self._log.selects_messages():  # time the recovery from steps that are over
+                Prober(self._observer).check_interlude()
+
+    def pass_time(self) -> Iterator[None]:
+        """Yield around each step of `go_on`, which takes no time if a system acts on request."""
+        due = self._clock.now() + LOOK_INTERVAL_S
+        yield
+        for step in self._system.go_on():
+            self._observer.read_state(step)
+            yield
+        self._clock.pause(max(0.0, due - self._clock.now()))
+
+    def go_on(self) -> None:
+        """Let the system run, and compare its state with the baseline after each step."""
+        for step in self._system.go_on():
+            self._observer.read_state(step)
+
+    def await_effect(self) -> None:
+        """Apply the faults that come last, and wait until a probe has noticed each outage."""
+        self._end_superseded()
+        self._await_evidence(self._steps.faults)
+        self._apply([fault for fault in self._steps.untimed if fault.comes_last])
+        self._observer.fetch_side_faults()
+        if active_unnoticed(self.history, self.history.faults):
+            Prober(self._observer).await_each_symptom()
