@@ -7,7 +7,7 @@ from straybit.journal.data_checks import DataCheck, HotKeyCheck, PromiseCheck, P
 from straybit.report.suite.key_chart import chart_of
 from straybit.report.suite.lanes import WriteCounts
 from straybit.report.suite.promises import describe_promises, without_repeats
-from straybit.report.suite.view import MAX_DRAWN_VIOLATIONS
+from straybit.report.suite.row import MAX_DRAWN_VIOLATIONS
 
 
 def test_operations_at_the_same_time_keep_their_order():
