@@ -70,10 +70,10 @@ def test_stores_are_read_past_the_proxies(docker_engine, tmp_path, monkeypatch):
             assert (state.stores, state.unread) == ({"app", "db"}, {})
             for count in ("2", "3"):
                 if count == "3":
-                    session.services.restart(["db"])
+                    session.services.restarts.restart(["db"])
                 order()
                 rows = [(row.store, row.table, row.after["value"]) for row in state.changes()]
                 assert rows == [("app", "orders", count), ("db", "orders", count)]
                 assert session.traffic.exchange().messages == ()
-                assert not session.services.close_gaps()
+                assert not session.services.restarts.close_gaps()
                 assert session.containers.proxies.unproxied_links() == []

@@ -155,7 +155,8 @@ class _ContainerNetwork:
     def toxic(
         self, kind: str, attributes: Mapping[str, Any], links: Sequence[str], stream: Stream
     ) -> Iterator[tuple[ListedToxic, ...]]:
-        self.host.services.close_gaps()  # a restart may have left connections without a proxy
+        # A restart may have left connections without a proxy.
+        self.host.services.restarts.close_gaps()
         direction = Direction.UP if stream == "upstream" else Direction.DOWN
         with network_toxic(self.host.proxy, kind, attributes, links, stream=stream) as listed:
             for link in links:

@@ -166,7 +166,7 @@ class ComposeHost(MachineMethods):
         """See Backend."""
         if any(map(self.services.ended, self.services.names)):
             with suppress(EngineError):  # `exits` reports an engine that is gone
-                self.services.catch_up()
+                self.services.replacements.catch_up()
         return tuple(
             f"{name} is not in service"
             for name in self.services.names
@@ -219,11 +219,11 @@ class ComposeHost(MachineMethods):
     def restart(self, name: str) -> None:
         """See Host."""
         with _without_verdict_if_lost():
-            self.services.restart(self.containers_of(name))
+            self.services.restarts.restart(self.containers_of(name))
 
     def instance_of(self, name: str) -> str:
         """Return a text that changes when a new container of a service or a node has started."""
-        return " ".join(map(self.services.started_id, self.containers_of(name)))
+        return " ".join(map(self.services.replacements.started_id, self.containers_of(name)))
 
     def cut(
         self, pairs: Collection[tuple[str, str]], *, rate: float = 1.0
@@ -243,7 +243,7 @@ class ComposeHost(MachineMethods):
 
     def containers_of(self, service: str) -> list[str]:
         """Return the containers of a service or a node. Raises FlipIdError if there are none."""
-        self.services.catch_up()
+        self.services.replacements.catch_up()
         names = self.services.names
         containers = [name for name in names if service in (self.node_of(name), service_of(name))]
         if not containers:

@@ -291,7 +291,7 @@ class ComposeSystem(InstrumentedSystem):
     def add_flips(self, flips: Sequence[Flip]) -> None:
         """See InstrumentedSystem. Record traffic on their links, which `felt` needs."""
         self._watch_links(flips)
-        self._services.close_gaps()
+        self._services.restarts.close_gaps()
 
     def _watch_links(self, flips: Sequence[Flip]) -> None:
         for flip in flips:
@@ -306,7 +306,7 @@ class ComposeSystem(InstrumentedSystem):
     def prepare(self, flips: Sequence[Flip]) -> Iterable[str]:
         """See System."""
         self._watch_links(flips)
-        if self._services.close_gaps():
+        if self._services.restarts.close_gaps():
             self._status.has_recovered = False
         if self._evidence():
             self._services.reset()

@@ -13,7 +13,9 @@ from straybit.chaos.errors import TargetError
 from straybit.chaos.trial.trial import Trial
 from straybit.chaos.workload.endpoints import S3Endpoints
 from straybit.target import Answer
+from straybit.targets.compose.containers.restarts import Restarts
 from straybit.targets.compose.containers.services import ComposeServices
+from straybit.targets.compose.containers.unread_logs import UnreadLogs
 from straybit.targets.compose.description.hints import Hints
 from straybit.targets.compose.nodes import ComposeNodes
 from straybit.targets.compose.system import ComposeSystem
@@ -33,6 +35,8 @@ class Shop(ComposeServices):
     def __init__(self):
         self.application = SimpleNamespace(model={"services": {}})
         self.proxies = SimpleNamespace(close_gaps=set, callers=list)
+        self.restarts = Restarts(self, self.proxies, print)
+        self.unread_logs = UnreadLogs(self)
         self.hints = Hints(reset={"db": "reset"}, state={"db": "state"})
         self.names, self.rows, self.waiting, self.answers = [], [], [], []
         self.container_id = "1"

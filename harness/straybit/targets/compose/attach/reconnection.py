@@ -100,7 +100,7 @@ class Reconnection:
         # Detaching will close the connections that pass the proxy. Learn now what that does.
         self._closed = self._attachment.close_proxied() if self._was_running else Counter()
         self._closed += self._attachment.direct()
-        self._services.close_gaps()
+        self._services.restarts.close_gaps()
         if self._closed:
             self._recover(self._count_unreplaced)
         self._arrange_revival(self._fragile)
@@ -147,7 +147,7 @@ class Reconnection:
         self._attachment.close()
         if not self._was_running:
             return
-        self._services.restart_services(
+        self._services.restarts.restart_services(
             self._fragile & _callers(closing), "it does not survive a closed connection"
         )
         is_known_to_cope = not self._failures and closing.keys() <= self._closed.keys()
@@ -197,7 +197,7 @@ class Reconnection:
                 raise self._error_for(failure)
             restarted |= suspects
             self._fragile |= suspects
-            self._services.restart_services(
+            self._services.restarts.restart_services(
                 suspects, "it has not recovered from a closed connection"
             )
 
@@ -290,7 +290,7 @@ class Reconnection:
         services = self._services
         revival = Revival(
             running=services.engine_names(services.names),
-            restart=services.engine_names(services.restartable(restart)),
+            restart=services.engine_names(services.restarts.restartable(restart)),
             jobs_may_finish=jobs_may_finish,
             watch_s=watch_s,
         )

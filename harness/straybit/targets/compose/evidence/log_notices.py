@@ -55,7 +55,7 @@ class LogNotices:
         """Return the new lines of named checks, and the complaints of unknown kinds."""
         rejections = []
         complaints = []
-        for service, logged_at, line in self._services.new_lines():
+        for service, logged_at, line in self._services.unread_logs.take(self._services.names):
             at = self._services.clock.from_unix(logged_at)
             for check, detector in self._checks.items():
                 if rejection := detector.detect(line, service, at=at):

@@ -36,7 +36,7 @@ class ReplacementCheck:
         if not isinstance(trials, Trials):
             return
         since = max(self._checked_at, _last_judged_at(trials))
-        replaced = self._host.services.replaced_since(since)
+        replaced = self._host.services.replacements.replaced_since(since)
         self._checked_at = LIVE.now()
         if not replaced or self._host.away():
             return

@@ -11,6 +11,7 @@ from straybit.backends.containers.bindings import PortBinding
 from straybit.backends.containers.containers import Containers
 from straybit.backends.containers.engine import Engine, EngineError
 from straybit.backends.containers.revival import Revival, revive
+from straybit.targets.compose.containers.restarts import Restarts
 from straybit.targets.compose.containers.services import ComposeServices
 from straybit.targets.compose.containers.stopping import StopEffects, StopRules
 from straybit_faults.flip import FlipIdError
@@ -25,7 +26,7 @@ class Services(ComposeServices):
         Containers.__init__(self, None, "")
         self.names = list(effects)
         self.add(effects)
-        self.proxies = SimpleNamespace(callers=list)
+        self.restarts = Restarts(self, SimpleNamespace(callers=list), print)
         self._signalled = set()
         self._stop_rules = StopRules(effects)
 
@@ -54,14 +55,15 @@ def test_the_second_container_of_a_service_protects_the_first():
         with pytest.raises(FlipIdError, match="web#2 was started with --rm"):
             stop("web")
     with pytest.raises(FlipIdError, match="web cannot be restarted"):
-        services.restart(["web", "web#2"])
-    assert services.restartable(["web"]) == []
+        services.restarts.restart(["web", "web#2"])
+    assert services.restarts.restartable(["web"]) == []
 
 
 def test_a_guest_is_restarted_after_its_owner():
     """It joins the new namespaces, whether or not it was named."""
     services = Services({"app": StopEffects(), "vpn": StopEffects(guests=["app"])})
-    assert services.restartable(["vpn"]) == services.restartable(["app", "vpn"]) == ["vpn", "app"]
+    restarts = services.restarts
+    assert restarts.restartable(["vpn"]) == restarts.restartable(["app", "vpn"]) == ["vpn", "app"]
 
 
 def test_a_guest_keeps_its_tmpfs_when_its_owner_crashes():

@@ -54,7 +54,8 @@ def notices_for(lines, **keys):
     services = SimpleNamespace(
         clock=RemoteClock(),
         hints=read(**keys),
-        new_lines=lambda: [("node-1", 0.0, line) for line in lines],
+        names=["node-1"],
+        unread_logs=SimpleNamespace(take=lambda _: [("node-1", 0.0, line) for line in lines]),
     )
     return LogNotices(services)
 

@@ -1,0 +1,338 @@
+"""The containers of a compose application: their exits, and how to stop and start them safely."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Iterable, Mapping
+from contextlib import suppress
+from dataclasses import replace
+from functools import partial
+from typing import Literal
+
+from straybit.backends.containers.containers import GRACE_S, Containers, service_of
+from straybit.backends.containers.details import ContainerDetails, ContainerSummary
+from straybit.backends.containers.engine import EngineError
+from straybit.backends.containers.ports import PortKeeper
+from straybit.backends.containers.route import PortRoute
+from straybit.quoting import gate
+from straybit.targets.compose.containers.group import ContainerGroup
+from straybit.targets.compose.containers.limits import LimitWatch
+from straybit.targets.compose.containers.replacement_watch import ReplacementWatch
+from straybit.targets.compose.containers.stopping import StopRefusal, StopRules, find_stop_effects
+from straybit.targets.compose.containers.succession import Succession, is_stop_signal
+from straybit.targets.compose.containers.unread_logs import UnreadLogs
+from straybit.targets.compose.errors import LostContainerError
+from straybit_faults.clock import RemoteClock
+from straybit_faults.flip import FlipIdError
+from straybit_faults.names import suggest_alternatives
+
+
+class ComposeContainers(Containers):
+    """The containers of a user's application, by name. Methods raise BackendError.
+
+    `names` lists the containers under test. It excludes finished jobs.
+    `say` announces what the user has not asked for. `may_restart` is as in `Hints`.
+    Without `is_attached`, a container that replaces another bypasses the proxies.
+    """
+
+    event_kinds = (*Containers.event_kinds, "create", "destroy")
+
+    def __init__(
+        self,
+        application: ContainerGroup,
+        route: PortRoute,
+        *,
+        clock: RemoteClock,
+        say: Callable[[str], None],
+        may_restart: Collection[str],
+        is_attached: bool,
+    ) -> None:
+        super().__init__(application.engine, application.label)
+        self.application = application
+        self.clock = clock
+        self.details: dict[str, ContainerDetails] = {}
+        """Each name's current container as it was first seen. Only its settings stay true."""
+        self.limits = LimitWatch(application.engine, self, self.details)
+        self.unread_logs = UnreadLogs(self)
+        self._say = say
+        self._is_attached = is_attached
+        self._signalled: set[str] = set()
+        self._told_to_stop: set[str] = set()
+        self._paused_ids: dict[str, str] = {}
+        self.use_route(route)
+        self.find()
+        self.names = list(self._containers)
+        self.replacements = ReplacementWatch(
+            application, self, self._succession, lambda: self.names
+        )
+        for name in self:
+            self._read_details(name)
+        self._keepers = {
+            name: PortKeeper(name, partial(self.inspect, name), say, route) for name in self
+        }
+        self._stop_rules = self._find_stop_rules(may_restart)
+        self.watch()
+        self.forget_finished()
+        self.forget_past()
+
+    def _list(self) -> Mapping[str, ContainerSummary]:
+        summaries = self.application.by_name()
+        self._engine_names = {name: summary.name for name, summary in summaries.items()}
+        self._succession = Succession({name: summaries[name].labels for name in summaries})
+        return summaries
+
+    def forget_past(self) -> None:
+        """Ignore all exits and log lines so far."""
+        self.forget_exits()
+        self.unread_logs.skip_to_end(self.names)
+
+    def forget_finished(self) -> None:
+        """Ignore the containers that have exited before the first fault, such as a migration."""
+        self.names = [name for name in self.names if self.ended(name) is None]
+
+    def _read_details(self, name: str) -> None:
+        """Keep a container's settings, and register the secrets in its environment."""
+        self.details[name] = self.inspect(name)
+        for assignment in self.details[name].config.env:
+            variable, _, value = assignment.partition("=")
+            gate.learn(variable, value)
+
+    def status(self, name: str) -> str:
+        """Return the engine's word for the state of a container, such as `running`, or `gone`."""
+        try:
+            return self.inspect(name).state.status
+        except EngineError as error:
+            if error.reason == "not found":
+                return "gone"
+            raise
+
+    def engine_names(self, names: Iterable[str]) -> tuple[str, ...]:
+        """Return the names that the engine has for these containers."""
+        return tuple(self._engine_names[name] for name in names)
+
+    def replicas_of(self, service: str) -> list[str]:
+        """Return the containers of a service."""
+        return [name for name in self.names if service_of(name) == service]
+
+    def close(self) -> None:
+        """Stop following the engine's events, and release the kept ports."""
+        self.limits.close()
+        for keeper in self._keepers.values():
+            keeper.close()
+        super().close()
+
+    # -- the engine's events -----------------------------------------------------------------------
+
+    def _dispatch(self, kind: str, id: str, attributes: Mapping[str, str], t: float) -> None:
+        succession = self._succession
+        if name := self._name_of(id):
+            self._handle_event(kind, name, attributes, t)
+            if kind == "destroy":
+                succession.removed.add(name)
+        elif (name := succession.name_for(attributes)) in self.names:  # not a finished job
+            self.replacements.note_candidate(kind, name, id, t)
+            if kind == "create":
+                self.unread_logs.save(name)
+        if successor := succession.take_successor(name):
+            self._replace(name, successor)
+
+    def _handle_event(self, kind: str, name: str, attributes: Mapping[str, str], t: float) -> None:
+        if kind == "kill":
+            self._signalled.add(name)
+            stop_signal = str(self.details[name].config.stop_signal)
+            if is_stop_signal(attributes.get("signal", "KILL"), stop_signal):
+                self._told_to_stop.add(name)
+        elif kind == "start":
+            self._signalled.discard(name)
+            self._told_to_stop.discard(name)
+        elif kind == "die" and name in self._told_to_stop and name in self._succession.waiting:
+            self.excuse_stop(name)
+        elif kind == "die" and name not in self._signalled and self.is_unexpected(name, t):
+            self.limits.note_crash(name, t)
+        elif kind == "oom":
+            self.limits.note_oom_kill(name, t)
+        super()._handle_event(kind, name, attributes, t)
+        if kind in ("start", "die"):
+            self._follow_ports(name)
+        if kind == "start" and self.replacements.is_pending(name):
+            self._finish_replacement(name)
+        if kind in ("kill", "die"):
+            self.unread_logs.save(name)
+
+    def cause(self, name: str, status: int) -> str:
+        """See ExitTracker.
+
+        A failing service may exit with status 0, so any exit counts as a failure
+        unless the Docker engine reported that the container was sent a signal.
+        """
+        if name in self._signalled:
+            return "another program stopped it"
+        return super().cause(name, status or 1)
+
+    def _replace(self, name: str, id: str) -> None:
+        """Move a name to a container that has not started yet."""
+        if name in self._told_to_stop:
+            self.excuse_stop(name)
+        self._containers[name] = id
+        with suppress(EngineError):  # it may be gone already
+            self._read_details(name)
+        if not self._is_attached:
+            self.lose(name, "its new container bypasses the proxies; see `straybit doctor`")
+
+    def _finish_replacement(self, name: str) -> None:
+        """Learn what only a container that has started can tell."""
+        with suppress(EngineError):  # it may be gone already
+            self._engine_names[name] = self.inspect(name).name
+            self._update_stop_rules()
+        self.replacements.note_first_start(name)
+
+    # -- published ports ---------------------------------------------------------------------------
+
+    def published(self, service: str, port: int) -> tuple[str, int]:
+        """Return the address on this machine of a container's TCP port.
+
+        It stays valid across restarts, until `close`.
+        """
+        if service not in self._keepers:
+            suggestion = suggest_alternatives(service, self.names, "there are")
+            raise EngineError(f"no service {service!r} is running; {suggestion}")
+        return self._keepers[service].address(port)
+
+    def _follow_ports(self, name: str) -> None:
+        """Keep the ports of a container that may have exited or restarted by itself."""
+        try:
+            self._keepers[name].update()
+        except EngineError as error:
+            if error.reason != "not found":
+                self.lose(name, str(error).removesuffix("."))
+
+    # -- what may be stopped -----------------------------------------------------------------------
+
+    def _find_stop_rules(self, may_restart: Collection[str]) -> StopRules:
+        members = {name: self.inspect(name) for name in self}
+        effects = find_stop_effects(self.application, members, self._keepers)
+        for name in members:
+            if effects[name].is_removed:
+                self._say(
+                    f"{name} was started with --rm, so straybit never stops it. "
+                    "If a fault makes it exit, the engine deletes it and its anonymous volumes."
+                )
+        return StopRules(effects, may_restart)
+
+    def _update_stop_rules(self) -> None:
+        details = {name: self.application.inspect(self.id_of(name)) for name in self}
+        members = {name: member for name, member in details.items() if member is not None}
+        effects = dict(self._stop_rules.effects)
+        for name, new in find_stop_effects(self.application, members, self._keepers).items():
+            guests = dict.fromkeys([*effects[name].guests, *new.guests])  # some may be down now
+            effects[name] = replace(new, guests=list(guests))
+        self._stop_rules = replace(self._stop_rules, effects=effects)
+
+    def stop_refusal(self, service: str) -> StopRefusal | None:
+        """Return why a service must not be killed or restarted, or None if it may."""
+        return self._stop_rules.refusal(self.replicas_of(service))
+
+    def may_restart(self, service: str) -> bool:
+        """Return whether a restart destroys nothing, or only what the user has allowed."""
+        return self.stop_refusal(service) is None
+
+    def require_stoppable(self, service: str, action: str) -> None:
+        """Raise FlipIdError if there is a `stop_refusal`. `action` is a word such as `killed`."""
+        if refusal := self.stop_refusal(service):
+            raise FlipIdError(
+                f"{service} cannot be {action}, because {refusal.reason}. {refusal.advice}."
+            )
+
+    def with_guests(self, names: Collection[str]) -> list[str]:
+        """Add the containers in the namespaces of these, except for finished jobs."""
+        group = self._stop_rules.with_guests(names) if names else []
+        return [name for name in group if name in names or name in self.names]
+
+    # -- stops and starts --------------------------------------------------------------------------
+
+    def kill(self, name: str) -> None:
+        """Kill a container, and those that share its namespaces.
+
+        Raises FlipIdError first if killing any container of its service would destroy something.
+        """
+        self.require_stoppable(service_of(name), "killed")
+        for victim in reversed(self.with_guests([name])):
+            if self.ended(victim) is None:
+                super().kill(victim)
+                if victim in self._paused_ids:
+                    self._paused_ids[victim] = ""
+                self._keepers[victim].update()
+
+    def terminate(self, name: str, *, grace_s: int = GRACE_S) -> None:
+        """Stop a container. Raises FlipIdError if that would destroy something."""
+        if self.ended(name) is None:
+            self.require_stoppable(service_of(name), "stopped")
+            super().terminate(name, grace_s=grace_s)
+            self._keepers[name].update()
+
+    def start(self, name: str, *, wait: bool = False) -> None:
+        """Start a container that has exited. Its published addresses work again on return."""
+        if self._stop_rules.effects[name].is_removed:
+            raise EngineError(
+                f"{name} has exited, and the engine has deleted it. Start it again without --rm."
+            )
+        try:
+            super().start(name)
+        except EngineError as error:
+            if self.status(name) == "gone":
+                raise LostContainerError(
+                    f"the container of {name} was removed, and no new one has taken its place. "
+                    f"Create it with `docker compose up -d {service_of(name)}`."
+                ) from None
+            if self.replacements.is_pending(name):
+                raise LostContainerError(
+                    f"the new container of {name} does not start: {error.reason}"
+                ) from None
+            raise
+        self._keepers[name].update()
+
+    def pause(self, name: str) -> None:
+        """See Services.pause."""
+        super().pause(name)
+        self._paused_ids[name] = self.id_of(name)
+
+    def unpause(self, name: str) -> None:
+        """Resume a container, unless the paused one has been killed or replaced."""
+        if self._paused_ids.get(name) in (None, self.id_of(name)):
+            super().unpause(name)
+        self._paused_ids.pop(name, None)
+
+    def stop_together(self, names: Collection[str]) -> None:
+        """Stop containers, and those in their namespaces."""
+        to_stop = [name for name in self.with_guests(names) if self.ended(name) is None]
+        for name in to_stop:
+            self.require_stoppable(service_of(name), "restarted")
+        for name in reversed(to_stop):
+            self.terminate(name)
+
+    def start_together(self, names: Collection[str]) -> None:
+        """Start what `stop_together` has stopped, without waiting for health or proxies."""
+        for name in self.with_guests(names):
+            if self.ended(name) is not None:  # its restart policy may have been faster
+                self.start(name)
+
+    # -- logs --------------------------------------------------------------------------------------
+
+    def without_log(self) -> list[str]:
+        """Return the containers whose log the engine does not keep. It reads as empty."""
+        return [name for name in self.names if not self._has_log(name)]
+
+    def _has_log(self, name: str) -> bool:
+        return self.details[name].host_config.log_config.is_readable
+
+    def _read_log(
+        self, name: str, after: float, tail: int | Literal["all"]
+    ) -> list[tuple[float, str]]:
+        if not self._has_log(name):
+            return []
+        id = self.id_of(name)
+        try:
+            return super()._read_log(name, after, tail)
+        except EngineError:
+            if self.status(name) in ("gone", "removing", "dead") or self.id_of(name) != id:
+                return []
+            raise

@@ -1,0 +1,83 @@
+"""Restart containers, so that they are healthy and behind their proxies afterwards."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection
+
+from straybit.backends.clock import LIVE
+from straybit.backends.containers.containers import service_of
+from straybit.targets.compose.containers.compose_containers import ComposeContainers
+from straybit.targets.compose.containers.group import READY_S
+from straybit.targets.compose.network.proxies import ApplicationProxies
+
+
+class Restarts:
+    """Containers that share the namespaces of a restarted one are restarted, too.
+
+    `say` announces restarts that the user has not asked for. Methods raise BackendError.
+    """
+
+    def __init__(
+        self, containers: ComposeContainers, proxies: ApplicationProxies, say: Callable[[str], None]
+    ) -> None:
+        self._containers = containers
+        self._proxies = proxies
+        self._say = say
+
+    def restart(self, names: Collection[str]) -> None:
+        """Stop containers, start them again, and wait until they are healthy and have proxies.
+
+        Raises FlipIdError first if stopping any of them would destroy something.
+        """
+        self.stop_and_start(names)
+        self.close_gaps()
+
+    def restart_services(self, services: Collection[str], reason: str) -> None:
+        """Restart those of the services that may be restarted, and say so first."""
+        self._restart_permitted(services, reason)
+        self.close_gaps()
+
+    def close_gaps(self) -> bool:
+        """Make sure that no connection bypasses the proxies. Return whether any had to end."""
+        if not self._proxies.close_gaps():
+            return False
+        reason = "the kernel cannot close its connections"
+        self._restart_permitted(self._proxies.bypassing_callers(), reason)
+        return True
+
+    def restartable(self, services: Collection[str]) -> list[str]:
+        """Return the containers of the services that may be restarted, callers after callees."""
+        containers = self._containers
+        callers = [service for service in self._proxies.callers() if service in services]
+        others = sorted(set(services).difference(callers))
+        permitted = filter(containers.may_restart, [*others, *callers])
+        names = [name for service in permitted for name in containers.replicas_of(service)]
+        return containers.with_guests(names)
+
+    def _restart_permitted(self, services: Collection[str], reason: str) -> None:
+        restarted: list[str] = []
+        for name in self.restartable(services):
+            if name not in restarted:
+                group = self._containers.with_guests([name])
+                self._say(f"Restarting {', '.join(group)}: {reason}.")
+                self.stop_and_start(group)
+                restarted += group
+
+    def stop_and_start(self, names: Collection[str]) -> None:
+        """Like `restart`, but leave the proxies to the caller."""
+        containers = self._containers
+        names = containers.with_guests(names)
+        to_stop = [name for name in names if containers.ended(name) is None]
+        for name in to_stop:
+            containers.require_stoppable(service_of(name), "restarted")
+        for name in names:
+            for member in reversed(containers.with_guests([name])):
+                if member in to_stop:
+                    containers.terminate(member)
+            if containers.ended(name) is not None:  # its restart policy may have been faster
+                containers.start(name)
+
+        def are_healthy() -> bool:
+            return not any(containers.trouble(name) for name in names if containers.running(name))
+
+        LIVE.wait_until(are_healthy, READY_S)
