@@ -16,6 +16,7 @@ from straybit.quoting import gate
 from straybit.quoting.complaints import MAX_BRIEF_LENGTH
 from straybit.targets.compose.disks.agent import AgentProcess, VolumeRefusedError
 from straybit.targets.compose.disks.layer import find_in_layer
+from straybit.targets.compose.disks.stops import halt
 from straybit.targets.compose.disks.volumes import volumes_in
 from straybit.targets.compose.node_names import container_of
 from straybit.targets.compose.system import ComposeSystem
@@ -74,17 +75,20 @@ class ContainerDisks(NodeDisks):
     def prepare(self) -> None:
         """See NodeDisks."""
         with self._explaining():
-            if self._disks.make_private() and (problems := self._system.await_restart()):
-                raise InvalidTrial(
-                    f"INVALID: before any fault, the nodes did not work after their restart "
-                    f"on private disks: {problems[0]}"
-                )
+            self._disks.make_private(self._await_nodes)
             self._agent.do(protocol.Sync())
+
+    def _await_nodes(self) -> None:
+        if problems := self._system.await_restart():
+            raise InvalidTrial(
+                f"INVALID: before any fault, the nodes did not work after their restart "
+                f"on private disks: {problems[0]}"
+            )
 
     def halt(self) -> None:
         """See NodeDisks."""
         with self._explaining():
-            self._disks.halt(self._containers)
+            halt(self._services, self._containers)
 
     def start(self) -> None:
         """See NodeDisks."""

@@ -17,6 +17,7 @@ from straybit.chaos.workload.tap import ClientTap
 from straybit.targets.compose.disks import stored_data
 from straybit.targets.compose.disks.agent import VolumeRefusedError
 from straybit.targets.compose.disks.cluster_disks import ClusterDisks
+from straybit.targets.compose.disks.stops import paused
 from straybit.targets.compose.disks.stored_data import DataReader, StoredData
 from straybit.targets.compose.disks.volumes import refuse_outside_path, volumes_in
 from straybit.targets.compose.host import ComposeHost
@@ -100,7 +101,7 @@ class VolumeRot(FileDamage):
             bit=rot.bit,
             block_bytes=rot.zero,
         )
-        halted = self._stopped() if rot.restart else self._disks.paused([self.node])
+        halted = self._stopped() if rot.restart else paused(self._services, [self.node])
         with DeferredSignals(), self._explaining_refusals(), self._naming_holders(data), halted:
             self._file = self._disks.damage(request)
             self._had_rotten_bytes = set(self.find_copies())

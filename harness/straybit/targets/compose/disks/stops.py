@@ -1,0 +1,73 @@
+"""The ways to stop nodes so that their volumes can be copied or changed."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Iterator
+from contextlib import ExitStack, contextmanager
+from functools import partial
+
+from tenacity import retry, retry_if_exception_type, stop_after_attempt
+
+from straybit.backends.clock import LIVE
+from straybit.backends.containers.engine import EngineError, ask_docker
+from straybit.backends.threads import DeferredSignals
+from straybit.targets.compose.containers.compose_containers import ComposeContainers
+from straybit.targets.compose.containers.group import STARTED
+
+PAUSE_ATTEMPTS = 3
+"""On a busy machine, the engine may be "unable to freeze" a container."""
+DEFAULT_GRACE_S = 10
+MAX_STOPS_AT_ONCE = 8
+
+
+def stop_gracefully(containers: ComposeContainers, names: Collection[str]) -> None:
+    """Stop containers that are on the user's own files. Each gets the time of a `docker stop`."""
+
+    def stop(name: str) -> None:
+        grace_s = containers.details[name].config.stop_timeout or DEFAULT_GRACE_S
+        containers.terminate(name, grace_s=grace_s)
+
+    LIVE.together([partial(stop, name) for name in names], at_once=MAX_STOPS_AT_ONCE)
+    containers.stop_together(names)
+
+
+def halt(containers: ComposeContainers, names: Collection[str]) -> None:
+    """Kill containers, so that none of them sees another one go."""
+    with DeferredSignals():
+        running = list(filter(containers.running, names))
+        if len(running) > 1:
+            LIVE.together([partial(_pause, containers, name) for name in running])
+        kill_each(containers, names)
+
+
+def kill_each(containers: ComposeContainers, names: Collection[str]) -> None:
+    """Kill containers whose data is about to be discarded."""
+    for name in names:
+        containers.kill(name)
+    _keep_down(containers, names)
+
+
+def _keep_down(containers: ComposeContainers, names: Collection[str]) -> None:
+    """A restart policy may be about to start a node that has exited."""
+    if restarting := [name for name in names if containers.status(name) in STARTED]:
+        ask_docker(["stop", "-t", "0", *containers.engine_names(restarting)])
+        containers.stop_together(names)
+
+
+@contextmanager
+def paused(containers: ComposeContainers, names: Iterable[str]) -> Iterator[None]:
+    """Pause those of these containers that are running, during the block."""
+    with DeferredSignals(), ExitStack() as stack:
+        for name in filter(containers.running, names):
+            _pause(containers, name)
+            stack.callback(containers.unpause, name)
+        yield
+
+
+@retry(
+    retry=retry_if_exception_type(EngineError),
+    stop=stop_after_attempt(PAUSE_ATTEMPTS),
+    reraise=True,
+)
+def _pause(containers: ComposeContainers, name: str) -> None:
+    containers.pause(name)
