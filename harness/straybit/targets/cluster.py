@@ -46,6 +46,7 @@ def cluster_of(system: System, overrides: Overrides | None = None) -> Cluster:
     if isinstance(system, ComposeSystem):
         cluster._workloads.is_replayable = True
         system.data.has_workload = lambda: cluster._workloads.has_data
+        system.has_clients = lambda: bool(overrides.workload or cluster._workloads.stores())
     cluster._target_system = system  # last, because later attributes are set on the system
     return cluster
 

@@ -105,6 +105,9 @@ class ComposeSystem(InstrumentedSystem):
             for check, pattern in hints.checks.items()
         }
         self._has_traffic = send is not None
+        self.has_clients: Callable[[], bool] = lambda: False
+        """Returns whether the current test brings clients or traffic of its own."""
+        self._has_announced_blindness = False
         self.health = ContainerHealth(host.services)
         self._log_notices = LogNotices(host.services)
         self._has_had_flips = False
@@ -178,9 +181,22 @@ class ComposeSystem(InstrumentedSystem):
         self._status.has_recovered = False
         self._status.wrong_answers = []
         self._state.invalidate()
+        self._announce_if_blind()
+
+    def _announce_if_blind(self) -> None:
+        """Only a test can tell, since its fixtures may supply what x-straybit lacks."""
+        hints = self._services.hints
+        sees_damage = self._has_traffic or hints.state or hints.has_store or self.has_clients()
+        if not (sees_damage or self._has_announced_blindness):
+            self._has_announced_blindness = True
+            announce(
+                "x-straybit has no `traffic`, `state` or `s3`, and no client writes any data, "
+                "so damage cannot be seen."
+            )
 
     def announce_limits(self, flips: Sequence[Flip], *, aftershock: bool) -> None:
         """See InstrumentedSystem."""
+        self._announce_if_blind()
         host = self.backend
         for flip in flips:
             toxic = toxic_of(flip, host.links)

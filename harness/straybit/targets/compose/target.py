@@ -71,8 +71,6 @@ def start_compose(
             announce(f"compose files: {', '.join(map(os.path.relpath, application.files))}")
         hints = read_hints(application, Hints(), announce)
         hints = msgspec.structs.replace(hints, groups={**hints.groups, **more_groups})
-        if not (target.traffic or hints.traffic or hints.state or hints.has_store):
-            announce("x-straybit has no `traffic`, `state` or `s3`, so damage cannot be seen.")
         with behind_proxies(
             application,
             hints,

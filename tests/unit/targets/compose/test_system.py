@@ -241,3 +241,29 @@ def test_without_traffic_no_reset_runs_during_a_fault(shop):
     system.note_disturbance()
     traffic.run()
     shop.reset.assert_called_once()
+
+
+@pytest.fixture
+def undescribed(shop):
+    """The system of a compose file that names neither traffic nor data."""
+    shop.hints = Hints()
+    return ComposeNodes(Mock(services=shop, s3_endpoints=S3Endpoints()), None)
+
+
+def test_trials_that_cannot_see_damage_say_so_once(undescribed, caplog):
+    """An earlier test with clients does not use up the warning."""
+    undescribed.has_clients = lambda: True
+    undescribed.announce_limits([], aftershock=False)
+    undescribed.note_disturbance()
+    assert "damage cannot be seen" not in caplog.text
+
+    undescribed.has_clients = lambda: False
+    undescribed.announce_limits([], aftershock=False)
+    undescribed.announce_limits([], aftershock=False)
+    assert caplog.text.count("damage cannot be seen") == 1
+
+
+def test_a_fault_outside_a_trial_also_says_that_damage_cannot_be_seen(undescribed, caplog):
+    """`expect_recovery` is as blind as a trial."""
+    undescribed.note_disturbance()
+    assert "damage cannot be seen" in caplog.text
