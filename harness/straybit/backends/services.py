@@ -17,11 +17,11 @@ class Machines(Protocol):
     Every call raises BackendError if it fails.
     """
 
-    def kill(self, name: str) -> None:
-        """Kill the service immediately, as SIGKILL does."""
+    def kill(self, *names: str) -> None:
+        """Kill services as SIGKILL does, all at one instant, and only then wait for their exits."""
 
-    def pause(self, name: str) -> None:
-        """Suspend the service; its connections stay open."""
+    def pause(self, *names: str) -> None:
+        """Suspend services at one instant; their connections stay open."""
 
     def unpause(self, name: str) -> None:
         """Resume a paused service."""

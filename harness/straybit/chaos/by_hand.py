@@ -9,7 +9,7 @@ from dataclasses import replace
 from functools import partial
 
 from straybit.chaos.errors import InvalidTrial
-from straybit.chaos.faults.fault import Fault, FaultLog
+from straybit.chaos.faults.fault import Fault, FaultLog, group_by_instant
 from straybit.chaos.faults.host_faults import (
     HostReceipt,
     Kill,
@@ -17,6 +17,7 @@ from straybit.chaos.faults.host_faults import (
     Restart,
     UnappliedFaultError,
 )
+from straybit.chaos.history.records import FaultPeriod
 from straybit.chaos.site import Site
 
 
@@ -44,12 +45,14 @@ class ManualFaults:
         def revert(fault: Fault) -> None:
             self._log.revert(fault, wait=self._waits_for(faults))
 
-        periods = {}
+        periods: dict[Fault, FaultPeriod] = {}
         with ExitStack() as undo:
-            for fault in faults:
-                fault.prepare()
-                periods[fault] = self._log.apply(fault)
-                undo.callback(revert, fault)
+            for group in group_by_instant(faults):
+                for fault in group:
+                    fault.prepare()
+                periods |= self._log.apply_together(group)
+                for fault in group:
+                    undo.callback(revert, fault)
             yield
         for fault, period in periods.items():
             period.receipts = tuple(fault.receipts())
@@ -74,11 +77,12 @@ class ManualFaults:
         """Return whether a start waits. One of a group may not be ready without the others."""
         return not self._is_timed and len(members) == 1
 
-    def begin(self, value: Kill | Pause | Restart) -> None:
-        """Interrupt a service until `restart` or `unpause`."""
+    def begin(self, *values: Kill | Pause | Restart) -> None:
+        """Interrupt services until `restart` or `unpause`."""
+        faults = [fault for value in values for fault in value.bind(self._without_receipts)]
         with self._all_or_none():
-            for fault in value.bind(self._without_receipts):
-                self._log.apply(fault)
+            for group in group_by_instant(faults):
+                self._log.apply_together(group)
 
     @contextmanager
     def _all_or_none(self) -> Iterator[None]:

@@ -5,7 +5,7 @@ import itertools
 import pytest
 
 from straybit import BitFlip, BitRot, InvalidTrial, Kill, Pause, Restart, WrongClock
-from straybit.backends import StillRunningError
+from straybit.backends import BackendError, StillRunningError
 from straybit.chaos.errors import Retry
 from straybit_faults.flip import FlipIdError
 from straybit_nodes.topology import Topology
@@ -63,9 +63,9 @@ def test_a_fault_that_was_not_applied_has_no_verdict(cluster, monkeypatch, fault
     services = running._services
     act = getattr(services, method)
 
-    def fail_once(name):
-        act(name)
-        if name == "storage-2":
+    def fail_once(*names):
+        act(*names)
+        if "storage-2" in names:
             monkeypatch.setattr(services, method, act)
             raise StillRunningError("too busy")
 
@@ -80,6 +80,22 @@ def test_a_fault_that_was_not_applied_has_no_verdict(cluster, monkeypatch, fault
     with pytest.raises(InvalidTrial, match="could not be applied: too busy") as raised:
         apply(running.topology.service("storage-2").region)
     assert raised.value.retry is Retry.AGAIN
+    assert not running.away()
+
+
+def test_a_kill_that_fails_for_any_reason_leaves_the_group_running(cluster, monkeypatch):
+    """The error is passed on as it is."""
+    running = cluster()
+    kill = running._services.kill
+
+    def fail_once(*names):
+        monkeypatch.setattr(running._services, "kill", kill)
+        kill(*names[:-1])
+        raise BackendError("no answer")
+
+    monkeypatch.setattr(running._services, "kill", fail_once)
+    with pytest.raises(BackendError, match="no answer"):
+        running.kill(running.topology.service("storage-2").region)
     assert not running.away()
 
 

@@ -6,13 +6,14 @@ import re
 import signal
 import threading
 import time
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import closing, suppress
 from datetime import datetime
 from functools import partial
 from typing import Any, Literal
 
 from docker.types import CancellableStream
+from tenacity import retry, retry_if_exception_type, stop_after_attempt
 
 from straybit.backends import BackendError, StillRunningError
 from straybit.backends.containers.command_run import COMMAND_TIMEOUT_S, CommandRun
@@ -21,6 +22,7 @@ from straybit.backends.containers.engine import Engine, EngineError, last_error_
 from straybit.backends.containers.exec_stream import ExecStream
 from straybit.backends.containers.route import HOST, PortRoute
 from straybit.backends.exit_tracker import ENGINE, ExitTracker
+from straybit.backends.threads import DeferredSignals, Workers
 from straybit.target import Exit
 from straybit_faults.clock import RemoteClock
 
@@ -29,6 +31,8 @@ GRACE_S = 3
 KILL_TIMEOUT_S = 10.0
 """How long to wait after SIGKILL for the engine to report the container's exit."""
 EXIT_POLL_INTERVAL_S = 1.0
+PAUSE_ATTEMPTS = 3
+"""On a busy machine, the engine may be "unable to freeze" a container."""
 EVENTS_CLOSE_TIMEOUT_S = 2.0
 """Time limit for the stream of events to end."""
 SERVICE = "com.docker.compose.service"
@@ -284,15 +288,63 @@ class Containers(ExitTracker):
             output = str(error)
         return "\n".join(f"  {line}" for line in output.splitlines()) or "  (it wrote nothing)"
 
-    def kill(self, name: str) -> None:
-        """See Services.kill."""
+    def kill(self, *names: str) -> None:
+        """See Services.kill. Several containers are frozen first, so that none sees another go."""
+        if len(names) == 1:
+            self._send_kill(names[0])
+        else:
+            with DeferredSignals():
+                self._freeze_victims(names)
+                _at_once(self._send_kill, names)
+        for name in names:
+            self._wait_for_exit(name)
+
+    def _send_kill(self, name: str) -> None:
         # The engine resumes a paused container only after this signal, so it does no more work.
         self.set_paused(name, False)
         self._signal(name, "SIGKILL")
-        self._wait_for_exit(name)
 
-    def pause(self, name: str) -> None:
-        """See Services.pause."""
+    @retry(
+        retry=retry_if_exception_type(_PauseError),
+        stop=stop_after_attempt(PAUSE_ATTEMPTS),
+        reraise=True,
+    )
+    def _freeze_victims(self, names: Sequence[str]) -> None:
+        """Pause all that are running, or none: the last one would outlive the others.
+
+        Some engines cannot pause at all. The signals alone are then as good as `docker kill`.
+        """
+        running = list(filter(self.running, names))
+        if len(running) < 2:
+            return
+        paused, errors = self._try_pauses(running)
+        refusals = [error for error in errors if isinstance(error, _PauseError)]
+        if paused and refusals:
+            _at_once(self._thaw, paused)
+            raise refusals[0]
+
+    def pause(self, *names: str) -> None:
+        """See Services.pause. If one of them cannot be paused, the others are resumed."""
+        paused, errors = self._try_pauses(names)
+        if errors:
+            _at_once(self._thaw, paused)
+            raise errors[0]
+
+    def _try_pauses(self, names: Sequence[str]) -> tuple[list[str], list[EngineError]]:
+        """Return the containers that this has paused, and the errors of the others."""
+        errors: dict[str, EngineError] = {}
+
+        def try_pause(name: str) -> None:
+            try:
+                self._freeze(name)
+            except EngineError as error:
+                errors[name] = error
+
+        _at_once(try_pause, names)
+        paused = [name for name in names if name not in errors]
+        return paused, [errors[name] for name in names if name in errors]
+
+    def _freeze(self, name: str) -> None:
         self.set_paused(name, True)
         try:
             self._engine.ask(
@@ -309,6 +361,9 @@ class Containers(ExitTracker):
 
     def unpause(self, name: str) -> None:
         """See Services.unpause."""
+        self._thaw(name)
+
+    def _thaw(self, name: str) -> None:
         self._engine.ask(
             lambda api: api.unpause(self._containers[name]), f"{name} cannot be resumed"
         )
@@ -376,6 +431,16 @@ class Containers(ExitTracker):
     def inspect(self, name: str) -> ContainerDetails:
         """Return a container's details, as `docker inspect` does."""
         return self._engine.inspect(self._containers[name], f"{name} cannot be inspected")
+
+
+def _at_once(call: Callable[[str], None], names: Sequence[str]) -> None:
+    """Call for all containers concurrently, because the engine answers only when it is done."""
+    if len(names) < 2:
+        for name in names:
+            call(name)
+        return
+    with closing(Workers(len(names), "straybit-containers")) as workers:
+        workers.each(call, names)
 
 
 def _exit_status(code: str | int) -> int:

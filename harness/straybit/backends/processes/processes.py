@@ -83,17 +83,21 @@ class Processes(ExitTracker):
         lines = [*_tail(self.logs / f"{name}.err", 3), *_tail(self.logs / f"{name}.ndjson", 3)]
         return "\n".join(f"  {line}" for line in lines) or "  (it wrote nothing)"
 
-    def kill(self, name: str) -> None:
+    def kill(self, *names: str) -> None:
         """See Services.kill."""
-        self.expect_exit(name)
-        self._signal(name, signal.SIGKILL)
-        if not self.wait([name], self._gone_s):
-            raise StillRunningError(f"{name} did not exit within {self._gone_s:g} s of SIGKILL")
+        for name in names:
+            self.expect_exit(name)
+        for name in names:
+            self._signal(name, signal.SIGKILL)
+        for name in names:
+            if not self.wait([name], self._gone_s):
+                raise StillRunningError(f"{name} did not exit within {self._gone_s:g} s of SIGKILL")
 
-    def pause(self, name: str) -> None:
+    def pause(self, *names: str) -> None:
         """See Services.pause."""
-        self.set_paused(name, True)
-        self._signal(name, signal.SIGSTOP)
+        for name in names:
+            self.set_paused(name, True)
+            self._signal(name, signal.SIGSTOP)
 
     def unpause(self, name: str) -> None:
         """See Services.unpause."""

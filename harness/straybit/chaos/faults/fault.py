@@ -73,6 +73,14 @@ class Fault(ABC):
     def apply(self) -> None:
         """Begin the fault. If this raises, it must leave nothing behind."""
 
+    def can_begin_with(self, other: Fault) -> bool:
+        """Return whether `apply_with` can begin another fault at the same instant as this one."""
+        return False
+
+    def apply_with(self, others: Sequence[Fault]) -> None:
+        """Begin this fault and those that `can_begin_with` accepted: all of them, or none."""
+        self.apply()
+
     @abstractmethod
     def receipts(self) -> Sequence[Receipt | str]:
         """Return the proof so far that the fault reached the system, also after `revert`.
@@ -112,6 +120,17 @@ class Fault(ABC):
         return f"{self.name} did not reach the system"
 
 
+def group_by_instant(faults: Iterable[Fault]) -> list[list[Fault]]:
+    """Group the neighbours that can begin at one instant, such as kills. The order stays."""
+    groups: list[list[Fault]] = []
+    for fault in faults:
+        if groups and groups[-1][0].can_begin_with(fault):
+            groups[-1].append(fault)
+        else:
+            groups.append([fault])
+    return groups
+
+
 class FaultLog:
     """Applies and reverts faults, and records their periods.
 
@@ -128,25 +147,23 @@ class FaultLog:
 
     def apply(self, fault: Fault) -> FaultPeriod:
         """Begin a fault, and return its period."""
-        if fault.is_disruptive:
+        return self.apply_together([fault])[fault]
+
+    def apply_together(self, faults: Sequence[Fault]) -> dict[Fault, FaultPeriod]:
+        """Begin one group of `group_by_instant`, and return the period of each."""
+        first, *others = faults
+        if first.is_disruptive:
             self._before_change()
-        period = FaultPeriod(
-            name=fault.name,
-            description=fault.description or fault.name,
-            began=self._clock.now(),
-            services=fault.services,
-            links=fault.links,
-            is_disruptive=fault.is_disruptive,
-            is_outage=fault.is_outage,
-            only_delays=fault.only_delays,
-            is_momentary=fault.comes_last or fault.ends_at_once,
-        )
-        with self.without_workload() if fault.selects_messages else nullcontext():
-            fault.apply()
-            self.active[fault] = period
-        period.applied = self._clock.now()
-        self.periods.append(period)
-        return period
+        began = self._clock.now()
+        periods = {fault: _period_of(fault, began) for fault in faults}
+        with self.without_workload() if first.selects_messages else nullcontext():
+            first.apply_with(others)
+            self.active.update(periods)
+        applied = self._clock.now()
+        for period in periods.values():
+            period.applied = applied
+            self.periods.append(period)
+        return periods
 
     def revert(self, fault: Fault, *, wait: bool = False) -> None:
         """End a fault, unless it has ended. The time that this takes is part of the recovery."""
@@ -219,3 +236,17 @@ class FaultLog:
         """Forget all faults."""
         self.active.clear()
         self.periods.clear()
+
+
+def _period_of(fault: Fault, began: float) -> FaultPeriod:
+    return FaultPeriod(
+        name=fault.name,
+        description=fault.description or fault.name,
+        began=began,
+        services=fault.services,
+        links=fault.links,
+        is_disruptive=fault.is_disruptive,
+        is_outage=fault.is_outage,
+        only_delays=fault.only_delays,
+        is_momentary=fault.comes_last or fault.ends_at_once,
+    )

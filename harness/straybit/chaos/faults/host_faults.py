@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import time
 from abc import abstractmethod
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from functools import partial
 from typing import Any
@@ -66,7 +66,7 @@ class WrongClock(msgspec.Struct, frozen=True, tag=True):
 
 
 class Kill(msgspec.Struct, frozen=True, tag=True):
-    """A process, or each one of a group, that is killed as by SIGKILL."""
+    """A process that is killed as by SIGKILL, or a whole group at one instant."""
 
     host: str
 
@@ -164,6 +164,8 @@ class _Outage(_OnHost):
     is_outage = True
     halts = True
     _noun = "outage"
+    _partial_failure: type[BackendError] = StillRunningError
+    """The errors after which some nodes may be down, or may have a pending signal."""
 
     def __init__(self, value: HostFault, site: Site) -> None:
         super().__init__(value, site)
@@ -171,16 +173,40 @@ class _Outage(_OnHost):
         self._machines = site.machines
         self._instance = ""
 
+    def can_begin_with(self, other: Fault) -> bool:
+        return type(other) is type(self)
+
     def apply(self) -> None:
-        """A failed attempt may leave a pending signal, or some paused replicas."""
-        self._instance = self._site.instance_of(self._node)
+        self.apply_with(())
+
+    def apply_with(self, others: Sequence[Fault]) -> None:
+        outages = [fault for fault in (self, *others) if isinstance(fault, _Outage)]
+        by_node = {outage._node: outage for outage in outages}
+        for outage in outages:
+            outage._instance = self._site.instance_of(outage._node)
         try:
-            self._interrupt()
-        except StillRunningError as error:
-            with suppress(BackendError):  # an engine refuses to resume what it has not paused
-                self.revert()
+            self._interrupt(list(by_node))
+        except self._partial_failure as error:
+            for outage in sorted(by_node.values(), key=_Outage._start_rank):
+                outage._try_revert()
+            if not isinstance(error, StillRunningError):
+                raise
             message = f"INVALID: {self.name} could not be applied: {error}"
             raise UnappliedFaultError(message, retry=Retry.AGAIN) from error
+        for outage in outages:
+            outage._note_effect()
+        for outage in outages:
+            outage._look_for_symptom()
+
+    def _start_rank(self) -> tuple[int, ...]:
+        return tuple(self._site.start_rank(self._node))
+
+    def _try_revert(self) -> None:
+        """An engine refuses to resume what it has not paused, or to start what is gone."""
+        with suppress(BackendError, InvalidTrial):
+            self.revert()
+
+    def _look_for_symptom(self) -> None:
         now = self._site.clock.now()
         if problem := self._site.probe_node(self._node):
             self.first_symptom = ProbeResult("healthy", now, now, (problem,))
@@ -195,7 +221,10 @@ class _Outage(_OnHost):
         self._resume(wait=True)
 
     @abstractmethod
-    def _interrupt(self) -> None: ...
+    def _interrupt(self, nodes: Sequence[str]) -> None: ...
+
+    @abstractmethod
+    def _note_effect(self) -> None: ...
 
     def _resume(self, *, wait: bool) -> None:
         self._machines.terminate(self._node)
@@ -203,16 +232,22 @@ class _Outage(_OnHost):
 
 
 class _Killed(_Outage):
-    def _interrupt(self) -> None:
-        self._machines.kill(self._node)
+    _partial_failure = BackendError
+
+    def _interrupt(self, nodes: Sequence[str]) -> None:
+        self._machines.kill(*nodes)
+
+    def _note_effect(self) -> None:
         self._keep_receipt("running", "killed")
 
 
 class _Paused(_Outage):
     _noun = "pause"
 
-    def _interrupt(self) -> None:
-        self._machines.pause(self._node)
+    def _interrupt(self, nodes: Sequence[str]) -> None:
+        self._machines.pause(*nodes)
+
+    def _note_effect(self) -> None:
         self._keep_receipt("running", "paused")
 
     def _resume(self, *, wait: bool) -> None:
@@ -222,6 +257,13 @@ class _Paused(_Outage):
 class _Stopped(_Outage):
     comes_last = True
 
-    def _interrupt(self) -> None:
-        self._machines.terminate(self._node)
+    def can_begin_with(self, other: Fault) -> bool:
+        """A clean stop takes as long as each node likes."""
+        return False
+
+    def _interrupt(self, nodes: Sequence[str]) -> None:
+        for node in nodes:
+            self._machines.terminate(node)
+
+    def _note_effect(self) -> None:
         self._changes.append(f"{self._node} has stopped")

@@ -199,17 +199,17 @@ class ComposeHost(MachineMethods):
         with _without_verdict_if_lost():
             self.services.start_together(self.containers_of(name))
 
-    def kill(self, name: str) -> None:
-        """See Host."""
-        for container in self.containers_of(name):
+    def kill(self, *names: str) -> None:
+        """See Machines."""
+        containers = self.containers_of(*names)
+        for container in containers:
             if self.services.ended(container) is not None:
                 raise FlipIdError(f"{container} cannot be killed: it has already exited")
-            self.services.kill(container)
+        self.services.kill(*containers)
 
-    def pause(self, name: str) -> None:
-        """See Host."""
-        for container in self.containers_of(name):
-            self.services.pause(container)
+    def pause(self, *names: str) -> None:
+        """See Machines."""
+        self.services.pause(*self.containers_of(*names))
 
     def unpause(self, name: str) -> None:
         """See Host."""
@@ -241,9 +241,13 @@ class ComposeHost(MachineMethods):
             )
         return proxies
 
-    def containers_of(self, service: str) -> list[str]:
-        """Return the containers of a service or a node. Raises FlipIdError if there are none."""
+    def containers_of(self, *services: str) -> list[str]:
+        """Return the containers of services or nodes. Raises FlipIdError if one has none."""
         self.services.replacements.catch_up()
+        containers = [name for service in services for name in self._find_containers(service)]
+        return list(dict.fromkeys(containers))
+
+    def _find_containers(self, service: str) -> list[str]:
         names = self.services.names
         containers = [name for name in names if service in (self.node_of(name), service_of(name))]
         if not containers:

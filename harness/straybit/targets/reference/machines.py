@@ -23,10 +23,11 @@ class ReferenceMachines(MachineMethods):
         """Return the names of all services."""
         return service_names(self.topology)
 
-    def kill(self, name: str) -> None:
+    def kill(self, *names: str) -> None:
         """See Machines."""
-        self.inspector.before_stop(name)
-        self.services.kill(name)
+        for name in names:
+            self.inspector.before_stop(name)
+        self.services.kill(*names)
 
     def terminate(self, name: str) -> None:
         """See Machines."""
@@ -37,10 +38,11 @@ class ReferenceMachines(MachineMethods):
         """See Machines. It always waits, since a node's control port tells at once when it runs."""
         self.services.start(name)
 
-    def pause(self, name: str) -> None:
+    def pause(self, *names: str) -> None:
         """See Machines."""
-        self.inspector.before_pause(name)
-        self.services.pause(name)
+        for name in names:
+            self.inspector.before_pause(name)
+        self.services.pause(*names)
 
     def unpause(self, name: str) -> None:
         """See Machines."""

@@ -249,18 +249,19 @@ class ComposeContainers(Containers):
 
     # -- stops and starts --------------------------------------------------------------------------
 
-    def kill(self, name: str) -> None:
-        """Kill a container, and those that share its namespaces.
+    def kill(self, *names: str) -> None:
+        """Kill containers at one instant, with those that share their namespaces.
 
-        Raises FlipIdError first if killing any container of its service would destroy something.
+        Raises FlipIdError first if killing any container of their services would destroy something.
         """
-        self.require_stoppable(service_of(name), "killed")
-        for victim in reversed(self.with_guests([name])):
-            if self.ended(victim) is None:
-                super().kill(victim)
-                if victim in self._paused_ids:
-                    self._paused_ids[victim] = ""
-                self._keepers[victim].update()
+        for name in names:
+            self.require_stoppable(service_of(name), "killed")
+        victims = [name for name in self.with_guests(names) if self.ended(name) is None]
+        super().kill(*victims)
+        for victim in victims:
+            if victim in self._paused_ids:
+                self._paused_ids[victim] = ""
+            self._keepers[victim].update()
 
     def terminate(self, name: str, *, grace_s: int = GRACE_S) -> None:
         """Stop a container. Raises FlipIdError if that would destroy something."""
@@ -290,10 +291,11 @@ class ComposeContainers(Containers):
             raise
         self._keepers[name].update()
 
-    def pause(self, name: str) -> None:
-        """See Services.pause."""
-        super().pause(name)
-        self._paused_ids[name] = self.id_of(name)
+    def pause(self, *names: str) -> None:
+        """See Containers.pause."""
+        super().pause(*names)
+        for name in names:
+            self._paused_ids[name] = self.id_of(name)
 
     def unpause(self, name: str) -> None:
         """Resume a container, unless the paused one has been killed or replaced."""

@@ -9,13 +9,12 @@ from functools import partial
 from tenacity import retry, retry_if_exception_type, stop_after_attempt
 
 from straybit.backends.clock import LIVE
+from straybit.backends.containers.containers import PAUSE_ATTEMPTS
 from straybit.backends.containers.engine import EngineError, ask_docker
 from straybit.backends.threads import DeferredSignals
 from straybit.targets.compose.containers.compose_containers import ComposeContainers
 from straybit.targets.compose.containers.group import STARTED
 
-PAUSE_ATTEMPTS = 3
-"""On a busy machine, the engine may be "unable to freeze" a container."""
 DEFAULT_GRACE_S = 10
 MAX_STOPS_AT_ONCE = 8
 
@@ -32,16 +31,14 @@ def stop_gracefully(containers: ComposeContainers, names: Collection[str]) -> No
 
 
 def halt(containers: ComposeContainers, names: Collection[str]) -> None:
-    """Kill containers, so that none of them sees another one go."""
+    """Kill containers at one instant, and keep them down."""
     with DeferredSignals():
-        running = list(filter(containers.running, names))
-        if len(running) > 1:
-            LIVE.together([partial(_pause, containers, name) for name in running])
-        kill_each(containers, names)
+        containers.kill(*names)
+        _keep_down(containers, names)
 
 
 def kill_each(containers: ComposeContainers, names: Collection[str]) -> None:
-    """Kill containers whose data is about to be discarded."""
+    """Like `halt`, but one by one: a restore must not fail because a node cannot be frozen."""
     for name in names:
         containers.kill(name)
     _keep_down(containers, names)

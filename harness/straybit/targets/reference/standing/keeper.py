@@ -26,6 +26,7 @@ from typing import Any
 import msgspec
 
 from straybit.backends import BackendError, StillRunningError
+from straybit.chaos.faults.host_faults import Kill, Pause
 from straybit.targets.reference.backends import open_backend
 from straybit.targets.reference.cluster import ReferenceCluster
 from straybit.targets.reference.service_names import service_names
@@ -163,6 +164,12 @@ def _dispatch(cluster: ReferenceCluster, request: KeeperCall) -> object:
         case "restart":
             cluster.restart(*request.names)
             return cluster.control(*request.names).address
+        case "kill":
+            cluster._by_hand.begin(*map(Kill, request.names))
+            return None
+        case "pause":
+            cluster._by_hand.begin(*map(Pause, request.names))
+            return None
     method = getattr(cluster, request.call)
     return method(*request.names)
 

@@ -216,13 +216,13 @@ class Remote:
         self._card = card
         self._controls = controls
 
-    def kill(self, name: str) -> None:
+    def kill(self, *names: str) -> None:
         """See Services.kill."""
-        ask(self._card, "kill", name)
+        ask(self._card, "kill", *names)
 
-    def pause(self, name: str) -> None:
+    def pause(self, *names: str) -> None:
         """See Services.pause."""
-        ask(self._card, "pause", name)
+        ask(self._card, "pause", *names)
 
     def unpause(self, name: str) -> None:
         """See Services.unpause."""

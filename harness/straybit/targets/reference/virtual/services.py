@@ -120,13 +120,14 @@ class SimServices:
         self._tasks.pause(START_DURATION_S)
         self.boot(name, held=False)
 
-    def kill(self, name: str) -> None:
+    def kill(self, *names: str) -> None:
         """See Services."""
-        service = self._services[name]
-        if not service.process.ended:
-            self._tasks.loop.kill(service.process)
-            self._network.cut_off(service.process)
-            service.node.edges.log.close()
+        for name in names:
+            service = self._services[name]
+            if not service.process.ended:
+                self._tasks.loop.kill(service.process)
+                self._network.cut_off(service.process)
+                service.node.edges.log.close()
 
     def terminate(self, name: str) -> None:
         """See Services."""
@@ -136,9 +137,10 @@ class SimServices:
             self._tasks.run(_close_in_time(service.node), context=service.process.context)
             self.kill(name)
 
-    def pause(self, name: str) -> None:
+    def pause(self, *names: str) -> None:
         """See Services."""
-        self._services[name].process.paused = True
+        for name in names:
+            self._services[name].process.paused = True
 
     def unpause(self, name: str) -> None:
         """See Services."""

@@ -59,6 +59,14 @@ def test_the_second_container_of_a_service_protects_the_first():
     assert services.restarts.restartable(["web"]) == []
 
 
+def test_one_member_protects_its_group():
+    """The refusal comes before the first signal."""
+    services = Services({"web": StopEffects(), "cache": StopEffects(empties_tmpfs=True)})
+    with pytest.raises(FlipIdError, match="cache cannot be killed"):
+        services.kill("web", "cache")
+    assert services.running("web")
+
+
 def test_a_guest_is_restarted_after_its_owner():
     """It joins the new namespaces, whether or not it was named."""
     services = Services({"app": StopEffects(), "vpn": StopEffects(guests=["app"])})
