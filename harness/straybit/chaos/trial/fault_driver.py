@@ -8,7 +8,7 @@ from contextlib import contextmanager
 from straybit.chaos.checkers.keys.promises import needs_more_reads
 from straybit.chaos.checkers.symptoms import active_unnoticed
 from straybit.chaos.errors import UnsupportedError
-from straybit.chaos.faults.fault import Fault, FaultLog
+from straybit.chaos.faults.fault import Fault, FaultLog, group_by_instant
 from straybit.chaos.faults.plan import BoundStep
 from straybit.chaos.history.operations import TrialStage
 from straybit.chaos.history.records import (
@@ -47,9 +47,8 @@ class FaultDriver:
 
     def _apply(self, faults: Sequence[Fault]) -> None:
         self._rot_watch.begin([fault for fault in faults if fault.damage])
-        for fault in faults:
-            if not fault.damage:
-                self._observer.apply(fault)
+        for group in group_by_instant(fault for fault in faults if not fault.damage):
+            self._observer.apply(*group)
 
     def _end_early(self, faults: Sequence[Fault]) -> None:
         """End faults inside the block, after a last chance for their receipts and symptoms."""

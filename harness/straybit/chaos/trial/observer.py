@@ -136,14 +136,16 @@ class Observer:
 
     # -- faults ------------------------------------------------------------------------------------
 
-    def apply(self, fault: Fault) -> None:
-        """Begin one of the trial's own faults."""
-        if self.workload is not None and fault.is_outage and not self.cut_off():
+    def apply(self, *faults: Fault) -> None:
+        """Begin one of the trial's own faults, or one group of `group_by_instant`."""
+        if self.workload is not None and faults[0].is_outage and not self.cut_off():
             self.workload.write_unless_waiting()  # the latest writes are the easiest to lose
         if self.workload is not None:
-            fault.aim(self.workload)
-        self._periods[fault] = self._log.apply(fault)
-        self.history.faults.append(self._periods[fault])
+            for fault in faults:
+                fault.aim(self.workload)
+        periods = self._log.apply_together(faults)
+        self._periods |= periods
+        self.history.faults += periods.values()
 
     def has_applied(self, fault: Fault) -> bool:
         """Return whether one of the trial's own faults has begun."""
