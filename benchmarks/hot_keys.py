@@ -14,13 +14,13 @@ from straybit.chaos.checkers.record import judge_history
 from straybit.chaos.history.operations import (
     Delete,
     Get,
-    HotKeyLayout,
     Operation,
     Origin,
     Put,
     PutIf,
     Request,
     Status,
+    StoreLayout,
     TrialStage,
 )
 from straybit.chaos.history.records import TrialHistory
@@ -73,7 +73,7 @@ def measure(count: int) -> None:
     log = []
     for first in range(0, count, OPERATIONS_PER_KEY):
         log += operations_of(make_hot_key(0, first), first, dice)
-    layout = HotKeyLayout(writers=NODES, readers=NODES, last_audit=0)
+    layout = StoreLayout(writers=NODES, readers=NODES, last_audit=0)
     history = TrialHistory(budgets={"recovered": 5}, log=log, hot_keys=[layout], ended=count / 100)
 
     began = time.process_time()

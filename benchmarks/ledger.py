@@ -8,6 +8,7 @@ import time
 from pathlib import Path
 
 from straybit.chaos.checkers.availability import time_to_available
+from straybit.chaos.checkers.data.catalog import record_data
 from straybit.chaos.checkers.record import judge_history
 from straybit.chaos.history.operations import (
     List,
@@ -22,7 +23,6 @@ from straybit.chaos.history.records import FaultPeriod, TrialHistory
 from straybit.chaos.workload.values import make_key, value_of
 from straybit.journal.head import describe_run
 from straybit.journal.records import PytestResult, SpanKind, TimelineSpan
-from straybit.report.suite.lanes import check_data
 from straybit.report.suite.story import ReportedTest
 from straybit.report.suite.writer import SuiteJournal
 
@@ -82,7 +82,7 @@ def measure(count: int, folder: Path) -> None:
     judged = time.process_time()
 
     span = TimelineSpan(kind=SpanKind.FAULT, what="partition", at_s=0, took_s=history.ended)
-    data = (check_data(history, zero=0),)
+    data = (record_data(history, zero=0),)
     test = ReportedTest(
         test="long", trials=(record,), histories=(history,), spans=(span,), data=data
     )

@@ -31,7 +31,8 @@ if TYPE_CHECKING:
     from straybit.chaos.storm.trial import StormTrial
     from straybit.chaos.storm.value import Storm
     from straybit.chaos.trial.trial import Trial
-    from straybit.chaos.workload.stores import Client
+    from straybit.chaos.workload.stores.client import Client
+    from straybit.chaos.workload.stores.connection import RefusedError
     from straybit.outcome import DANGEROUS, Outcome
     from straybit.search.campaign.reference.player import stepped
     from straybit.search.scenarios.run import Run
@@ -61,6 +62,7 @@ __all__ = [
     "Pause",
     "PowerLoss",
     "Provoke",
+    "RefusedError",
     "Restart",
     "Run",
     "SlowDisk",

@@ -2,11 +2,16 @@
 
 import math
 from contextlib import contextmanager
-from dataclasses import replace
 
 from straybit.chaos.cluster import with_workload
+from straybit.chaos.workload.once.survey import Survey
+from straybit.chaos.workload.stores.client import ClientConnection, kinds_of
+from straybit.chaos.workload.stores.connection import Kind
+from straybit.chaos.workload.stores.store import Store
 
 NODES = ("gossip-1", "gossip-2", "gossip-3")
+IDS = {Kind.ADD, Kind.SCAN}
+"""The kinds of a store that only has `write` and `read`."""
 
 
 class MemoryNode:
@@ -40,11 +45,27 @@ def replicas(clock):
     return nodes
 
 
+def store_of(nodes, *, kinds=None, name="memory", **facts):
+    """Return these clients as a store that x-straybit could describe."""
+    clients = dict(zip(NODES, nodes, strict=True))
+    return Store(
+        name,
+        {node: kinds or kinds_of(client) for node, client in clients.items()},
+        lambda node, _: ClientConnection(clients[node], None),
+        **facts,
+    )
+
+
 @contextmanager
-def as_workload(cluster, nodes, **description):
-    """Let the workload use the nodes, as it would a store of x-straybit."""
-    with with_workload(cluster, dict(zip(NODES, nodes, strict=True))):
-        (store,) = cluster._workloads.stores()
-        described = replace(store, outlives_test=True, **description)
-        cluster._workloads.stores = lambda: [described]
+def with_stores(cluster, *stores):
+    """Let the workloads use these stores, and no others."""
+    for store in stores:
+        Survey(store, store.path, cluster.clock).conclude()
+    with with_workload(cluster):
+        cluster._workloads.stores = lambda: stores
         yield
+
+
+def as_workload(cluster, nodes, **description):
+    """Let the workloads use the nodes as one store."""
+    return with_stores(cluster, store_of(nodes, **description))

@@ -5,7 +5,7 @@ import re
 import pytest
 
 from straybit import Isolate, Kill, Pause, Restart, Toxic, TrialFailed
-from straybit.chaos.checkers.ledger import describe_data
+from straybit.chaos.checkers.data.catalog import describe_data
 
 from .memory import NODES, MemoryNode, as_workload, replicas
 

@@ -7,19 +7,17 @@ from contextlib import nullcontext
 import pytest
 
 from straybit import Kill, TrialFailed
-from straybit.chaos.workload.mixed.clients import KeyClient, Kind
+from straybit.chaos.workload.stores.connection import Connection, Kind
+from straybit.chaos.workload.stores.store import Store
 
-from .memory import as_workload, replicas
+from .memory import NODES, with_stores
 
 LATENCY_S = 0.01
 SERVER_COUNT = 8
 
 
-class IndexedStore(KeyClient):
+class IndexedStore(Connection):
     """Lists its objects from an index, in which each read repairs its key."""
-
-    kinds = frozenset({Kind.GET, Kind.PUT, Kind.DELETE, Kind.LIST})
-    stores_objects = True
 
     def __init__(self, clock):
         self.objects = {}
@@ -49,8 +47,11 @@ class IndexedStore(KeyClient):
 def store(simulated):
     store = IndexedStore(simulated.clock)
     runs = iter(range(100))
-    nodes = replicas(simulated.clock)
-    with as_workload(simulated, nodes, connect=lambda *_: store, new_run=runs.__next__):
+    nodes = {node: {Kind.GET, Kind.PUT, Kind.DELETE, Kind.LIST} for node in NODES}
+    described = Store(
+        "objects", nodes, lambda *_: store, stores_objects=True, new_run=runs.__next__
+    )
+    with with_stores(simulated, described):
         yield store
 
 

@@ -7,16 +7,16 @@ import msgspec
 import pytest
 
 from straybit import InvalidTrial, Kill, Restart, TrialFailed
+from straybit.chaos.checkers.data.catalog import describe_data
 from straybit.chaos.checkers.keys.promises import check_promises
-from straybit.chaos.checkers.ledger import describe_data
 from straybit.chaos.checkers.record import judge_history
 from straybit.chaos.cluster import with_workload
 from straybit.chaos.errors import TargetError, UnsupportedError
 from straybit.chaos.history.operations import Origin
 from straybit.chaos.history.records import TrialHistory
-from straybit.chaos.workload.mixed.clients import KeyClient
+from straybit.chaos.workload.stores.connection import Connection
 
-from .memory import NODES, as_workload, replicas
+from .memory import IDS, NODES, as_workload, replicas, store_of, with_stores
 
 LATENCY_S = 0.01
 
@@ -320,7 +320,7 @@ class TestTheTryout:
 
 def test_commands_do_not_overload_the_machine(mixed, nodes, monkeypatch):
     """Operations get ten times slower after the tryout, and share one processor."""
-    monkeypatch.setattr(KeyClient, "starts_processes", True)
+    monkeypatch.setattr(Connection, "starts_processes", True)
     running, counts = [], []
 
     def work(key):
@@ -342,11 +342,7 @@ def test_commands_do_not_overload_the_machine(mixed, nodes, monkeypatch):
 def test_no_promise_holds_beside_lost_writes(simulated, nodes):
     """The nodes keep their hot keys by luck, and lose what `write` has stored."""
     others = replicas(simulated.clock)
-    with as_workload(simulated, others, name="ids", connect=None):
-        stores = simulated._workloads.stores()
-    with as_workload(simulated, nodes, is_only_mixed=True):
-        stores += simulated._workloads.stores()
-        simulated._workloads.stores = lambda: stores
+    with with_stores(simulated, store_of(others, name="ids", kinds=IDS), store_of(nodes)):
         with simulated.trial(Kill("gossip-1"), workload="mixed") as trial:
             trial.watch(2)
             for node in others:

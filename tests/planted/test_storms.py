@@ -31,7 +31,7 @@ from straybit.targets.reference.system import ClusterSystem
 from straybit.targets.reference.virtual.backend import SimBackend
 from straybit_nodes.topology import Region, Topology
 
-from .memory import NODES, as_workload, replicas
+from .memory import IDS, NODES, as_workload, replicas
 from .test_mixed import Replica
 
 CATCH_UP_S = 2.5
@@ -159,7 +159,7 @@ class Effect(Fault):
 @pytest.fixture
 def nodes(simulated):
     nodes = replicas(simulated.clock)
-    with as_workload(simulated, nodes, connect=None, prints_all=True):
+    with as_workload(simulated, nodes, kinds=IDS):
         yield nodes
 
 
@@ -178,7 +178,7 @@ def after_round(cluster, number, act):
 )
 def test_a_defect_that_needs_two_faults_is_found_and_repeated(simulated, defect):
     """No single fault shows it. The printed test fails, and passes on the correct twin."""
-    with as_workload(simulated, defect(simulated).clients(), connect=None):
+    with as_workload(simulated, defect(simulated).clients(), kinds=IDS):
         trial = simulated.trial(Storm(seconds=600))
         with pytest.raises(TrialFailed, match="writes? (is|are) missing") as failure, trial:
             pass
@@ -186,18 +186,18 @@ def test_a_defect_that_needs_two_faults_is_found_and_repeated(simulated, defect)
     assert trial.record.failing_test.strip() in str(failure.value)
 
     with (
-        as_workload(simulated, defect(simulated).clients(), connect=None),
+        as_workload(simulated, defect(simulated).clients(), kinds=IDS),
         pytest.raises(TrialFailed, match="missing"),
     ):
         run_source(trial.record.failing_test, simulated)
-    with as_workload(simulated, HintedStore(simulated).clients(), connect=None):
+    with as_workload(simulated, HintedStore(simulated).clients(), kinds=IDS):
         run_source(trial.record.failing_test, simulated)
 
 
 @pytest.mark.slow
 def test_the_correct_twin_passes_and_says_what_was_covered(simulated):
     """What the target cannot do is named."""
-    with as_workload(simulated, HintedStore(simulated).clients(), connect=None):
+    with as_workload(simulated, HintedStore(simulated).clients(), kinds=IDS):
         trial = play(simulated, Storm(rounds=25))
     trial.expect_recovered()
     text = "\n".join(describe_storm(trial.record))
@@ -293,7 +293,7 @@ def test_a_promise_is_checked_in_every_round(simulated, mixed_nodes, is_stale):
 def test_each_round_has_the_budget(simulated):
     """It counts from the end of the last fault."""
     overlapping = [*KILL, Step(Pause("gossip-2"), at_s=0.5, for_s=8)]
-    with as_workload(simulated, HintedStore(simulated).clients(), connect=None):
+    with as_workload(simulated, HintedStore(simulated).clients(), kinds=IDS):
         trial = play(simulated, Storm(plan=overlapping, rounds=1))
         trial.expect_recovered()
         with pytest.raises(TrialFailed, match=r"Round 2 .* expected within 1 s"):

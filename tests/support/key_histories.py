@@ -6,12 +6,12 @@ from straybit.chaos.checkers.keys.promises import check_linearizability
 from straybit.chaos.history.operations import (
     Delete,
     Get,
-    HotKeyLayout,
     Operation,
     Origin,
     Put,
     PutIf,
     Status,
+    StoreLayout,
 )
 from straybit.chaos.history.records import TrialHistory
 
@@ -69,7 +69,7 @@ def in_order(drafts):
 
 def history_of(operations):
     """Return a trial without a fault."""
-    return TrialHistory(budgets={}, log=operations, hot_keys=[HotKeyLayout(readers=("a",))])
+    return TrialHistory(budgets={}, log=operations, hot_keys=[StoreLayout(readers=("a",))])
 
 
 def is_legal(operations):

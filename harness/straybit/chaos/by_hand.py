@@ -57,7 +57,7 @@ class ManualFaults:
         for fault, period in periods.items():
             period.receipts = tuple(fault.receipts())
             if not period.receipts:
-                raise InvalidTrial(f"INVALID: {fault.explain_miss()}")
+                raise InvalidTrial(fault.explain_miss())
 
     @contextmanager
     def timed(self) -> Iterator[None]:

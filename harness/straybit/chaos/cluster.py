@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from contextlib import AbstractContextManager, ExitStack, contextmanager
+from contextlib import AbstractContextManager, ExitStack, closing, contextmanager
 from typing import Any, overload
 
 from straybit.backends import BackendError
@@ -24,10 +24,10 @@ from straybit.chaos.storm.value import Storm
 from straybit.chaos.trial.budgets import budgets_with, find_budget, to_seconds
 from straybit.chaos.trial.trial import Trial
 from straybit.chaos.trial.trials import Trials
-from straybit.chaos.trial.workloads import MIXED, Workloads
+from straybit.chaos.trial.workloads import Workloads
 from straybit.chaos.unjudged import UnjudgedFaults
-from straybit.chaos.users_clients import users_store
-from straybit.chaos.workload.runner import MAX_WRITES
+from straybit.chaos.users_clients import UsersStores
+from straybit.chaos.workload.protocol import MAX_WRITES
 from straybit.chaos.workload.s3_clients import (
     CHECKSUMS,
     DEFAULT_CHECKSUM,
@@ -37,7 +37,7 @@ from straybit.chaos.workload.s3_clients import (
     S3Request,
     checksum_name,
 )
-from straybit.chaos.workload.stores import Client
+from straybit.chaos.workload.stores.client import Client
 from straybit.chaos.workload.tap import ClientTap
 from straybit.compat.clusters import accepts_parts
 from straybit_faults.client import Stream
@@ -142,7 +142,7 @@ class Cluster:
                 raise UnsupportedError("a storm has no aftershock; its own kills restart the nodes")
             storm = self._storm(flips[0], title=title, checksum=checksum, trace=trace)
             if workload is None:
-                storm.record.left_out |= self._workloads.leave_out_unmixable()
+                storm.record.left_out |= self._workloads.leave_out_unsuited()
             return storm
         plan = bind_plan(flips, self._site)
         if trace and self._site.tracer is None:
@@ -155,7 +155,7 @@ class Cluster:
             fault_log=self._fault_log,
             workloads=self._workloads,
             tracer=self._site.tracer if trace else None,
-            is_mixed=workload == MIXED,
+            workload=workload,
         )
         self._judged_system.announce_limits(trial.flips, aftershock=aftershock)
         return trial
@@ -168,7 +168,7 @@ class Cluster:
                 title=", ".join(filter(None, [title, round_title])),
                 checksum=checksum,
                 trace=trace,
-                workload=MIXED if self._workloads.can_mix else None,
+                workload=self._workloads.widest,
             )
 
         options = "" if checksum == DEFAULT_CHECKSUM else f", checksum={checksum!r}"
@@ -306,12 +306,14 @@ class Cluster:
         """
         return self._site.disks.missing_permission()
 
-    def leader(self) -> str:
+    def leader(self, store: str | None = None) -> str:
         """Return the node in which the command `leader` of x-straybit succeeds.
 
+        `store` is the name of a group. The default is the first store that has such a command.
         This waits for an election, and ignores the nodes that a fault has taken away.
         """
-        return self._site.commands.leader(cut_off=self._fault_log.cut_off())
+        among = self._site.nodes() if store is None else self._site.single_nodes(store)
+        return self._site.leader(among, cut_off=self._fault_log.cut_off())
 
     def exec(
         self, node: str, command: str | Sequence[str], *, within_s: float | str = EXEC_TIMEOUT_S
@@ -420,24 +422,34 @@ def restore_volumes(cluster: Cluster) -> None:
 
 @contextmanager
 def with_workload(
-    cluster: Cluster, clients: Clients | None = None, *, max_writes: int = MAX_WRITES
+    cluster: Cluster,
+    clients: Clients | None = None,
+    *,
+    max_writes: int = MAX_WRITES,
+    is_test: bool = True,
 ) -> Iterator[None]:
-    """Run a workload around each fault in the block. Raises TargetError if `clients` fail."""
+    """Run a workload around each fault in the block. Raises TargetError if `clients` fail.
+
+    Unless this `is_test`, a loss before any fault is only a reason why there is no verdict.
+    """
     workloads = cluster._workloads
     workloads.max_writes = max_writes
+    workloads.fails_on_early_loss = is_test
     if (system := cluster._site.system) is not None:
         workloads.dice.seed(getattr(system.backend, "seed", 0))
-    own_stores = []
-    if clients is not None and max_writes:
-        by_node = clients(cluster) if callable(clients) else clients
-        own_stores.append(users_store(by_node, workloads.clock))
-        cluster._site.admit(own_stores[0])
-        workloads.is_replayable = False
-    workloads.stores = lambda: [*cluster._site.stores(), *own_stores]
-    try:
-        yield
-        cluster._fault_log.end_superseded()
-        workloads.check_and_end()
-    finally:
-        workloads.stores = tuple
-        workloads.end()
+    with ExitStack() as stack:
+        stores = cluster._site.stores
+        if clients is not None and max_writes:
+            by_node = clients(cluster) if callable(clients) else clients
+            own = stack.enter_context(closing(UsersStores(by_node, cluster._site)))
+            own.open()
+            stores = own.all
+            workloads.is_replayable = False
+        workloads.stores = stores
+        try:
+            yield
+            cluster._fault_log.end_superseded()
+            workloads.check_and_end()
+        finally:
+            workloads.stores = tuple
+            workloads.end()

@@ -10,7 +10,7 @@ import msgspec
 
 from straybit.chaos.errors import UnsupportedError
 from straybit.chaos.history.rot import RotHistory, RotRead
-from straybit.chaos.workload.session import StoreSession
+from straybit.chaos.workload.once.keys import UniqueKeys
 from straybit_faults.disk.private.protocol import CutResult, DiskUsage
 from straybit_faults.disk.protocol import FileStatus
 
@@ -57,8 +57,8 @@ class FileDamage(ABC):
         """See Fault."""
 
     @abstractmethod
-    def inflict(self, sessions: Sequence[StoreSession]) -> None:
-        """Change the file. `sessions` have what the workload has stored."""
+    def inflict(self, written: Sequence[UniqueKeys]) -> None:
+        """Change the file. `written` is what the workload has stored."""
 
     @abstractmethod
     def inspect(self) -> FileStatus:

@@ -48,6 +48,10 @@ class LateHarmError(TrialFailed):
     """For the plugin, which looks at every failed test without importing this module."""
 
 
+class EarlyLossError(LateHarmError):
+    """A store has lost acknowledged writes before the faults of a trial began."""
+
+
 class CommandError(TrialFailed):
     """A command of `cluster.exec` has failed or timed out. The message quotes its output."""
 

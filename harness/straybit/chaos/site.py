@@ -14,10 +14,12 @@ from straybit.chaos.faults.fault import Fault
 from straybit.chaos.instruments import InstrumentedSystem, Tracer
 from straybit.chaos.network import ClusterNetwork
 from straybit.chaos.workload.endpoints import S3Endpoints
-from straybit.chaos.workload.runner import Workload
+from straybit.chaos.workload.pacer import WorkloadClock
 from straybit.chaos.workload.s3_clients import Mode, S3Route
-from straybit.chaos.workload.session import WorkloadClock
-from straybit.chaos.workload.stores import DataStore
+from straybit.chaos.workload.stores.connection import Kind
+from straybit.chaos.workload.stores.leader import find_leader
+from straybit.chaos.workload.stores.store import Store
+from straybit.chaos.workload.workload_set import WorkloadSet
 from straybit_faults.flip import FlipIdError
 from straybit_faults.names import suggest_alternatives
 
@@ -38,13 +40,11 @@ class S3Service(Protocol):
 class NodeCommands:
     """Nodes that run no commands. A target overrides what it can do."""
 
+    leader_advice = "only a compose file can say which node is the leader"
+
     def run(self, node: str, command: str | Sequence[str], timeout_s: float) -> str:
         """Run a command in a node, and return its output. Raises BackendError."""
         raise UnsupportedError("cluster.exec is for the containers of a compose file")
-
-    def leader(self, *, cut_off: Collection[str]) -> str:
-        """Return the leader among the nodes that are not `cut_off`."""
-        raise UnsupportedError("only a compose file can say which node is the leader")
 
 
 @dataclass(eq=False)
@@ -69,9 +69,9 @@ class Site:
     s3: S3Service = field(default_factory=S3Endpoints)
     balancer_links: Callable[[], Mapping[str, Collection[str]]] = dict
     """Returns the HTTP links on which each load balancer forwards requests."""
-    stores: Callable[[], Sequence[DataStore]] = tuple
-    """Returns the stores for the next workload."""
-    admit: Callable[[DataStore], None] = lambda _: None
+    stores: Callable[[], Sequence[Store]] = tuple
+    """Returns the stores of the target."""
+    admit: Callable[[Store], None] = lambda _: None
     """Raises TargetError if the workload cannot use a store of the user's."""
 
     instance_of: Callable[[str], str] = lambda _: ""
@@ -82,7 +82,7 @@ class Site:
     """Returns the key by which services are sorted when several start again."""
     probe_node: Callable[[str], str] = lambda _: ""
     """Returns at once how the health probe of a service that is down fails; "" if it has none."""
-    check_replacements: Callable[[Workload | None], None] = lambda _: None
+    check_replacements: Callable[[WorkloadSet | None], None] = lambda _: None
     """Raises TrialFailed if a replacement outside all trials has harmed the last workload."""
 
     receipts: list[Any] = field(default_factory=list)
@@ -104,6 +104,19 @@ class Site:
         for name in [names] if isinstance(names, str) else names:
             nodes += self.groups.get(name) or self.members(name)
         return sorted(set(nodes))
+
+    def store_with_leader(self, among: Collection[str]) -> Store:
+        """Return the first store that one of these nodes may lead. Raises UnsupportedError."""
+        for store in self.stores():
+            if set(store.nodes_with(Kind.LEADER)).intersection(among):
+                return store
+        raise UnsupportedError(self.commands.leader_advice)
+
+    def leader(self, among: Collection[str], *, cut_off: Collection[str] = ()) -> str:
+        """Return the leader of that store. Raises InvalidTrial if there is none in time."""
+        store = self.store_with_leader(among)
+        skip = [node for node in store.nodes if node in cut_off or node not in among]
+        return find_leader(store, self.clock, skip=skip)
 
 
 FaultSite = Site  # its name in version 0.6

@@ -48,7 +48,7 @@ class UnjudgedFaults:
         self._workload_start = workloads.begin() if is_undamaged else workloads.resume()
         baseline = self._baseline(system, is_undamaged=is_undamaged)
         if is_undamaged and workloads.current is not None:
-            workloads.current.write_everywhere()  # the latest writes are the easiest to lose
+            workloads.current.write_now()  # the latest writes are the easiest to lose
         self._checkpoint = Checkpoint.take(trials.system.backend, baseline)
 
     def _baseline(self, system: System, *, is_undamaged: bool) -> State:

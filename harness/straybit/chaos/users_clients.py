@@ -1,90 +1,95 @@
-"""The clients of the fixture `straybit_clients`."""
+"""The stores behind the fixture `straybit_clients`."""
 
 from __future__ import annotations
 
-from collections import Counter
-from collections.abc import Callable, Collection, Iterable, Mapping
-from functools import partial
-from typing import Any, TypeVar
+from collections.abc import Collection, Mapping, Sequence
+from dataclasses import replace
 
 from straybit.backends.clock import LIVE
 from straybit.chaos.errors import TargetError
-from straybit.chaos.trial.guard import call_guarded
-from straybit.chaos.workload.mixed.clients import KeyClient, Kind
-from straybit.chaos.workload.recorder import CountedValues, UnmetError
-from straybit.chaos.workload.session import WorkloadClock
-from straybit.chaos.workload.stores import OPERATION_TIMEOUT_S, Client, ClientAccess, DataStore
-from straybit.chaos.workload.survey import survey
-from straybit.chaos.workload.tap import not_the_tests_own
+from straybit.chaos.site import Site
+from straybit.chaos.workload.discovery import find_stores
+from straybit.chaos.workload.once.survey import Survey
+from straybit.chaos.workload.stores.client import Client, ClientConnection, kinds_of
+from straybit.chaos.workload.stores.connection import Connection, Kind
+from straybit.chaos.workload.stores.store import Store
 
-T = TypeVar("T")
-_Value = bytes | bytearray | memoryview | str | None
+FIXTURE = "straybit_clients"
 
 
-def users_store(clients: Mapping[str, Client], clock: WorkloadClock) -> DataStore:
-    """Return the store behind a user's clients. Raises TargetError if they do not work."""
-    if not isinstance(clients, Mapping) or not clients:
-        raise TargetError("straybit_clients must give a dictionary of clients by node")
+class UsersStores:
+    """The stores of a test that has its own clients. Raises TargetError if these do not work."""
 
-    def connect(node: str, timeout_s: float = OPERATION_TIMEOUT_S) -> _UsersClient:
-        return _UsersClient(clients[node], clock, timeout_s)
+    def __init__(self, clients: Mapping[str, Client], site: Site) -> None:
+        if not isinstance(clients, Mapping) or not clients:
+            raise TargetError(f"{FIXTURE} must give a dictionary of clients by node")
+        self._clients = clients
+        self._site = site
+        self._replacements: dict[Store, Store] = {}
+        self._added: list[Store] = []
 
-    guarded = {node: ClientAccess(connect(node)) for node in clients}
-    store = DataStore("straybit_clients", guarded, outlives_test=False, connect=connect)
-    if problem := survey(store, clock):
-        raise TargetError(problem)
-    return store
+    def open(self) -> None:
+        """Try the clients without a fault."""
+        site = self._site
+        unused = dict(self._clients)
+        for store in site.stores():
+            if nodes := self._replaced_nodes(store):
+                replacement = self._replacements[store] = self._with_clients(store, nodes)
+                Survey(replacement, replacement.path, site.clock).conclude()
+                unused = {node: client for node, client in unused.items() if node not in nodes}
+        if unused:
+            kinds = {node: kinds_of(client) for node, client in unused.items()}
+            together = Store(FIXTURE, kinds, self._connect, doubtful_kinds=(Kind.PUT,))
+            self._added = find_stores(together, site.groups, site.clock, rename=_name_of_part)
+        for store in self._own():
+            site.admit(store)
+
+    def all(self) -> list[Store]:
+        """Return the stores of the target, in part with other clients, and the added ones."""
+        described = [self._replacements.get(store, store) for store in self._site.stores()]
+        return [*described, *self._added]
+
+    def close(self) -> None:
+        """End the threads that call the clients."""
+        for store in self._own():
+            store.close()
+
+    def _own(self) -> Sequence[Store]:
+        return [*self._replacements.values(), *self._added]
+
+    def _connect(self, node: str, timeout_s: float) -> Connection:
+        has_threads = self._site.clock is LIVE
+        return ClientConnection(self._clients[node], timeout_s if has_threads else None)
+
+    def _replaced_nodes(self, store: Store) -> list[str]:
+        """An endpoint of S3 is no command, and a node may have none but `leader`."""
+        writers_and_readers = [node for node, kinds in store.nodes.items() if {*kinds} - _NO_DATA]
+        return [
+            node
+            for node in ([] if store.stores_objects else writers_and_readers)
+            if getattr(self._clients.get(node), "replaces_commands", False)
+        ]
+
+    def _with_clients(self, store: Store, nodes: Collection[str]) -> Store:
+        """A client reads as the commands beside it do, so that the nodes can be compared."""
+
+        def connect(node: str, timeout_s: float) -> Connection:
+            return (self._connect if node in nodes else store.connect)(node, timeout_s)
+
+        kinds = {node: {*kinds} - _NO_DATA for node, kinds in store.nodes.items()}
+        if all(node in nodes for node in kinds if kinds[node]):
+            kinds = {node: kinds_of(self._clients[node]) for node in nodes}
+            return replace(
+                store, nodes=kinds, connect=connect, advice={}, doubtful_kinds=(Kind.PUT,)
+            )
+        offered = set[Kind]().union(*kinds.values())
+        for node in nodes:
+            kinds[node] = (kinds_of(self._clients[node]) | {Kind.SCAN}) & offered
+        return replace(store, nodes=kinds, connect=connect)
 
 
-class _UsersClient(KeyClient):
-    """Adds time limits to a user's client, and accepts text and None as values."""
-
-    def __init__(self, client: Client, clock: WorkloadClock, timeout_s: float) -> None:
-        self._client: Any = client
-        self._has_threads = clock is LIVE
-        self._timeout_s = timeout_s
-        if hasattr(client, "delete"):
-            self.kinds |= {Kind.DELETE}
-        if hasattr(client, "write_if"):
-            self.kinds |= {Kind.IF_MATCH, Kind.IF_NONE_MATCH}
-
-    def write(self, key: str, value: bytes) -> None:
-        self._call("write", partial(self._client.write, key, value))
-
-    put = write
-
-    def read(self, keys: Collection[str]) -> dict[str, bytes]:
-        return self._call("read", lambda: _as_values(self._client.read(keys)))
-
-    def get(self, key: str) -> bytes | None:
-        return self.read([key]).get(key)
-
-    def delete(self, key: str) -> None:
-        self._call("delete", partial(self._client.delete, key))
-
-    def put_if(self, key: str, value: bytes, expected: bytes | None) -> None:
-        if not self._call("write_if", partial(self._client.write_if, key, value, expected)):
-            raise UnmetError("write_if did not return True")
-
-    def _call(self, method: str, call: Callable[[], T]) -> T:
-        call = not_the_tests_own()(call)
-        if not self._has_threads:
-            return call()
-        try:
-            return call_guarded(type(self._client).__name__, method, call, self._timeout_s)
-        except TargetError as error:
-            if isinstance(error.__cause__, TimeoutError | None):
-                raise TimeoutError(str(error)) from None
-            raise
+_NO_DATA = {Kind.LEADER}
 
 
-def _as_values(result: Mapping[str, _Value] | Iterable[tuple[str, _Value]]) -> dict[str, bytes]:
-    """Convert what a client has read. Only pairs can show a key twice."""
-    pairs = result.items() if isinstance(result, Mapping) else result
-    values = {}
-    counts: Counter[str] = Counter()
-    for key, value in pairs:
-        if value is not None:
-            values[key] = value.encode() if isinstance(value, str) else bytes(value)
-            counts[key] += 1
-    return values if isinstance(result, Mapping) else CountedValues(values, counts)
+def _name_of_part(group: str) -> str:
+    return f"{FIXTURE} of {group}"

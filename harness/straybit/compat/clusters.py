@@ -71,7 +71,10 @@ def _system_of(cluster: Any, traffic: Any, steady: Any) -> Any:
 
 
 def accepts_cluster(init: F) -> F:
-    """0.1: `Trial(cluster, *flips, traffic=None, steady=None)` instead of a `System`."""
+    """0.1: `Trial(cluster, *flips, traffic=None, steady=None)` instead of a `System`.
+
+    0.7: `is_mixed=True` instead of `workload="mixed"`.
+    """
 
     @wraps(init)
     def create(
@@ -80,8 +83,11 @@ def accepts_cluster(init: F) -> F:
         *flips: Any,
         traffic: Any = None,
         steady: Any = None,
+        is_mixed: bool = False,
         **options: Any,
     ) -> None:
+        if is_mixed:
+            options["workload"] = "mixed"
         if not isinstance(system, System):
             system = _system_of(system, traffic, steady)
         init(trial, system, *flips, **options)

@@ -51,6 +51,9 @@ MOVED = {
     "straybit.trial.record": "compat.histories chaos.checkers.record",
     "straybit.trial.checkers.findings": "compat.histories",
     "straybit.workload.operations": "compat.store_records",
+    "straybit.workload.object_client": "chaos.workload.stores.s3_errors",
+    # 0.7
+    "straybit.chaos.workload.object_client": "chaos.workload.stores.s3_errors",
     # Tracebacks of 0.2 to 0.6 showed this path.
     "straybit.trial.errors": "chaos.errors",
 }

@@ -14,6 +14,7 @@ from weakref import WeakKeyDictionary
 import pytest
 
 from straybit.apps.scan.pytest.options import report_folder
+from straybit.chaos.checkers.data.catalog import check_workloads, record_data
 from straybit.chaos.cluster import Cluster, faults_of
 from straybit.chaos.history.records import TrialHistory
 from straybit.chaos.trial.trials import Trials
@@ -23,7 +24,6 @@ from straybit.pytest_plugin.reports import RUN_ID, SPOOL_NAME, ClusterTest, desc
 from straybit.pytest_plugin.storm_progress import progress_for
 from straybit.pytest_plugin.storm_recorder import StormRecorder
 from straybit.report.storm.spool import StormSpool
-from straybit.report.suite.lanes import check_data
 from straybit.report.suite.logs import MAX_LINES_IF_FAILED, MAX_LINES_IF_PASSED, choose_lines
 from straybit.report.suite.story import list_spans, services_in, shift_to_zero
 from straybit.target import Backend
@@ -51,17 +51,21 @@ def watch_test(item: pytest.Item, test: ClusterTest, cluster: Cluster) -> Iterat
     yield test.storm_recorder
     trials = test.storm_recorder.other_trials()
     spans = list_spans(trials, test.storm_recorder.other_faults(faults_of(cluster)))
-    is_mixed = any(history.hot_keys for history in trials.histories)
+    has_named_workload = any(
+        data.workload for history in trials.histories for data in check_workloads(history)
+    )
     needs_lines = test.has_failed and not trials.storms  # rounds have their own
-    if not (spans or needs_lines or is_mixed):
+    if not (spans or needs_lines or has_named_workload):
         return
     limit = MAX_LINES_IF_FAILED if test.has_failed else MAX_LINES_IF_PASSED
     lines = choose_lines(logs.read(), spans, involved=services_in(trials.made), limit=limit)
     test.spans, test.log = shift_to_zero(spans, lines, default=began)
     zero = min((span.at_s for span in spans), default=began)
-    histories = [history for history in trials.histories if history.ended or history.stores]
+    histories = [
+        history for history in trials.histories if history.ended or check_workloads(history)
+    ]
     test.data = tuple(
-        check_data(history, zero=zero, counted=counted, outcome=_outcome_of(history, trials))
+        record_data(history, zero=zero, counted=counted, outcome=_outcome_of(history, trials))
         for history in histories
     )
 

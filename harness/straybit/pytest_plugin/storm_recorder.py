@@ -12,6 +12,7 @@ from pathlib import Path
 from msgspec.structs import replace
 
 from straybit.backends.threads import DeferredSignals
+from straybit.chaos.checkers.data.catalog import record_data
 from straybit.chaos.history.records import FaultPeriod, TrialHistory
 from straybit.chaos.trial.storm_watcher import StormWatcher
 from straybit.chaos.trial.trial import Trial
@@ -24,7 +25,6 @@ from straybit.outcome import Outcome
 from straybit.pytest_plugin.cluster_logs import LogReader
 from straybit.report.storm.spans import spans_of
 from straybit.report.storm.spool import StormSpool
-from straybit.report.suite.lanes import check_data
 from straybit.report.suite.logs import MAX_LINES_IF_FAILED, MAX_LINES_IF_PASSED, choose_lines
 from straybit.report.suite.story import ReportedTest
 
@@ -67,7 +67,7 @@ class StormRecorder(StormWatcher):
     def round_ended(self, storm: StormRecord, trial: Trial) -> None:
         """Complete the record of the round, and spool it."""
         with DeferredSignals():
-            data = self._check_data(storm, trial.history) if trial.record else None
+            data = self._record_data(storm, trial.history) if trial.record else None
             effects = tuple(trial.history.effects)
             storm.rounds[-1] = replace(storm.rounds[-1], data=data, effects=effects)
             self._spool_history()
@@ -108,12 +108,12 @@ class StormRecorder(StormWatcher):
         if trial is not None and trial.begun and not self.spool.add_history(trial.history):
             self.unspooled.append(trial.history)
 
-    def _check_data(self, storm: StormRecord, history: TrialHistory) -> DataCheck:
+    def _record_data(self, storm: StormRecord, history: TrialHistory) -> DataCheck:
         round_ = storm.rounds[-1]
         # Only validity matters here, and the round decides that, not its trial.
         outcome = Outcome.INVALID if round_.verdict is RoundVerdict.UNPROVEN else Outcome.MASKED
         zero = storm.began + round_.at_s
-        return check_data(history, zero=zero, counted=self.counted, outcome=outcome)
+        return record_data(history, zero=zero, counted=self.counted, outcome=outcome)
 
     def _read_log(self, storm: StormRecord, round_: StormRound) -> tuple[ServiceLine, ...]:
         zero = storm.began + round_.at_s

@@ -13,6 +13,7 @@ from straybit.chaos.faults.faulty_balancer import by_forwarder
 from straybit.chaos.network import ProxyPerLink
 from straybit.chaos.site import Site
 from straybit.chaos.trial.target_view import TargetView
+from straybit.chaos.workload.discovery import find_object_store
 from straybit.chaos.workload.traffic import Traffic
 from straybit.compat.systems import ClusterAsSystem
 from straybit.compat.traffic import today
@@ -46,7 +47,8 @@ def cluster_of(system: System, overrides: Overrides | None = None) -> Cluster:
     if isinstance(system, ComposeSystem):
         cluster._workloads.is_replayable = True
         system.data.has_workload = lambda: cluster._workloads.has_data
-        system.has_clients = lambda: bool(overrides.workload or cluster._workloads.stores())
+        system.data.stores_in_use = lambda: cluster._workloads.stores_in_use
+        system.has_clients = lambda: bool(overrides.workload or system.data.stores_in_use())
     cluster._target_system = system  # last, because later attributes are set on the system
     return cluster
 
@@ -67,5 +69,5 @@ def _written_site(system: System) -> Site:
         nodes=host.names,
         s3=host.s3_endpoints,
         balancer_links=balancer_links,
-        stores=partial(host.s3_endpoints.stores, LIVE),
+        stores=partial(find_object_store, host.s3_endpoints, LIVE),
     )

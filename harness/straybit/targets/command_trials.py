@@ -39,7 +39,7 @@ def open_trial(system: System, *flips: Flip, provoke: str = "", **options: Any) 
     system.trials = Trials(system, options={"asserts_recovery": True, **options})
     try:
         cluster = cluster_of(system)
-        with with_workload(cluster):
+        with with_workload(cluster, is_test=False):
             trial = cluster.trial(*flips, *events, trace=bool(events))
             trial.history.is_control = all(flip.control for flip in flips)  # despite the event
             yield trial

@@ -5,8 +5,8 @@ import re
 import pytest
 
 from straybit import FaultyBalancer, Kill
+from straybit.chaos.checkers.data.catalog import describe_data
 from straybit.chaos.checkers.keys.promises import check_promises
-from straybit.chaos.checkers.ledger import describe_data
 
 pytestmark = [pytest.mark.docker, pytest.mark.timeout(900)]
 

@@ -9,14 +9,14 @@ import msgspec
 import pytest
 
 from straybit import BitFlip, InvalidTrial, Isolate, Kill, Pause, Toxic, TrialFailed
-from straybit.chaos.checkers.ledger import describe_data
+from straybit.chaos.checkers.data.catalog import describe_data, record_data
 from straybit.chaos.checkers.record import judge_history
 from straybit.chaos.cluster import with_workload
 from straybit.chaos.errors import TargetError, UnsupportedError
 from straybit.chaos.history.file import append_histories, read_histories
 from straybit.chaos.history.records import MachineLoad
 from straybit.lost_time import LostTime
-from straybit.report.suite.lanes import WriteCounts, check_data
+from straybit.report.suite.lanes import WriteCounts
 from straybit.report.suite.story import list_spans
 from straybit.targets.reference.system import ClusterSystem
 from straybit_nodes.defences import parse_defences
@@ -399,7 +399,7 @@ def test_the_headline_counts_each_write_once(start):
     running, nodes = start()
     counted = set()
     histories = [during(running, lambda: None).history for _ in range(3)]
-    checks = [check_data(history, zero=0, counted=counted) for history in histories]
+    checks = [record_data(history, zero=0, counted=counted) for history in histories]
     assert WriteCounts.of(checks, each_once=True).intact == len(nodes[0].data)
     assert WriteCounts.of(checks).intact > len(nodes[0].data)
 
@@ -411,4 +411,4 @@ def test_a_fault_is_an_outage_if_every_write_fails(start, refusing):
     with running.trial(Isolate("gossip-1")) as trial:
         refuse(running, nodes[:refusing], 3)
         trial.watch(2)
-    assert check_data(trial.history, zero=0).was_outage == (refusing == 3)
+    assert record_data(trial.history, zero=0).was_outage == (refusing == 3)

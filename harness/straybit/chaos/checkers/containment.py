@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from straybit.chaos.checkers.damage import damage_handed_on, is_receiver
+from straybit.chaos.checkers.damage import damage_handed_on
 from straybit.chaos.checkers.findings import TrialFindings
 from straybit.journal import records
 
@@ -19,13 +19,8 @@ def describe_escapes(record: records.Trial, findings: TrialFindings) -> Iterator
         yield f"the damage did not stay with its receiver: {sent}"
     for harm in findings.rot_harm:
         yield f"the damage reached a client: {harm}"
-    for ledger in findings.ledgers:
-        nodes = ledger.wrong_nodes
-        is_local = nodes and all(is_receiver(findings.history, node) for node in nodes)
-        if ledger.has_wrong_data and not is_local:
-            yield f"the damage did not stay with its receiver: {findings.data_problems[0]}"
-    for harm in findings.hot_key_harm:
-        yield f"the damage reached a client: {harm}"
+    for data in findings.data:
+        yield from data.describe_escapes()
 
 
 def can_see_spread(findings: TrialFindings) -> bool:

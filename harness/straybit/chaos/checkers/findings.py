@@ -8,22 +8,17 @@ import msgspec
 
 from straybit.chaos.checkers.clients import ClientFindings, check_clients
 from straybit.chaos.checkers.damage import check_damage, receivers_of
+from straybit.chaos.checkers.data.catalog import check_workloads
+from straybit.chaos.checkers.data.once import WriteOnceFindings
+from straybit.chaos.checkers.data.protocol import DataFindings
 from straybit.chaos.checkers.delivery import Delivery, check_delivery
 from straybit.chaos.checkers.detection import DetectionFindings, check_detection
-from straybit.chaos.checkers.keys.harm import KeyFindings, check_keys
-from straybit.chaos.checkers.keys.logs import hot_key_logs
 from straybit.chaos.checkers.ledger import (
     LedgerFindings,
-    check_ledger,
-    describe_problems,
-    fault_began_at,
-    store_logs,
 )
-from straybit.chaos.checkers.readings import StoreLog
 from straybit.chaos.checkers.recovery import (
     RecoveryBounds,
     check_recovery,
-    unseen_returns,
     without_data,
 )
 from straybit.chaos.checkers.rot import RotFindings, with_restarts
@@ -61,19 +56,15 @@ class TrialFindings:
         return check_damage(self.history)
 
     @cached_property
-    def stores(self) -> list[StoreLog]:
-        """The workload's operations on each store."""
-        return store_logs(self.history)
+    def data(self) -> list[DataFindings]:
+        """What became of the data of each workload."""
+        return check_workloads(self.history)
 
-    @cached_property
+    @property
     def ledgers(self) -> list[LedgerFindings]:
-        """What became of the workload's writes to each store."""
-        return list(map(check_ledger, self.stores))
-
-    @cached_property
-    def hot_keys(self) -> list[KeyFindings]:
-        """What became of the keys of the mixed workload in each store."""
-        return list(map(check_keys, hot_key_logs(self.history)))
+        """The ledger of each store, for the keys that were written once."""
+        once = (data for data in self.data if isinstance(data, WriteOnceFindings))
+        return [ledger for data in once for ledger in data.ledgers]
 
     @cached_property
     def rots(self) -> list[RotFindings]:
@@ -91,28 +82,13 @@ class TrialFindings:
     @property
     def has_lost_writes(self) -> bool:
         """Whether an acknowledged write of the workload is missing, changed or undone."""
-        return bool(self.ledger_harm or self.hot_key_harm)
-
-    @property
-    def ledger_harm(self) -> list[str]:
-        """Lines about the stores that lack or have changed a key that was written once."""
-        return self._describe([ledger for ledger in self.ledgers if ledger.has_wrong_data])
-
-    @property
-    def hot_key_harm(self) -> list[str]:
-        """A line for each kind of harm to the keys of the mixed workload."""
-        return [line for keys in self.hot_keys for line in keys.describe_harm(self.history.start)]
+        return any(data.harm for data in self.data)
 
     @cached_property
     def data_problems(self) -> tuple[str, ...]:
         """Lines about the writes that are missing, changed or unreadable, worst first."""
-        unread = self._describe([ledger for ledger in self.ledgers if not ledger.has_wrong_data])
-        unread += [keys.describe_unread() for keys in self.hot_keys if keys.unread]
-        return (*self.ledger_harm, *self.hot_key_harm, *unread)
-
-    def _describe(self, ledgers: list[LedgerFindings]) -> list[str]:
-        fault_at = fault_began_at(self.history)
-        return [line for ledger in ledgers for line in describe_problems(ledger, fault_at)]
+        harm = [line for data in self.data for line in data.harm]
+        return (*harm, *(line for data in self.data for line in data.unread))
 
     @property
     def rot_harm(self) -> list[str]:
@@ -214,10 +190,12 @@ class TrialFindings:
     def recovery(self) -> RecoveryBounds:
         """How long the system took to work again, with all its services and the right data."""
         bounds = with_restarts(check_recovery(self.history), self.rots, self.history)
-        unread = (*self.data_problems, *unseen_returns(self.history, self.stores))
+        unseen = [line for data in self.data for line in data.describe_unseen_returns()]
+        unread = (*self.data_problems, *unseen)
         problems = (*self.lasting_problems, *bounds.problems, *unread)
         if unread:
-            bounds = without_data(bounds, self.history, self.stores)
+            read_times = [at for data in self.data for at in data.read_times()]
+            bounds = without_data(bounds, self.history, read_times)
         if problems:
             return msgspec.structs.replace(
                 bounds, at_most_s=None, problems=problems, last_problem=""

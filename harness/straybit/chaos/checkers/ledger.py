@@ -9,12 +9,10 @@ A read that fails shows nothing either way. A changed value is wrong whenever it
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Collection, Iterable, Sequence
+from collections.abc import Collection, Iterable
 
 import msgspec
 
-from straybit.chaos.checkers.duplicates import describe_duplicates
-from straybit.chaos.checkers.keys.harm import describe_hot_keys
 from straybit.chaos.checkers.readings import Reading, StoreLog, count_copies, find_owed
 from straybit.chaos.durations import format_duration
 from straybit.chaos.history.operations import Operation, StoreLayout, TrialStage
@@ -28,6 +26,7 @@ MIN_EXPIRY_STEPS = 3
 class LedgerFindings(msgspec.Struct, frozen=True, kw_only=True):
     """What became of the acknowledged writes to one store."""
 
+    store: str = ""
     acknowledged: int
     intact: tuple[Operation, ...] = ()
     lost: tuple[Operation, ...] = ()
@@ -96,6 +95,7 @@ def check_ledger(store: StoreLog) -> LedgerFindings:
     writes = [write for key, write in store.promised.items() if key not in expired]
     doubtful = lost | changed | shown_nowhere
     return LedgerFindings(
+        store=store.layout.name,
         acknowledged=len(writes),
         intact=tuple(write for write in writes if audit and write.key not in doubtful),
         lost=tuple(write for write in writes if write.key in lost),
@@ -143,9 +143,12 @@ def fault_began_at(history: TrialHistory) -> float:
     return min((period.began for period in history.periods), default=history.start)
 
 
-def describe_problems(ledger: LedgerFindings, fault_at: float) -> list[str]:
+def describe_problems(
+    ledger: LedgerFindings, fault_at: float, *, names_store: bool = False
+) -> list[str]:
     """Return a line for the lost writes, the changed ones, and those that could not be read."""
-    lost_on = ", ".join(ledger.lost_on) or "every node"
+    every_node = f"every node of {ledger.store}" if names_store else "every node"
+    lost_on = ", ".join(ledger.lost_on) or every_node
     changed_on = ", ".join(ledger.changed_on)
     error = next(iter(ledger.unreadable.values()), "")
     changed = [write for write in ledger.changed if write.is_ok]
@@ -172,54 +175,10 @@ def describe_problems(ledger: LedgerFindings, fault_at: float) -> list[str]:
     return lines
 
 
-def describe_data(history: TrialHistory) -> str:
-    """Say what was checked, such as `212 acknowledged writes are intact, read through 3 nodes`."""
-    if not history.stores:
-        return f"no data was checked: {history.why_no_data or 'add `write` and `read`'}"
-    stores = store_logs(history)
-    lines = [_describe_ledgers(history, [check_ledger(store) for store in stores if store.audit])]
-    lines += filter(None, map(describe_duplicates, stores))
-    problems, remarks = describe_hot_keys(history)
-    return "; ".join(dict.fromkeys([*problems, *lines, *remarks]))
-
-
-def _describe_ledgers(history: TrialHistory, ledgers: Sequence[LedgerFindings]) -> str:
-    fault_at = fault_began_at(history)
-    lines = [line for ledger in ledgers for line in describe_problems(ledger, fault_at)]
-    count = sum(ledger.acknowledged for ledger in ledgers)
-    if not count:
-        return "no data was checked: nothing was read back"
-    out_of_reach = sum(ledger.out_of_reach for ledger in ledgers)
-    count -= out_of_reach
-    if count and not lines:
-        subject = "write is" if count == 1 else "writes are"
-        nodes = _name_nodes(sorted({node for ledger in ledgers for node in ledger.read_through}))
-        lines.append(f"{count:,} acknowledged {subject} intact, read through {nodes}")
-        if shards := [node for store in history.stores for node in shards_of(store)]:
-            lines.append(f"not checked as replicas: {', '.join(shards)}")
-    if out_of_reach:
-        prefix = "" if count else "no data was checked: "
-        lines.append(f"{prefix}{out_of_reach:,} of the acknowledged writes could not be read")
-    if expired := sum(ledger.expired for ledger in ledgers):
-        lines.append(f"{expired:,} older writes had expired, and were not checked")
-    for store in history.stores:
-        if store.why_stopped:
-            lines.append(store.why_stopped)
-        if store.deleted:
-            lines.append(f"straybit deleted {len(store.deleted):,} of its objects to make room")
-    for ledger in ledgers:
-        lines += [f"{node} was not read: {error}" for node, error in ledger.unreadable.items()]
-    return "; ".join(lines)
-
-
 def shards_of(store: StoreLayout) -> list[str]:
     """Return the nodes that may lack any write, as long as another node has it."""
     checked = set(store.replicas).union(*store.holders.values())
     return [node for node in store.readers if node not in checked]
-
-
-def _name_nodes(nodes: Sequence[str]) -> str:
-    return nodes[0] if len(nodes) == 1 else f"{len(nodes)} nodes"
 
 
 def _describe_origin(writes: Iterable[Operation], fault_at: float) -> str:

@@ -15,10 +15,9 @@ from operator import attrgetter
 
 import msgspec
 
-from straybit.chaos.checkers.readings import StoreLog
 from straybit.chaos.checkers.symptoms import has_only_workload_noticed
 from straybit.chaos.durations import format_duration
-from straybit.chaos.history.operations import Origin, TrialStage
+from straybit.chaos.history.operations import TrialStage
 from straybit.chaos.history.records import (
     FaultPeriod,
     ProbeResult,
@@ -179,35 +178,13 @@ def _seconds(history: TrialHistory, since: float, until: float) -> float:
 
 
 def without_data(
-    bounds: RecoveryBounds, history: TrialHistory, stores: Sequence[StoreLog]
+    bounds: RecoveryBounds, history: TrialHistory, times: Sequence[float]
 ) -> RecoveryBounds:
-    """Raise the lower bound to the last reading of the workload's data, which was incomplete."""
-    times = [read.began for store in stores for read in store.audit.values()]
-    if history.hot_keys:
-        times += [read.began for read in history.log if read.origin is Origin.MIXED]
+    """Raise the lower bound to the last of the `times` at which incomplete data was read."""
     if history.recovery is None or not times:
         return bounds
     waited_s = max(times) - history.recovery.began
     return _raise_lower_bound(bounds, waited_s, since=history.recovery.began)
-
-
-def unseen_returns(history: TrialHistory, stores: Sequence[StoreLog]) -> list[str]:
-    """Describe the nodes that still cannot be read, and so may have lost everything.
-
-    Other probes can vouch for a node that may have a reason: a damaged file, or a new role
-    in a store where some nodes refused reads before the fault, too.
-    """
-    if history.away:
-        return []
-    lines = []
-    for store in stores:
-        may_refuse = bool(history.rot) or not store.audit.keys() <= set(store.layout.readers)
-        if may_refuse and not has_only_workload_noticed(history):
-            continue
-        for node, read in store.audit.items():
-            if read.unread and node in store.layout.readers:
-                lines.append(f"{node} cannot be read: {read.error}")
-    return lines
 
 
 def _find_turn(rounds: Sequence[ProbeRound]) -> tuple[ProbeResult | None, ProbeRound | None]:

@@ -7,10 +7,12 @@ and the record names its checker in `decided_by`. For an INVALID trial, that is 
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping
+from functools import partial
 
 from straybit.chaos.checkers.availability import count_failed_writes
+from straybit.chaos.checkers.data.catalog import DATA_CHECKERS, describe_data
+from straybit.chaos.checkers.data.protocol import DataFindings
 from straybit.chaos.checkers.findings import TrialFindings
-from straybit.chaos.checkers.ledger import describe_data
 from straybit.chaos.checkers.objects import all_answers
 from straybit.chaos.checkers.symptoms import (
     has_unattributed_problem,
@@ -38,6 +40,12 @@ def _wrong_answers(findings: TrialFindings) -> Iterator[str]:
         yield f"{answer.request} {answer.wrong}".strip()
     for stored in (*clients.stored, *clients.after_aftershock):
         yield f"{stored.request} {stored.damage}"
+
+
+def _harm_to_data(checker: type[DataFindings], findings: TrialFindings) -> Iterator[str]:
+    for data in findings.data:
+        if isinstance(data, checker):
+            yield from data.harm
 
 
 def _crashes_and_hangs(findings: TrialFindings) -> Iterator[str]:
@@ -91,8 +99,7 @@ HARM_CHECKERS: Mapping[str, Checker] = {
     "rot": lambda findings: findings.rot_harm,
     "trace": lambda findings: map(str, findings.history.sent_on),
     "answers": _wrong_answers,
-    "ledger": lambda findings: findings.ledger_harm[:1],
-    "hot-keys": lambda findings: findings.hot_key_harm,
+    **{data.checker: partial(_harm_to_data, data) for data in DATA_CHECKERS},
     "liveness": _crashes_and_hangs,
 }
 CHECKERS: Mapping[str, Checker] = {

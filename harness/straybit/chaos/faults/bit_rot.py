@@ -7,8 +7,9 @@ from collections.abc import Sequence
 from straybit.chaos.disks import FileDamage, RotAim
 from straybit.chaos.faults.fault import Fault
 from straybit.chaos.site import Site
-from straybit.chaos.workload.runner import Workload
-from straybit.chaos.workload.session import StoreSession
+from straybit.chaos.workload.once.keys import UniqueKeys
+from straybit.chaos.workload.once.workload import unique_keys
+from straybit.chaos.workload.workload_set import WorkloadSet
 from straybit.quoting import gate
 from straybit_faults.flip import FlipIdError
 
@@ -44,16 +45,16 @@ class _Rot(Fault):
         self.is_control = rot.control
         self.needs_trial = damage.needs_trial
         self.damage = damage
-        self._sessions: Sequence[StoreSession] = ()
+        self._written: Sequence[UniqueKeys] = ()
 
     def prepare(self) -> None:
         self.damage.prepare()
 
-    def aim(self, workload: Workload) -> None:
-        self._sessions = workload.sessions
+    def aim(self, workloads: WorkloadSet) -> None:
+        self._written = unique_keys(workloads)
 
     def apply(self) -> None:
-        self.damage.inflict(self._sessions)
+        self.damage.inflict(self._written)
 
     def receipts(self) -> list[str]:
         return [str(self.damage.history.receipt)]

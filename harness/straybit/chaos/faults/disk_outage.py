@@ -7,8 +7,9 @@ from collections.abc import Sequence
 
 from straybit.chaos.disks import NodeDisks
 from straybit.chaos.faults.fault import Fault
-from straybit.chaos.workload.runner import Workload
-from straybit.chaos.workload.session import StoreSession
+from straybit.chaos.workload.once.keys import UniqueKeys
+from straybit.chaos.workload.once.workload import unique_keys
+from straybit.chaos.workload.workload_set import WorkloadSet
 
 
 class DiskEvent(ABC):
@@ -16,7 +17,7 @@ class DiskEvent(ABC):
 
     def __init__(self, disks: NodeDisks) -> None:
         self.disks = disks
-        self.sessions: Sequence[StoreSession] = ()
+        self.written: Sequence[UniqueKeys] = ()
         self.receipts: dict[str, str] = {}
         self.has_happened = False
 
@@ -40,9 +41,9 @@ class DiskOutage(Fault):
         if self._node == self._event.disks.nodes[0]:
             self._event.disks.prepare()
 
-    def aim(self, workload: Workload) -> None:
+    def aim(self, workloads: WorkloadSet) -> None:
         """See Fault."""
-        self._event.sessions = workload.sessions
+        self._event.written = unique_keys(workloads)
 
     def apply(self) -> None:
         """If this fails, the nodes stay down until the teardown has put their volumes back."""

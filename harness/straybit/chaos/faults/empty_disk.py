@@ -17,7 +17,7 @@ from straybit.chaos.faults.fault import Fault
 from straybit.chaos.history.operations import TrialStage
 from straybit.chaos.instruments import HealthProbe
 from straybit.chaos.site import Site
-from straybit.chaos.workload.session import StoreSession
+from straybit.chaos.workload.once.keys import UniqueKeys
 from straybit.chaos.workload.values import KEY_OR_VALUE_PATTERN, key_of
 from straybit_faults.disk.private.protocol import DiskUsage
 
@@ -45,7 +45,7 @@ class _Replacement(DiskEvent):
 
     def happen(self) -> None:
         disks = self.disks
-        self.holdings = {node: _Holding(node, disks, self.sessions) for node in disks.nodes}
+        self.holdings = {node: _Holding(node, disks, self.written) for node in disks.nodes}
         disks.halt()
         for node, holding in self.holdings.items():
             holding.search_files()
@@ -57,20 +57,20 @@ class _Replacement(DiskEvent):
 class _Holding:
     """What one node had of the workload's data."""
 
-    def __init__(self, node: str, disks: NodeDisks, sessions: Sequence[StoreSession]) -> None:
+    def __init__(self, node: str, disks: NodeDisks, written: Sequence[UniqueKeys]) -> None:
         self._node = node
         self._disks = disks
-        self._sessions = sessions
-        self._shown: dict[StoreSession, set[str]] = {}
-        for session in sessions:
-            if node in session.layout.readers and not session.store.reads_singly:
-                self._shown[session] = set(session.so_far().promised) - self._lacked(session)
+        self._written = written
+        self._shown: dict[UniqueKeys, set[str]] = {}
+        for unique in written:
+            if node in unique.layout.readers and not unique.path.reads_singly:
+                self._shown[unique] = set(unique.so_far().promised) - self._lacked(unique)
         self._in_files: set[str] = set()
         self._owed_to_files: set[str] = set()
         self._not_in_files: set[str] = set()
 
-    def _lacked(self, session: StoreSession) -> set[str]:
-        reading = session.read_everywhere(TrialStage.INTERLUDE)[self._node]
+    def _lacked(self, unique: UniqueKeys) -> set[str]:
+        reading = unique.read_everywhere(TrialStage.INTERLUDE)[self._node]
         return {*reading.missing, *reading.unread}
 
     def _search(self) -> set[str]:
@@ -79,9 +79,9 @@ class _Holding:
     def search_files(self) -> None:
         """Files may also have the remains of failed writes and of earlier runs."""
         live: set[str] = set()
-        for session in self._sessions:
-            if session not in self._shown:
-                live.update(session.so_far().promised, session.store.quota.keys())
+        for unique in self._written:
+            if unique not in self._shown:
+                live.update(unique.so_far().promised, unique.store.quota.keys())
         self._in_files = self._search()
         self._owed_to_files = {mark for mark in self._in_files if key_of(mark) in live}
         self._not_in_files = set(self._owed_to_files)
@@ -92,13 +92,13 @@ class _Holding:
             self._not_in_files -= self._search()
         had = set(map(key_of, self._owed_to_files))
         lacks = set(map(key_of, self._not_in_files))
-        for session in self._sessions:
-            store, now = session.so_far(), session.clock.now()
-            lacks -= session.store.quota.deleted
+        for unique in self._written:
+            store, now = unique.so_far(), unique.clock.now()
+            lacks -= unique.store.quota.deleted
             lacks -= {key for key in store.puts if store.may_have_expired(key, now)}
-        for session, keys in self._shown.items():
+        for unique, keys in self._shown.items():
             had |= keys
-            lacks |= keys & self._lacked(session)
+            lacks |= keys & self._lacked(unique)
         if not lacks:
             return []
         return [f"{self._node} lacks {len(lacks):,} of the {len(had):,} writes that it had"]

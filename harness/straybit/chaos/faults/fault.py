@@ -10,7 +10,7 @@ from contextlib import AbstractContextManager, ExitStack, contextmanager, nullco
 from straybit.chaos.disks import FileDamage
 from straybit.chaos.history.records import FaultPeriod, ProbeResult
 from straybit.chaos.instruments import HealthProbe, InstrumentedSystem
-from straybit.chaos.workload.runner import Workload
+from straybit.chaos.workload.workload_set import WorkloadSet
 from straybit.target import Time
 from straybit_faults.flip import Flip
 from straybit_faults.receipt import Receipt
@@ -66,7 +66,7 @@ class Fault(ABC):
     def prepare(self) -> None:  # noqa: B027 - optional
         """Do what must come before the workload, and before the check of the steady state."""
 
-    def aim(self, workload: Workload) -> None:  # noqa: B027 - optional
+    def aim(self, workloads: WorkloadSet) -> None:  # noqa: B027 - optional
         """Look at what the workload has stored, just before `apply`."""
 
     @abstractmethod
@@ -100,7 +100,7 @@ class Fault(ABC):
         """Return whether the test has replaced its service, which leaves nothing to revert."""
         return False
 
-    def provoke(self, workload: Workload | None) -> bool:
+    def provoke(self, workloads: WorkloadSet | None) -> bool:
         """Send the traffic that the fault waits for. Return False to leave that to the trial."""
         return False
 

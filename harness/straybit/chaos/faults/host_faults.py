@@ -191,7 +191,7 @@ class _Outage(_OnHost):
                 outage._try_revert()
             if not isinstance(error, StillRunningError):
                 raise
-            message = f"INVALID: {self.name} could not be applied: {error}"
+            message = f"{self.name} could not be applied: {error}"
             raise UnappliedFaultError(message, retry=Retry.AGAIN) from error
         for outage in outages:
             outage._note_effect()

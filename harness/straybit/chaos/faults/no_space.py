@@ -17,7 +17,8 @@ from straybit.chaos.faults.fault import Fault
 from straybit.chaos.history.operations import Operation, StoreLayout
 from straybit.chaos.instruments import HealthProbe
 from straybit.chaos.site import Site
-from straybit.chaos.workload.runner import Workload
+from straybit.chaos.workload.once.workload import unique_keys
+from straybit.chaos.workload.workload_set import WorkloadSet
 from straybit_faults.flip import FlipIdError
 
 WRITING_S = 0.5
@@ -51,7 +52,7 @@ class NoSpace(Fault):
         self._host = host
         self._free = free
         self._clock = site.clock
-        self._workload: Workload | None = None
+        self._workloads: WorkloadSet | None = None
         self._began = 0.0
         self._receipt = ""
         self._sign = ""
@@ -62,9 +63,9 @@ class NoSpace(Fault):
         """See Fault."""
         self._disks.prepare()
 
-    def aim(self, workload: Workload) -> None:
+    def aim(self, workloads: WorkloadSet) -> None:
         """See Fault."""
-        self._workload = workload
+        self._workloads = workloads
 
     def apply(self) -> None:
         """See Fault."""
@@ -85,17 +86,17 @@ class NoSpace(Fault):
         self._clock.wait_until(has_sign, timeout_s, every_s=0.2)
 
     def _find_symptom(self) -> str:
-        sessions = self._workload.sessions if self._workload else ()
-        by_store = (find_signs(one.layout, one.operations(), self._began) for one in sessions)
+        written = unique_keys(self._workloads) if self._workloads else ()
+        by_store = (find_signs(one.layout, one.operations(), self._began) for one in written)
         return next(itertools.chain(*by_store), "")
 
     def _write_more(self) -> None:
-        workload = self._workload
-        if workload is None or any(session.layout.why_stopped for session in workload.sessions):
+        workloads = self._workloads
+        if workloads is None or any(one.layout.why_stopped for one in workloads):
             return
         deadline = self._clock.now() + WRITING_S
-        while self._clock.now() < deadline and not workload.must_wait():
-            workload.write_everywhere()
+        while self._clock.now() < deadline and not workloads.must_wait():
+            workloads.write_now()
 
     def receipts(self) -> list[str]:
         """See Fault."""

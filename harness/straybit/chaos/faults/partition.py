@@ -102,7 +102,7 @@ class Partition:
         """
         self._undo.close()
         if self.dropped == 0:
-            raise InvalidTrial(f"INVALID: {_describe_unfelt(self.links)}")
+            raise InvalidTrial(_describe_unfelt(self.links))
 
 
 @dataclass(frozen=True)

@@ -13,8 +13,8 @@ from straybit.chaos.disks import NodeDisks
 from straybit.chaos.faults.disk_outage import DiskEvent, DiskOutage, format_size
 from straybit.chaos.faults.fault import Fault
 from straybit.chaos.site import Site
+from straybit.chaos.workload.once.keys import UniqueKeys
 from straybit.chaos.workload.pacer import Pacer
-from straybit.chaos.workload.session import StoreSession
 from straybit.chaos.workload.values import digits_of
 from straybit_faults.disk.private.protocol import CutResult, FileLoss
 
@@ -52,8 +52,8 @@ class _Cut(DiskEvent):
 
     def happen(self) -> None:
         disks = self.disks
-        pattern = "|".join(digits_of(session.run) for session in self.sessions)
-        with _hurrying(self.sessions):
+        pattern = "|".join(digits_of(unique.run) for unique in self.written)
+        with _hurrying(self.written):
             disks.halt()
         without_data = [
             node
@@ -82,34 +82,34 @@ class _Cut(DiskEvent):
                 )
 
     def _is_replica(self, node: str) -> bool:
-        own_copies = (session for session in self.sessions if not session.store.reads_singly)
-        return any(node in session.layout.replicas for session in own_copies)
+        own_copies = (unique for unique in self.written if not unique.path.reads_singly)
+        return any(node in unique.layout.replicas for unique in own_copies)
 
 
 @contextmanager
-def _hurrying(sessions: Sequence[StoreSession]) -> Iterator[None]:
+def _hurrying(written: Sequence[UniqueKeys]) -> Iterator[None]:
     """Write without pauses. In the time that a kill takes, a store's timer could sync the rest.
 
     Objects are left alone: their syncs would commit the names of all files before them.
     """
     with ExitStack() as stack:
-        for session in sessions:
-            if not (session.store.has_own_probe or session.layout.why_stopped):
-                _hurry(session, stack.enter_context(closing(Pacer(session.clock))))
+        for unique in written:
+            if not (unique.store.stores_objects or unique.layout.why_stopped):
+                _hurry(unique, stack.enter_context(closing(Pacer(unique.clock))))
         yield
 
 
-def _hurry(session: StoreSession, pacer: Pacer) -> None:
+def _hurry(unique: UniqueKeys, pacer: Pacer) -> None:
     def write(node: str) -> float:
-        session.write(node)
+        unique.write(node)
         return HURRIED_PAUSE_S
 
-    latest = {write.node: write for write in session.so_far().writes}
+    latest = {write.node: write for write in unique.so_far().writes}
     nodes = [node for node, write in latest.items() if write.is_ok]
-    under_way = len(session.acknowledged) + HURRIED_WRITERS
+    under_way = len(unique.acknowledged) + HURRIED_WRITERS
     for node in itertools.islice(itertools.cycle(nodes), max(HURRIED_WRITERS, len(nodes))):
         pacer.repeat(partial(write, node), after_s=0)
-    session.clock.wait_until(lambda: len(session.acknowledged) >= under_way, 1.0, every_s=0.01)
+    unique.clock.wait_until(lambda: len(unique.acknowledged) >= under_way, 1.0, every_s=0.01)
 
 
 class _Powerless(DiskOutage):

@@ -12,7 +12,7 @@ from straybit.backends.clock import LIVE
 from straybit.chaos.errors import UnsupportedError
 from straybit.chaos.faults.fault import Fault
 from straybit.chaos.site import Site
-from straybit.chaos.workload.runner import Workload
+from straybit.chaos.workload.workload_set import WorkloadSet
 from straybit_faults.flip import FlipIdError
 from straybit_faults.names import suggest_alternatives
 
@@ -113,7 +113,7 @@ class _Provocation(Fault):
         self._ends_at = LIVE.now() + self._lasts_s
         self._repeats_at = math.inf
 
-    def provoke(self, workload: Workload | None) -> bool:
+    def provoke(self, workloads: WorkloadSet | None) -> bool:
         now = LIVE.now()
         if now >= self._ends_at:
             self.revert()
@@ -125,8 +125,8 @@ class _Provocation(Fault):
         if next(self._turns) == "traffic":
             return False
         is_node_away = self._ends_at != math.inf  # a write could hang, and delay its return
-        if workload is not None and workload.must_wait() and not is_node_away:
-            workload.write_everywhere()
+        if workloads is not None and workloads.must_wait() and not is_node_away:
+            workloads.write_now()
         return True
 
     def receipts(self) -> Sequence[str]:

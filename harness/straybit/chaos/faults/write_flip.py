@@ -13,14 +13,16 @@ from __future__ import annotations
 
 import logging
 from collections import deque
+from collections.abc import Sequence
 
 import msgspec
 
 from straybit.chaos.errors import UnsupportedError
 from straybit.chaos.faults.link_fault import LinkFault
 from straybit.chaos.instruments import InstrumentedSystem
-from straybit.chaos.workload.runner import Workload
-from straybit.chaos.workload.values import VALUE_LENGTH
+from straybit.chaos.workload.once.workload import WriteOnce
+from straybit.chaos.workload.values import VALUE_LENGTH, prefix_of, searchable_run
+from straybit.chaos.workload.workload_set import WorkloadSet, on_each_store
 from straybit_faults.receipt import Receipt
 
 _LOG = logging.getLogger("straybit.targets")
@@ -49,28 +51,36 @@ class WriteFlip(LinkFault):
         self._writes_left = SEARCHED_WRITES
         self._seconds_left = SEARCH_S
 
-    def provoke(self, workload: Workload | None) -> bool:
+    def provoke(self, workloads: WorkloadSet | None) -> bool:
         """See Fault. Raises UnsupportedError if there is no workload."""
         if self._has_matched:
             return False
-        if workload is None:
+        if workloads is None:
             raise UnsupportedError(
                 "write=True needs a workload: add `s3`, or `write` and `read`, to x-straybit, "
                 "and do not set --straybit-max-writes to 0"
             )
+        writers = workloads.of_type(WriteOnce)
         if not self._is_armed:
-            workload.use_checksum(self._checksum)
-            aim = {"text": workload.mark_new_writes(), "id_length": VALUE_LENGTH}
+            aim = {"text": self._mark_new_writes(writers), "id_length": VALUE_LENGTH}
             self._arm(self._toxic.attributes | aim)
         elif self._writes_left <= 0 and self._seconds_left <= 0 and self._sizes:
             self._take_next_aim()
         began = self._clock.now()
-        before = workload.acknowledged_count
-        workload.write_for_flip()
+        before = _count_acknowledged(writers)
+        on_each_store(WriteOnce.write_for_flip, writers)
         self._clock.pause(WRITE_INTERVAL_S)
-        self._writes_left -= workload.acknowledged_count - before
+        self._writes_left -= _count_acknowledged(writers) - before
         self._seconds_left -= self._clock.now() - began
         return True
+
+    def _mark_new_writes(self, writers: Sequence[WriteOnce]) -> str:
+        """Return a text with which every value begins from now on, and no earlier one."""
+        run = searchable_run(writers[0].store.new_run())
+        for writer in writers:
+            writer.keys.run = run
+            writer.keys.checksum = self._checksum
+        return prefix_of(run)
 
     def apply(self) -> None:
         """See Fault. The toxic is only added with the first write."""
@@ -109,3 +119,7 @@ class WriteFlip(LinkFault):
         self._writes_left = WRITES_PER_BURST
         self._seconds_left = BURST_S
         self._arm({"burst": self._sizes.popleft(), "bit": 0, "control": self._flip.control})
+
+
+def _count_acknowledged(writers: Sequence[WriteOnce]) -> int:
+    return sum(len(writer.keys.acknowledged) for writer in writers)

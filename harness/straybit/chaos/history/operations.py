@@ -37,6 +37,11 @@ class Origin(StrEnum):
     """The uploads that carry a trial's flips."""
     TEST = "test"
 
+    @property
+    def is_workload(self) -> bool:
+        """Whether it is one of the workloads."""
+        return self not in (Origin.PROBE, Origin.TRAFFIC, Origin.TEST)
+
 
 class Status(StrEnum):
     """How a request ended. It is REFUSED only if it certainly had no effect."""
@@ -148,7 +153,7 @@ class Operation(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
 
 
 class StoreLayout(msgspec.Struct, kw_only=True):
-    """Where one store kept the workload's data before the fault, and how the workload used it."""
+    """Where one store kept a workload's data before the fault, and how the workload used it."""
 
     name: str = ""
     writers: tuple[str, ...] = ()
@@ -163,12 +168,20 @@ class StoreLayout(msgspec.Struct, kw_only=True):
     """For a writer, the nodes that showed all writes through it."""
     copies: int = 1
     """The smallest number of nodes that showed a write before the fault."""
+    server_count: int = 1
+    """How many reads in a row meet every server behind a node."""
+    reads_own_copies: bool = False
+    """Whether a read shows the node's own copy, and not what an application would get."""
+    left_out: dict[str, str] = {}
+    """The reason for each kind of operation that did not work alone, and for each node."""
     keeps_data_s: float | None = None
     """The age at which a write may expire."""
     first_event: int = 0
     """Writes that were invoked before this are from an earlier trial."""
     last_audit: int | None = None
     """The event with which the last reading of all writes through every node began."""
+    overdue_from: int | None = None
+    """The event from which the reads of that audit came after the budget for catching up."""
     left_down: tuple[str, ...] = ()
     """The nodes that this audit skipped, because the test had left them down."""
     deleted: tuple[str, ...] = ()
@@ -176,26 +189,6 @@ class StoreLayout(msgspec.Struct, kw_only=True):
     why_stopped: str = ""
     """Why the steady writes ended early, at the time `stopped_at`."""
     stopped_at: float = 0.0
-
-
-class HotKeyLayout(msgspec.Struct, kw_only=True):
-    """How the mixed workload used some nodes that share their keys."""
-
-    name: str = ""
-    writers: tuple[str, ...] = ()
-    readers: tuple[str, ...] = ()
-    """The nodes that showed all writes before the fault."""
-    server_count: int = 1
-    """How many reads in a row meet every server behind a node."""
-    keeps_data_s: float | None = None
-    left_out: dict[str, str] = {}
-    """The reason for each kind of operation that did not work alone, and for each node."""
-    last_audit: int | None = None
-    """The event after which nothing was written, and all keys were read through every node."""
-    overdue_from: int | None = None
-    """The event from which the reads of that audit came after the budget for catching up."""
-    left_down: tuple[str, ...] = ()
-    why_stopped: str = ""
 
 
 def digest_of(value: bytes) -> str:

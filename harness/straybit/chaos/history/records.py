@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import msgspec
 
-from straybit.chaos.history.operations import HotKeyLayout, Operation, StoreLayout, TrialStage
+from straybit.chaos.history.operations import Operation, StoreLayout, TrialStage
 from straybit.chaos.history.rot import RotHistory
 from straybit.compat.clusters import HistoryAttributes
 from straybit.lost_time import LostTime
@@ -22,6 +22,8 @@ TESTS_OWN_PROBE = "straybit_steady"
 """The name of the probe with which a test replaces those of the system."""
 WORKLOAD_PROBE = "workload"
 """The name of the probe that reports how the workload has felt a fault."""
+WRITE_PROBE = "write"
+"""The name of the probe that checks whether each kind of operation works again."""
 AUDIT_PROBE = "read"
 """The name of the probe that reads all writes of the workload."""
 
@@ -289,7 +291,7 @@ class TrialHistory(msgspec.Struct, HistoryAttributes, kw_only=True):
     """What a user's own traffic has reported. It tells only its verdicts, and not its requests."""
     stores: list[StoreLayout] = []
     """The stores of the workload."""
-    hot_keys: list[HotKeyLayout] = []
+    hot_keys: list[StoreLayout] = []
     """The stores of the mixed workload."""
     why_no_data: str = ""
     """Why there was no workload, although the system has a store."""

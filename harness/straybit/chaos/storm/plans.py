@@ -102,7 +102,9 @@ class DrawnPlans:
             source = PlanSource(steps)
             if leader:
                 by_position = self._aim(possible, positions_as_source(len(order)))
-                source = PlanSource(by_position, leader_among=self.nodes)
+                source = PlanSource(
+                    by_position, leader_among=self.nodes, store=self._name_of_leaders_store()
+                )
             splits = [step.fault for step in steps if isinstance(step.fault, Split)]
             # In the model of S3, not all nodes have a link to each other.
             if all(split.links_on(self._site) for split in splits):
@@ -110,7 +112,7 @@ class DrawnPlans:
 
     def _find_leader(self) -> str:
         try:
-            leader = self._site.commands.leader(cut_off=())
+            leader = self._site.leader(self._leader_candidates())
         except UnsupportedError:
             return ""
         except InvalidTrial as error:
@@ -121,6 +123,15 @@ class DrawnPlans:
             return ""
         self._had_leader = True
         return leader
+
+    def _leader_candidates(self) -> Collection[str]:
+        """A storm on some nodes of a store still asks all of them, since any one may lead."""
+        return self._site.store_with_leader(self.nodes).nodes
+
+    def _name_of_leaders_store(self) -> str | None:
+        """Return the argument with which `cluster.leader` finds the same leader."""
+        store = self._site.store_with_leader(self.nodes)
+        return None if store is self._site.store_with_leader(self._site.nodes()) else store.name
 
     def _on_possible_nodes(self, step: DrawnStep, order: Sequence[str]) -> DrawnStep:
         possible = [order.index(node) for node in self.victims[step.kind]]

@@ -29,7 +29,7 @@ plan = [
 ]"""
 _PLAN_WITH_LEADER = """\
 def plan():
-    leader = cluster.leader()
+    leader = cluster.leader({store})
     nodes = sorted({nodes!r}, key=lambda node: node != leader)
     return [  # nodes[0] is the leader
 {steps}
@@ -43,6 +43,8 @@ class PlanSource:
 
     steps: Sequence[Step]
     leader_among: Sequence[str] = ()
+    store: str | None = None
+    """The argument of `cluster.leader`."""
 
 
 class _Expression(str):
@@ -64,7 +66,10 @@ def write_test(
     steps = "\n".join(f"{_write_step(step)}," for step in plan.steps)
     definition = _FIXED_PLAN.format(steps=_indent(steps, 1))
     if plan.leader_among:
-        definition = _PLAN_WITH_LEADER.format(nodes=[*plan.leader_among], steps=_indent(steps, 2))
+        store = "" if plan.store is None else repr(plan.store)
+        definition = _PLAN_WITH_LEADER.format(
+            store=store, nodes=[*plan.leader_among], steps=_indent(steps, 2)
+        )
     calls = "\n".join(f"trial.{method}()" for method in expectations)
     return _TEST.format(
         imports=_write_imports(plan.steps),

@@ -10,6 +10,8 @@ from typing import NoReturn, Self
 
 import msgspec
 
+from straybit.chaos.checkers.data.catalog import require_promise, workload_for
+from straybit.chaos.checkers.data.protocol import Promise
 from straybit.chaos.checkers.findings import TrialFindings
 from straybit.chaos.errors import InvalidTrial, LateHarmError, TrialFailed, UnsupportedError
 from straybit.chaos.faults.plan import Step
@@ -26,18 +28,11 @@ from straybit.chaos.trial.audit import MIN_CATCH_UP_S
 from straybit.chaos.trial.budgets import budgets_with, to_seconds
 from straybit.chaos.trial.trial import Trial
 from straybit.chaos.trial.trials import Trials
-from straybit.chaos.trial.workloads import MIXED, Workloads
+from straybit.chaos.trial.workloads import Workloads
 from straybit.journal.storms import RoundVerdict, StormRecord, StormRound
 
 MAX_LAST_ROUNDS = 3
 """How often the last round is tried, until it has a verdict."""
-
-_PROMISES = {
-    "expect_fresh_reads": data_expectations.check_fresh_reads,
-    "expect_fresh_listings": data_expectations.check_fresh_listings,
-    "expect_linearizable": data_expectations.check_linearizable,
-    "expect_no_duplicates": data_expectations.check_no_duplicates,
-}
 
 
 class StormTrial:
@@ -67,7 +62,7 @@ class StormTrial:
         self.record = _new_record(storm, trials, self._drawn)
         self._rounds = Rounds(self.record, site, trials=trials, new_trial=new_trial)
         self._plans: dict[int, RoundPlan] = {}
-        self._unchecked: dict[str, dict[str, str]] = {}
+        self._unchecked: dict[Promise, dict[str, str]] = {}
         """For each expected promise, why some trials have no verdict on it, by their ids."""
         self._block = trials.with_blocks.track("trial", self._run_after_block())
 
@@ -88,7 +83,7 @@ class StormTrial:
     def __getattr__(self, name: str) -> NoReturn:
         if name.startswith("_") or not callable(getattr(Trial, name, None)):
             raise AttributeError(f"a storm has no attribute {name!r}")
-        methods = ", ".join(["expect_recovered", *_PROMISES])
+        methods = ", ".join(["expect_recovered", *Promise])
         raise UnsupportedError(f"a storm runs by itself, and has no {name}. It has {methods}")
 
     @contextmanager
@@ -161,8 +156,8 @@ class StormTrial:
             if not any(round_.verdict is RoundVerdict.PASSED for round_ in rounds):
                 reason = rounds[0].reason if rounds else "the storm was too short"
                 self._void(f"no round with {kind.name} has a verdict: {reason}")
-        for method in self._unchecked:
-            self._require_checked(method)
+        for promise in self._unchecked:
+            self._require_checked(promise)
 
     # -- expectations, for tests -------------------------------------------------------------------
 
@@ -194,50 +189,51 @@ class StormTrial:
 
     def expect_fresh_reads(self) -> None:
         """Check `Trial.expect_fresh_reads` in each round. Most of them must have a verdict."""
-        self._expect("expect_fresh_reads")
+        self._expect(Promise.FRESH_READS)
 
     def expect_fresh_listings(self) -> None:
         """Check `Trial.expect_fresh_listings` in the same way."""
-        self._workloads.require(MIXED)
-        self._expect("expect_fresh_listings")
+        self._expect(Promise.FRESH_LISTINGS)
 
     def expect_linearizable(self) -> None:
         """Check `Trial.expect_linearizable` in the same way."""
-        self._workloads.require(MIXED)
-        self._expect("expect_linearizable")
+        self._expect(Promise.LINEARIZABILITY)
 
     def expect_no_duplicates(self) -> None:
         """Check `Trial.expect_no_duplicates` in the same way."""
-        self._expect("expect_no_duplicates")
+        self._expect(Promise.NO_DUPLICATES)
 
-    def _expect(self, method: str) -> None:
-        self._unchecked[method] = {}
+    def _expect(self, promise: Promise) -> None:
+        self._workloads.require(workload_for(promise))
+        self._unchecked[promise] = {}
         for number, history in self._rounds.histories.items():
-            if failure := self._check(method, history):
+            if failure := self._check(promise, history):
                 self._fail(number, failure)
-        self._require_checked(method)
+        self._require_checked(promise)
 
     def _review(self, history: TrialHistory) -> str:
-        return "\n".join(filter(None, (self._check(method, history) for method in self._unchecked)))
+        return "\n".join(
+            filter(None, (self._check(promise, history) for promise in self._unchecked))
+        )
 
-    def _check(self, method: str, history: TrialHistory) -> str:
+    def _check(self, promise: Promise, history: TrialHistory) -> str:
         """Return how a round has broken a promise, or an empty string."""
-        data_expectations.require_workload(history, method)
+        data_expectations.require_workload(history, promise)
         try:
-            _PROMISES[method](history)
+            require_promise(promise, history)
         except InvalidTrial as error:
-            self._unchecked[method][history.id] = error.reason
+            self._unchecked[promise][history.id] = error.reason
         except TrialFailed as failure:
             return str(failure)
         return ""
 
-    def _require_checked(self, method: str) -> None:
-        by_trial = self._unchecked[method]
+    def _require_checked(self, promise: Promise) -> None:
+        by_trial = self._unchecked[promise]
         doubts = unproven_rounds(self.record)
         for round_ in self.record.rounds:
             if round_.trial in by_trial:
                 doubts[round_.number] = by_trial[round_.trial]
-        if doubt := describe_majority(self.record, doubts, f"say nothing about {method}"):
+        if doubt := describe_majority(self.record, doubts, f"say nothing about {promise}"):
             self._void(f"{doubt}\nIn a storm, hold_s makes the faults longer.")
 
     def _void(self, reason: str) -> NoReturn:

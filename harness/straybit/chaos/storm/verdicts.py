@@ -8,16 +8,13 @@ from collections.abc import Iterator, Mapping
 import msgspec
 
 from straybit.chaos.checkers.findings import TrialFindings
-from straybit.chaos.checkers.ledger import shards_of
 from straybit.chaos.checkers.recovery import RecoveryBounds, check_recoveries
 from straybit.chaos.checkers.table import describe_harm, why_unconfirmed, why_untimed
 from straybit.chaos.checkers.timeliness import Timing, judge_recovery
 from straybit.chaos.checkers.validity import blame_host, host_problems, why_invalid
-from straybit.chaos.history.operations import Origin, Status, TrialStage
+from straybit.chaos.history.operations import Status, TrialStage
 from straybit.chaos.history.records import FaultPeriod, TrialHistory
 from straybit.journal.storms import RoundFault, RoundRecovery, RoundVerdict, StormRound
-
-EXPIRED = "they had expired, according to `keeps_data_for`"
 
 
 def judge_round(
@@ -51,24 +48,8 @@ def judge_round(
 def find_gaps(findings: TrialFindings) -> dict[str, str]:
     """Return what the workload of a round has not checked, each with its reason."""
     gaps: dict[str, str] = {}
-    history = findings.history
-    for keys in findings.hot_keys:
-        layout = keys.store.layout
-        gaps |= layout.left_out
-        if layout.why_stopped:
-            gaps["further overwrites"] = layout.why_stopped
-        if keys.expired:
-            gaps["older hot keys"] = EXPIRED
-    for store in history.stores:
-        for node in shards_of(store):
-            gaps[f"{node} as a replica"] = "it did not show every write before the fault"
-        if store.why_stopped:
-            gaps["further writes"] = store.why_stopped
-    for ledger in findings.ledgers:
-        for node, error in ledger.unreadable.items():
-            gaps[f"reads through {node}"] = error
-        if ledger.expired:
-            gaps["older writes"] = EXPIRED
+    for data in findings.data:
+        gaps |= data.find_gaps()
     return gaps
 
 
@@ -82,7 +63,7 @@ def _decide(findings: TrialFindings) -> tuple[RoundVerdict, str]:
     verdict, reason = recovery_verdict(findings, findings.recovery_limit_s)
     if verdict is not RoundVerdict.FAILED and (doubt := why_invalid(findings)):
         return RoundVerdict.UNPROVEN, doubt
-    if verdict is RoundVerdict.PASSED and not history.stores and _why_untimed(history):
+    if verdict is RoundVerdict.PASSED and not findings.data and _why_untimed(history):
         return RoundVerdict.UNPROVEN, f"{_why_untimed(history)}, and no data was checked"
     return verdict, reason
 
@@ -105,13 +86,9 @@ def _describe_harm(findings: TrialFindings) -> list[str]:
 
 def _unreadable_nodes(findings: TrialFindings) -> Iterator[str]:
     """The audit has given these the whole budget. Later rounds could not check their data."""
-    for store, ledger in zip(findings.history.stores, findings.ledgers, strict=True):
-        for node, error in ledger.unreadable.items():
-            if node in store.readers:
-                yield f"did not recover: {node} cannot be read: {error}"
-    for keys in findings.hot_keys:
-        for node, error in keys.errors.items():
-            yield f"did not recover: some hot keys cannot be read through {node}: {error}"
+    for data in findings.data:
+        for line in data.describe_unreadable():
+            yield f"did not recover: {line}"
 
 
 def recovery_verdict(findings: TrialFindings, limit_s: float) -> tuple[RoundVerdict, str]:
@@ -154,7 +131,7 @@ def _record_fault(period: FaultPeriod, kind: str, zero: float) -> RoundFault:
 def _count_operations(history: TrialHistory) -> Counter[Status]:
     statuses: Counter[Status] = Counter()
     for operation in history.log:
-        is_workload = operation.origin in (Origin.WORKLOAD, Origin.MIXED)
-        if is_workload and operation.stage is TrialStage.FAULT and operation.began >= history.start:
+        is_steady = operation.origin.is_workload and operation.stage is TrialStage.FAULT
+        if is_steady and operation.began >= history.start:
             statuses[operation.status] += 1
     return statuses

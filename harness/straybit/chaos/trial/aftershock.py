@@ -42,7 +42,8 @@ def run_aftershock(observer: Observer) -> None:
         await_no_problems(Prober(observer).check_health, clock, timeout_s, give_up=has_crashed)
         if not is_sticky:
             history.audited_aftershock = True
-            audit_data(observer, since=clock.now(), budget_s=timeout_s)
+            probing = observer.deadline(timeout_s)
+            audit_data(observer, since=clock.now(), budget_s=timeout_s, probing=probing)
         read_back_objects(observer, since=clock.now(), budget_s=history.budgets["recovered"])
     if is_sticky:
         observer.read_state()

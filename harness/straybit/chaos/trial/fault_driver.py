@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager
 
-from straybit.chaos.checkers.keys.promises import needs_more_reads
+from straybit.chaos.checkers.data.catalog import check_workloads
 from straybit.chaos.checkers.symptoms import active_unnoticed
 from straybit.chaos.errors import UnsupportedError
 from straybit.chaos.faults.fault import Fault, FaultLog, group_by_instant
@@ -116,7 +116,7 @@ class FaultDriver:
         history = self.history
         self.finish_plan()
         self._rot_watch.settle()
-        if history.hot_keys:
+        if check_workloads(history):
             self._await_telling_reads()
         history.delivery_timed_out = not self._messages.wait_delivered(self._system.sent_within_s)
         if history.delivery_timed_out or not history.receipts:
@@ -133,7 +133,7 @@ class FaultDriver:
 
         def is_enough() -> bool:
             self._observer.fetch_log()
-            return not needs_more_reads(self.history)
+            return not any(data.needs_longer_fault() for data in check_workloads(self.history))
 
         timeout_s = Prober(self._observer).symptom_timeout_s
         self._clock.wait_until(is_enough, timeout_s, every_s=READS_POLL_S)

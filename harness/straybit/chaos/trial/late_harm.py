@@ -7,18 +7,15 @@ from functools import partial
 from operator import attrgetter
 
 from straybit.backends import BackendError
-from straybit.chaos.checkers.availability import required_writers
 from straybit.chaos.checkers.findings import TrialFindings
-from straybit.chaos.checkers.ledger import check_ledger, fault_began_at
+from straybit.chaos.checkers.ledger import fault_began_at
 from straybit.chaos.errors import InvalidTrial, LateHarmError, TargetError
-from straybit.chaos.history.operations import TrialStage
 from straybit.chaos.history.records import TrialHistory
 from straybit.chaos.instruments import InstrumentedSystem
 from straybit.chaos.trial.budgets import wait_for
 from straybit.chaos.trial.deadline import Deadline
 from straybit.chaos.trial.observer import Observer
 from straybit.chaos.trial.prober import OVERRUN_FACTOR
-from straybit.chaos.workload.session import StoreSession
 from straybit.target import Backend, Exit
 from straybit_faults.client import ProxyError
 
@@ -68,7 +65,7 @@ class LateHarmWatch:
         except (BackendError, ProxyError):  # straybit's own means have failed, or are closed
             return
         if problems and (limits := observer.subject.system.limits_reached(observer.history.start)):
-            raise InvalidTrial(f"INVALID: {limits[0]}")
+            raise InvalidTrial(limits[0])
         if problems:
             raise LateHarmError(_describe(observer.history, problems))
         if problems is not None:
@@ -110,10 +107,11 @@ def _await_working(
         return problems
 
     fault_at = fault_began_at(observer.history)
-    for session in observer.workload.sessions if observer.workload else ():
-        store = session.store
-        if store.outlives_test and not (store.has_own_probe or session.layout.why_stopped):
-            problems += _try_store(session, fault_at, new_deadline)
+    for workload in observer.workloads or ():
+        if not workload.store.is_closed:
+            for later_probe in workload.later_probes(fault_at):
+                if problems := new_deadline().await_no_problems(later_probe):
+                    return problems
     return problems
 
 
@@ -125,33 +123,6 @@ def _check_health(system: InstrumentedSystem) -> Sequence[str]:
     except TargetError as error:
         return [str(error)]
     return ()
-
-
-def _try_store(
-    earlier: StoreSession, fault_at: float, new_deadline: Callable[[], Deadline]
-) -> tuple[str, ...]:
-    """Write and read as the last trial could. Only new ids count, since a test may erase data."""
-    writers = required_writers(earlier.so_far(), fault_at)
-    readers = check_ledger(earlier.so_far()).read_through
-    session = StoreSession(earlier.store, earlier.clock)
-
-    def write() -> list[str]:
-        session.write_everywhere()
-        writes = session.so_far().writes
-        if not session.acknowledged:
-            return [f"no write is acknowledged: {writes[-1].error}"]
-        errors = {write.node: write.error for write in writes}
-        refusing = set(writers) - {write.node for write in writes if write.is_ok}
-        return [f"{node} no longer takes writes: {errors[node]}" for node in sorted(refusing)]
-
-    def read() -> list[str]:
-        holdings = session.read_everywhere(TrialStage.BASELINE)
-        failed = [one for one in holdings.values() if one.error and one.node in readers]
-        lines = [f"{one.node} cannot be read: {one.error}" for one in failed]
-        return [*lines, *filter(None, [session.why_unseen(holdings)])]
-
-    problems = new_deadline().await_no_problems(write)
-    return problems or new_deadline().await_no_problems(read)
 
 
 def _describe(history: TrialHistory, problems: Sequence[str]) -> str:

@@ -43,9 +43,9 @@ class MessageWatch:
     def drive(self, link: str) -> None:
         """Send traffic, but first look for any damage that it could overwrite."""
         self._look_if_due(after_each_receipt=True)
-        workload = self._observer.workload  # a system that was not steady has none
+        workloads = self._observer.workloads  # a system that was not steady has none
         active = [fault for fault in self._faults if fault in self._log.active]
-        if self._history.unsteady or not any(fault.provoke(workload) for fault in active):
+        if self._history.unsteady or not any(fault.provoke(workloads) for fault in active):
             self._observer.drive(link)
 
     def _look_if_due(self, *, after_each_receipt: bool = False) -> None:

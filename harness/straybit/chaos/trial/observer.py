@@ -36,7 +36,7 @@ from straybit.chaos.trial.states import compare_states
 from straybit.chaos.trial.subject import Subject
 from straybit.chaos.trial.workloads import WorkloadStart
 from straybit.chaos.workload.recorder import OperationLog, Recorder, next_event
-from straybit.chaos.workload.runner import Workload
+from straybit.chaos.workload.workload_set import WorkloadSet
 from straybit.target import Answer, Backend, State, Step
 from straybit_faults.receipt import Receipt
 
@@ -70,7 +70,7 @@ class Observer:
         self.subject = subject
         self.history = history
         self.stage = TrialStage.FAULT
-        self.workload: Workload | None = None
+        self.workloads: WorkloadSet | None = None
         self._system = subject.system
         self._backend = subject.backend
         self._log = log
@@ -101,11 +101,11 @@ class Observer:
 
     def use_workload(self, start: WorkloadStart) -> None:
         """Let the history follow a workload."""
-        self.workload = start.workload
+        self.workloads = start.workloads
         self.history.why_no_data = start.why_none
-        if start.workload is not None:
-            self.history.stores = [session.layout for session in start.workload.sessions]
-            self.history.hot_keys = [session.layout for session in start.workload.mixed]
+        if start.workloads is not None:
+            for workload in start.workloads:
+                workload.join(self.history)
             self.fetch_log()
         if start.is_doubt:
             self.history.unsteady += (start.why_none,)
@@ -114,10 +114,10 @@ class Observer:
     def watching(self) -> Iterator[None]:
         """Run the workload, and watch the machine and the state, during the block."""
         with ExitStack() as stack:
-            if self.workload is not None:
+            if self.workloads is not None:
                 stack.callback(self.fetch_log)
-                stack.callback(self.workload.stop)
-                self.workload.start()
+                stack.callback(self.workloads.stop)
+                self.workloads.start()
             if self.history.traits.time_scale:  # otherwise, nothing happens between two calls
                 stack.enter_context(self.watching_machine())
                 stack.enter_context(self._system.sampling_in_background(self._keep_sample))
@@ -138,11 +138,11 @@ class Observer:
 
     def apply(self, *faults: Fault) -> None:
         """Begin one of the trial's own faults, or one group of `group_by_instant`."""
-        if self.workload is not None and faults[0].is_outage and not self.cut_off():
-            self.workload.write_unless_waiting()  # the latest writes are the easiest to lose
-        if self.workload is not None:
+        if self.workloads is not None and faults[0].is_outage and not self.cut_off():
+            self.workloads.write_unless_waiting()  # the latest writes are the easiest to lose
+        if self.workloads is not None:
             for fault in faults:
-                fault.aim(self.workload)
+                fault.aim(self.workloads)
         periods = self._log.apply_together(faults)
         self._periods |= periods
         self.history.faults += periods.values()
@@ -230,10 +230,8 @@ class Observer:
         log += self._own_log.operations()
         if system.uploads is not None:
             log += system.uploads.log.operations()
-        for session in self.workload.sessions if self.workload else ():
-            log += session.operations()
-        for mixed in self.workload.mixed if self.workload else ():
-            log += mixed.log.operations()
+        for workload in self.workloads or ():
+            log += workload.operations()
         self.history.log = sorted(log, key=attrgetter("invoked"))
 
     def fetch_probe_requests(self) -> None:

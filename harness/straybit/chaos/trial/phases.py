@@ -51,7 +51,7 @@ class _Options(msgspec.Struct, frozen=True, kw_only=True):
     aftershock: bool
     start: float | None
     raises: bool
-    is_mixed: bool
+    workload: str | None
 
 
 class Phases:
@@ -80,7 +80,7 @@ class Phases:
         workloads: Workloads | None = None,
         tracer: Tracer | None = None,
         plan: Sequence[BoundStep] | None = None,
-        is_mixed: bool = False,
+        workload: str | None = None,
     ) -> None:
         self._subject = Subject(system)
         self._system = self._subject.system
@@ -96,7 +96,7 @@ class Phases:
         self._workloads = workloads
         self._tracer = tracer
         self._options = _Options(
-            drive=drive, aftershock=aftershock, start=start, raises=raises, is_mixed=is_mixed
+            drive=drive, aftershock=aftershock, start=start, raises=raises, workload=workload
         )
 
         self.id = id
@@ -251,7 +251,7 @@ class Phases:
         timeout_s = self._timeout_s("recovered") * self._subject.traits.time_scale
         begin_workload: Callable[[], WorkloadStart] = WorkloadStart
         if self._workloads is not None:
-            reservation = self._workloads.reserved(is_mixed=self._options.is_mixed)
+            reservation = self._workloads.reserved(self._options.workload)
             begin_workload = self._cleanup.enter_context(reservation)
         problems = await_no_problems(lambda: system.prepare(self.flips), self._clock, timeout_s)
         workload_start = WorkloadStart(why_none=problems[0]) if problems else begin_workload()

@@ -14,16 +14,11 @@ from straybit.chaos.history.operations import TrialStage
 from straybit.chaos.history.records import AUDIT_PROBE, TESTS_OWN_PROBE, ProbeResult, ProbeRound
 from straybit.chaos.instruments import HealthProbe
 from straybit.chaos.steady import EVERY_S, NotSteadyError, await_steady
-from straybit.chaos.trial.audit import (
-    audit_data,
-    find_lag,
-    read_back_objects,
-    symptom_probes,
-    write_probes,
-)
+from straybit.chaos.trial.audit import audit_data, read_back_objects
 from straybit.chaos.trial.budgets import wait_for
 from straybit.chaos.trial.deadline import Deadline
 from straybit.chaos.trial.observer import Observer
+from straybit.chaos.trial.workload_probes import find_lag, symptom_probes, write_probes
 
 PROBLEM_TIMEOUT_S = 10.0
 """How long to wait for a fault to cause a visible problem, unless the budget is longer.
@@ -113,7 +108,7 @@ class Prober:
             probes = self._with_state(self._health_probes())
             if self._run_round(probes, stage=TrialStage.INTERLUDE) or good:
                 return
-        if self._observer.workload is not None:
+        if self._observer.workloads is not None:
             audit = HealthProbe(AUDIT_PROBE, partial(find_lag, self._observer, since))
             self._run_round([audit], stage=TrialStage.INTERLUDE)
 
@@ -136,8 +131,9 @@ class Prober:
         else:
             budget_s = timeout_s = within_s
             since = start.began
-        self._await_steady(since, timeout_s, due=start.began + budget_s)
-        audit_data(self._observer, since=start.began, budget_s=budget_s)
+        probing = self._observer.deadline(timeout_s * self._subject.traits.time_scale, since=since)
+        self._await_steady(probing, due=start.began + budget_s)
+        audit_data(self._observer, since=start.began, budget_s=budget_s, probing=probing)
 
     def read_back(self, within_s: float | None = None) -> None:
         """Read what the traffic and the test have written; see `await_recovery` for the time."""
@@ -146,9 +142,8 @@ class Prober:
         budget_s = self._history.budgets[start.budget] if within_s is None else within_s
         read_back_objects(self._observer, since=start.began, budget_s=budget_s)
 
-    def _await_steady(self, since: float, timeout_s: float, *, due: float) -> None:
+    def _await_steady(self, deadline: Deadline, *, due: float) -> None:
         time_scale = self._subject.traits.time_scale
-        deadline = self._observer.deadline(timeout_s * time_scale, since=since)
 
         def check() -> tuple[str, ...]:
             problems = self.check_recovered()
@@ -174,13 +169,13 @@ class Prober:
 
         If processors are short, the probes take longer, and more writes would slow them further.
         """
-        workload = self._observer.workload
-        if workload is None or not self._subject.traits.collapses_under_load:
+        workloads = self._observer.workloads
+        if workloads is None or not self._subject.traits.collapses_under_load:
             return
         if latest.problems:
-            workload.rests_from = math.inf
-        elif workload.rests_from == math.inf:
-            workload.rests_from = latest.began + self._subject.steady_rounds * self._every_s
+            workloads.rests_from = math.inf
+        elif workloads.rests_from == math.inf:
+            workloads.rests_from = latest.began + self._subject.steady_rounds * self._every_s
 
     def check_recovered(self) -> tuple[str, ...]:
         """Run one round of all probes, and return its problems."""

@@ -9,7 +9,9 @@ from straybit.chaos.checkers.rot import RotFindings
 from straybit.chaos.disks import FileDamage
 from straybit.chaos.faults.fault import Fault
 from straybit.chaos.history.rot import ReadResult, RotRound
+from straybit.chaos.trial.audit import await_owed
 from straybit.chaos.trial.observer import Observer
+from straybit.chaos.workload.protocol import Owed
 
 ROUND_INTERVAL_S = 0.2
 LAST_READ_TIMEOUT_S = 2.0
@@ -41,9 +43,9 @@ class RotWatch:
         """
         if not faults:
             return
-        workload = self._observer.workload
-        if workload is not None:
-            workload.stop()
+        workloads = self._observer.workloads
+        if workloads is not None:
+            workloads.stop()
         for fault in faults:
             assert fault.damage is not None
             self._observer.apply(fault)
@@ -52,8 +54,8 @@ class RotWatch:
                 self._history.application_replicas = None  # each state is that of one node
         self._run_round()
         self.wait_until(self._has_started, self._history.budgets["recovered"])
-        if workload is not None:
-            workload.start()
+        if workloads is not None:
+            workloads.start()
 
     def _has_started(self, findings: RotFindings) -> bool:
         waited_s = self._clock.now() - findings.readable_since
@@ -110,19 +112,18 @@ class RotWatch:
     def wait_until(self, is_done: Callable[[RotFindings], bool], timeout_s: float) -> None:
         """Run rounds until each file is done, or its node is down. A busy machine gets longer."""
         history = self._history
-        deadline = self._observer.deadline(timeout_s)
-        due = self._clock.now()
 
-        def is_pending(findings: RotFindings) -> bool:
-            return not (findings.latest.is_down or is_done(findings))
+        def is_pending() -> bool:
+            rots = (RotFindings(rot, history) for rot in history.rot)
+            return not all(findings.latest.is_down or is_done(findings) for findings in rots)
 
-        while any(is_pending(RotFindings(rot, history)) for rot in history.rot):
-            self._clock.pause(max(0.0, due - self._clock.now()))
-            is_last = deadline.has_passed()
+        def read(is_late: bool) -> Owed:
             self._run_round()
-            if is_last:
-                return
-            due = self._clock.now() + ROUND_INTERVAL_S * history.traits.slow_motion
+            return Owed(is_pending=not is_late and is_pending())
+
+        if is_pending():
+            every_s = ROUND_INTERVAL_S * history.traits.slow_motion
+            await_owed(self._observer, read, [self._observer.deadline(timeout_s)], every_s=every_s)
 
     def _run_round(self) -> None:
         began = self._clock.now()

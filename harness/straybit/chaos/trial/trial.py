@@ -11,6 +11,8 @@ from typing import Self
 import msgspec
 
 from straybit.backends import BackendError
+from straybit.chaos.checkers.data.catalog import check_workloads, judge_of, require_promise
+from straybit.chaos.checkers.data.protocol import Promise
 from straybit.chaos.checkers.findings import TrialFindings
 from straybit.chaos.checkers.load import excuse_absence
 from straybit.chaos.checkers.rot import REPAIR, RotFindings
@@ -24,17 +26,11 @@ from straybit.chaos.errors import (
     UnsupportedError,
     traceback_from,
 )
-from straybit.chaos.history.records import TrialHistory
 from straybit.chaos.history.rot import RotReceipt
 from straybit.chaos.trial.budgets import to_seconds
 from straybit.chaos.trial.data_expectations import (
     await_available,
     check_available,
-    check_fresh_listings,
-    check_fresh_reads,
-    check_linearizable,
-    check_no_duplicates,
-    require_mixed,
     require_workload,
 )
 from straybit.chaos.trial.failures import fail, require_valid, with_context
@@ -85,7 +81,7 @@ class Trial(Phases):
     With `raises=False`, harm does not raise an exception.
     With `asserts_recovery=False`, a late recovery on a busy machine does not void the trial.
     A cluster passes a `plan`, a `tracer`, and the `fault_log` and `workloads` of its test.
-    With `is_mixed`, those include the mixed workload.
+    `workload` is the name of one more of these, as for `cluster.trial`.
     `ended_by` is the type of the exception that ended the `with` block.
     Raises ValueError if there are no flips or two are the same,
     and FlipIdError for an impossible flip.
@@ -103,7 +99,7 @@ class Trial(Phases):
     unjudged: records.Trial | None = None
     """The evidence of a test's trial that an exception ended, as an INVALID record."""
     _expected: frozenset[Outcome] = frozenset()
-    _history_checks: tuple[Callable[[TrialHistory], None], ...] = ()
+    _promises: tuple[Promise, ...] = ()
     _was_available = False
     _early_harm_line = ""
 
@@ -167,7 +163,9 @@ class Trial(Phases):
         with suppress(Exception):  # nothing may hide the test's own error
             self.unjudged = self.snapshot(f"{type(error).__name__} ended the trial early")
             delivery = TrialFindings(self.history).delivery
-            is_delivered = bool(delivery.receipts or self.history.stores) and delivery.is_complete
+            is_delivered = (
+                bool(delivery.receipts or check_workloads(self.history)) and delivery.is_complete
+            )
             if isinstance(error, TrialFailed) and is_delivered:
                 self.settle()
                 self.recover()
@@ -235,8 +233,8 @@ class Trial(Phases):
         self._check_or_defer(self._resume(watch_s=watch_s))
         if self.recovery_limit_s is not None:
             self._check_recovered(self.recovery_limit_s)
-        for check in self._history_checks:
-            check(self.history)
+        for promise in self._promises:
+            require_promise(promise, self.history)
 
     def finish(self, *, sticky: bool | None = None) -> records.Trial:
         """See Phases; the record also has the expected outcome."""
@@ -406,17 +404,14 @@ class Trial(Phases):
         Inside the `with` block, this is checked at its end.
         Raises TrialFailed, or InvalidTrial if too few reads during the fault could have missed one.
         """
-        self._require_workload("expect_fresh_reads")
-        self._expect_of_history(check_fresh_reads)
+        self._expect_promise(Promise.FRESH_READS)
 
     def expect_fresh_listings(self) -> None:
         """Check the same as `expect_fresh_reads` for each key in the listings of S3.
 
         This needs `workload="mixed"`.
         """
-        self._require_workload("expect_fresh_listings")
-        require_mixed(self.history, "expect_fresh_listings")
-        self._expect_of_history(check_fresh_listings)
+        self._expect_promise(Promise.FRESH_LISTINGS)
 
     def expect_linearizable(self) -> None:
         """Check that each key behaved as if every operation took effect at one moment while it ran.
@@ -425,9 +420,7 @@ class Trial(Phases):
         Inside the `with` block, this is checked at its end.
         Raises TrialFailed, or InvalidTrial after too few operations or too long a search.
         """
-        self._require_workload("expect_linearizable")
-        require_mixed(self.history, "expect_linearizable")
-        self._expect_of_history(check_linearizable)
+        self._expect_promise(Promise.LINEARIZABILITY)
 
     def expect_no_duplicates(self) -> None:
         """Check that `read` never showed a write more often than it does without a fault.
@@ -435,13 +428,14 @@ class Trial(Phases):
         Inside the `with` block, this is checked at its end.
         Raises TrialFailed, or InvalidTrial if no write met the fault.
         """
-        self._require_workload("expect_no_duplicates")
-        self._expect_of_history(check_no_duplicates)
+        self._expect_promise(Promise.NO_DUPLICATES)
 
-    def _expect_of_history(self, check: Callable[[TrialHistory], None]) -> None:
+    def _expect_promise(self, promise: Promise) -> None:
+        self._require_workload(promise)
+        judge = judge_of(promise, self.history)
         if self.record is not None:
-            check(self.history)
-        self._history_checks += (check,)
+            judge.require(promise)
+        self._promises += (promise,)
 
     def _require_workload(self, method: str) -> None:
         if self._observer.history.unsteady or self.record is not None:
@@ -453,8 +447,8 @@ class Trial(Phases):
         history = self.history
         if self._was_available and history.available_within_s and history.reverted:
             check_available(history, history.available_within_s, until=history.reverted)
-        for check in self._history_checks:
-            check(history)
+        for promise in self._promises:
+            require_promise(promise, history)
 
     def expect_contained(self) -> None:
         """Check that only the receiver ever held a wrong value, and that no client received one.

@@ -78,7 +78,7 @@ class Trials:
         fault_log: FaultLog | None = None,
         workloads: Workloads | None = None,
         tracer: Tracer | None = None,
-        is_mixed: bool = False,
+        workload: str | None = None,
     ) -> Trial:
         """Return a trial of these flips.
 
@@ -90,7 +90,7 @@ class Trials:
         has_replayable_workload = workloads is not None and workloads.is_replayable
         untimed = [step.fault.flip for step in plan or () if not step.is_timed]
         with_id = [*flips, *filter(None, untimed)]
-        if not with_id or len(with_id) < len(flips) + len(plan or ()) or tracer or is_mixed:
+        if not with_id or len(with_id) < len(flips) + len(plan or ()) or tracer or workload:
             replay = ""  # these have no id, so only the whole test repeats them
         elif any(flip.aim == AT_WRITE for flip in with_id) and not has_replayable_workload:
             replay = ""
@@ -110,7 +110,7 @@ class Trials:
             fault_log=fault_log,
             workloads=workloads,
             tracer=tracer,
-            is_mixed=is_mixed,
+            workload=workload,
             asserts_recovery=False,
         )
         trial = make_trial(**self.options)

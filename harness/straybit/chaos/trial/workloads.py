@@ -1,34 +1,47 @@
-"""The one workload that runs at a time during a test."""
+"""The one set of workloads that runs at a time during a test."""
 
 from __future__ import annotations
 
 import random
 import threading
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 from functools import partial
+from typing import Any
 
-from straybit.chaos.checkers.ledger import check_ledger
-from straybit.chaos.errors import TargetError, UnsupportedError
+from straybit.chaos.errors import EarlyLossError, TargetError, UnsupportedError
 from straybit.chaos.faults.fault import FaultLog
+from straybit.chaos.workload.catalog import BY_NAME, WORKLOADS, WorkloadType
 from straybit.chaos.workload.earlier_data import EarlierData
-from straybit.chaos.workload.mixed.clients import Kind
-from straybit.chaos.workload.mixed.preparation import open_sessions
-from straybit.chaos.workload.runner import MAX_WRITES, Workload
-from straybit.chaos.workload.session import WorkloadClock
-from straybit.chaos.workload.stores import DataStore
+from straybit.chaos.workload.pacer import WorkloadClock
+from straybit.chaos.workload.protocol import (
+    MAX_WRITES,
+    Conditions,
+    NotReadyError,
+    Opening,
+    Workload,
+    on_each,
+)
+from straybit.chaos.workload.stores.store import Store
+from straybit.chaos.workload.workload_set import WorkloadSet
 
-MIXED = "mixed"
 SEED_TIMEOUT_S = 15.0
 """How long a system without a fault may take to store the first data, and again to copy it."""
+HURRIED_SEED_TIMEOUT_S = 1.0
+"""The same while a fault is active."""
+LIGHT_FACTOR = 3
+"""How much slower the workloads of a storm write data that is costly to read back.
+
+At the full pace, a storm on MinIO spent most of its time reading.
+"""
 
 
 @dataclass(frozen=True)
 class WorkloadStart:
-    """A workload that is running, or why there is none. With `is_doubt`, there is no verdict."""
+    """Workloads that are running, or why there are none. With `is_doubt`, there is no verdict."""
 
-    workload: Workload | None = None
+    workloads: WorkloadSet | None = None
     why_none: str = ""
     is_doubt: bool = False
 
@@ -43,42 +56,55 @@ class Workloads:
         self.clock = clock
         self._log = log
         self._slow_motion = slow_motion
-        self.stores: Callable[[], Sequence[DataStore]] = tuple
-        self.current: Workload | None = None
+        self.stores: Callable[[], Sequence[Store]] = tuple
+        self.current: WorkloadSet | None = None
         self.max_writes = MAX_WRITES
         """The limit for each trial and store. With 0, there is no workload."""
         self.seed_timeout_s = SEED_TIMEOUT_S * slow_motion
         self.dice = random.Random(0)
-        """Chooses the operations of the mixed workload."""
+        """Chooses the operations of workloads that have a choice."""
+        self.fails_on_early_loss = True
+        """If false, a loss before the faults only leaves a trial without a verdict."""
         self.is_replayable = False
         """Whether `straybit replay` runs the same workload."""
-        self.check_last: Callable[[Workload | None], None] = lambda _: None
+        self.check_last: Callable[[WorkloadSet | None], None] = lambda _: None
         """Gets the last workload before its writes are forgotten, unless a fault is active."""
         self._earlier: EarlierData | None = None
+        self._unsuited: set[tuple[WorkloadType, Store]] = set()
         self._reservation = threading.Lock()
         log.without_workload = self._paused
 
+    def _stores_for(self, workload_type: WorkloadType) -> list[Store]:
+        stores = filter(workload_type.suits, self.stores())
+        return [store for store in stores if (workload_type, store) not in self._unsuited]
+
     @property
-    def can_mix(self) -> bool:
-        """Whether any store can have the mixed workload."""
-        return any(store.connect for store in self.stores())
+    def stores_in_use(self) -> list[Store]:
+        """The stores that every trial writes to."""
+        return self._stores_for(WORKLOADS[0]) if self.max_writes else []
+
+    @property
+    def widest(self) -> str | None:
+        """The name of the last workload that some store can have; None if that is the usual one."""
+        return next((name for name in reversed(BY_NAME) if self._stores_for(BY_NAME[name])), None)
 
     @property
     def has_data(self) -> bool:
         """Whether any writes may still be read back."""
         return self.current is not None or self._earlier is not None
 
-    def leave_out_unmixable(self) -> dict[str, str]:
-        """Try a test's own clients, which need not overwrite. Return why they cannot be mixed."""
+    def leave_out_unsuited(self) -> dict[str, str]:
+        """Try each workload on the stores that may not support it. Return why some do not."""
         reasons = {}
-        for store in self.stores():
-            has_overwritten = any(Kind.PUT in kinds for kinds in store.working_kinds.values())
-            if store.connect and not store.outlives_test and not has_overwritten:
+        opening = Opening(clock=self.clock, timeout_s=self.seed_timeout_s)
+        for workload_type in BY_NAME.values():
+            for store in filter(workload_type.is_doubtful, self._stores_for(workload_type)):
                 try:
-                    open_sessions(store, None, self.clock, cut_off=())
+                    with suppress(NotReadyError):  # the first trial reports that
+                        workload_type.open(store, opening)
                 except TargetError as error:
-                    store.connect = None
-                    reasons["the mixed workload"] = str(error)
+                    self._unsuited.add((workload_type, store))
+                    reasons[workload_type.noun] = str(error)
         return reasons
 
     @contextmanager
@@ -94,46 +120,74 @@ class Workloads:
 
     def require(self, name: str | None) -> None:
         """Raise UnsupportedError unless a trial can have the workload of this name."""
-        if name not in (None, MIXED):
-            raise UnsupportedError(f'there is no workload {name!r}; pass "{MIXED}", or nothing')
-        if name and self.max_writes and not self.can_mix:
-            raise UnsupportedError(
-                "the mixed workload needs `s3`, or `put` and `get`, in x-straybit, "
-                "or the fixture straybit_clients"
-            )
+        if name is None:
+            return
+        if not isinstance(name, str) or name not in BY_NAME:
+            names = " or ".join(f'"{known}"' for known in BY_NAME)
+            raise UnsupportedError(f"there is no workload {name!r}; pass {names}, or nothing")
+        if self.max_writes and not self._stores_for(BY_NAME[name]):
+            raise UnsupportedError(f"{BY_NAME[name].noun} needs {BY_NAME[name].needs}")
 
     @contextmanager
-    def reserved(self, *, is_mixed: bool = False) -> Iterator[Callable[[], WorkloadStart]]:
+    def reserved(self, name: str | None = None) -> Iterator[Callable[[], WorkloadStart]]:
         """End the current workload for a new trial, and yield what begins the trial's own."""
         if not self._reservation.acquire(blocking=False):
             yield lambda: WorkloadStart(why_none="that is left to the surrounding trial")
             return
         try:
             self.check_and_end()
-            yield partial(self.begin, is_mixed=is_mixed)
+            yield partial(self.begin, name)
         finally:
             self._reservation.release()
 
-    def begin(self, *, is_mixed: bool = False) -> WorkloadStart:
-        """Replace the current workload by one that has stored some data."""
+    def begin(self, name: str | None = None) -> WorkloadStart:
+        """Replace the current workloads by the usual one, and any that has this `name`.
+
+        They store their first data. Raises EarlyLossError if a store loses some of that.
+        """
         self.check_and_end()
         if not self.max_writes:
             return _TURNED_OFF
-        if not (stores := self.stores()):
+        if not self.stores_in_use:
             return WorkloadStart()
         if self._log.selects_messages():
             return WorkloadStart(why_none="a toxic was waiting for other requests")
+
         must_work = not self._log.active
-        workload = self._create(stores)
-        for session in workload.sessions:
-            session.leave_out(self._log.cut_off())
-        if problems := workload.seed(self.seed_timeout_s if must_work else 1.0):
-            return WorkloadStart(why_none=problems[0], is_doubt=must_work)
-        if is_mixed:
-            workload.add_mixed(cut_off=self._log.cut_off(), dice=self.dice)
+        workloads: list[Workload[Any]] = []
+        try:
+            for workload_type in WORKLOADS:
+                if workload_type.name in (None, name):
+                    workloads += self._open(workload_type, workloads)
+        except NotReadyError as error:
+            if error.is_loss and must_work and self.fails_on_early_loss:
+                raise EarlyLossError(str(error)) from None
+            return WorkloadStart(why_none=str(error), is_doubt=must_work)
         if self._earlier is not None:
-            self._earlier.hand_to(workload)
-        return self._start(workload)
+            self._earlier.hand_to(workloads)
+        return self._start(workloads)
+
+    def _open(
+        self, workload_type: WorkloadType, others: Sequence[Workload[Any]]
+    ) -> list[Workload[Any]]:
+        stores = self._stores_for(workload_type)
+        openings = {
+            store: Opening(
+                clock=self.clock,
+                timeout_s=HURRIED_SEED_TIMEOUT_S if self._log.active else self.seed_timeout_s,
+                cut_off=self._log.cut_off(),
+                dice=self.dice,
+                layouts=[other.layout for other in others if other.store is store],
+            )
+            for store in stores
+        }
+        by_store = on_each(
+            lambda store: workload_type.open(store, openings[store]),
+            stores,
+            self.clock,
+            in_turn=any(store.has_rotation for store in stores),
+        )
+        return [workload for workloads in by_store for workload in workloads]
 
     def resume(self) -> WorkloadStart:
         """Replace the current workload by one that takes over its intact writes.
@@ -145,15 +199,9 @@ class Workloads:
         if not self.max_writes:
             return _TURNED_OFF
         if earlier is None:
-            reason = "straybit did not see the fault begin" if self.stores() else ""
+            reason = "straybit did not see the fault begin" if self.stores_in_use else ""
             return WorkloadStart(why_none=reason)
-        workload = self._create([session.store for session in earlier.sessions])
-        for session, previous in zip(workload.sessions, earlier.sessions, strict=True):
-            store = previous.so_far()
-            ledger = check_ledger(store)
-            damaged = {write.key for write in (*ledger.lost, *ledger.changed)}
-            session.take_over(store, without=damaged)
-        return self._start(workload)
+        return self._start(list(filter(None, (workload.resumed() for workload in earlier))))
 
     def check_and_end(self) -> None:
         """Like `end`, but raise TrialFailed for harm that no trial has judged."""
@@ -170,21 +218,17 @@ class Workloads:
             if self._earlier is not None:
                 self._earlier.add(workload)
 
-    def _create(self, stores: Sequence[DataStore]) -> Workload:
-        return Workload(
-            stores,
-            self.clock,
+    def _start(self, workloads: Sequence[Workload[Any]]) -> WorkloadStart:
+        conditions = Conditions(
             must_wait=self._log.selects_messages,
             has_fault=lambda: bool(self._log.active),
             slow_motion=self._slow_motion,
             max_writes=self.max_writes,
-            is_light=self._earlier is not None,
+            lightness=1 if self._earlier is None else LIGHT_FACTOR,
         )
-
-    def _start(self, workload: Workload) -> WorkloadStart:
-        self.current = workload
-        workload.start()
-        return WorkloadStart(workload)
+        self.current = WorkloadSet(workloads, self.clock, conditions)
+        self.current.start()
+        return WorkloadStart(self.current)
 
     @contextmanager
     def _paused(self) -> Iterator[None]:

@@ -18,15 +18,14 @@ import tenacity
 from straybit.chaos.errors import UnsupportedError
 from straybit.chaos.history.operations import Origin, Put, Status, TrialStage
 from straybit.chaos.workload.generators import KeySpace, every_kind
-from straybit.chaos.workload.object_client import object_store
 from straybit.chaos.workload.probes import (
     MAX_LOGGED_PROBES,
     ensure_bucket,
+    making_room,
     probe_objects,
     put,
     put_and_get,
 )
-from straybit.chaos.workload.quota import Quota
 from straybit.chaos.workload.recorder import OperationLog, Recorder
 from straybit.chaos.workload.s3_clients import (
     BAD_SIGNED_HASH,
@@ -38,9 +37,9 @@ from straybit.chaos.workload.s3_clients import (
     S3Request,
     S3Route,
 )
-from straybit.chaos.workload.session import WorkloadClock
-from straybit.chaos.workload.stores import DataStore
-from straybit.chaos.workload.survey import survey
+from straybit.chaos.workload.stores.quota import Quota
+from straybit.chaos.workload.stores.s3 import Boto3Connection, object_store
+from straybit.chaos.workload.stores.store import Store
 from straybit.chaos.workload.traffic import GeneratedTraffic
 from straybit.quoting import gate
 from straybit.target import Notice
@@ -148,10 +147,10 @@ class S3Endpoints:
         self._probing = threading.Lock()
         self._with_bucket: set[str] = set()
         self._shared_clients: dict[tuple[str, str, bool], S3] = {}
-        self._quota = Quota(self.bucket)
+        self._quota = Quota()
         self._rehearsals = itertools.count()
         self._used: set[str] = set()
-        self._stores: list[DataStore] = []
+        self._store: Store | None = None
 
     def add(self, endpoint: S3Endpoint) -> None:
         """Add an endpoint, and keep its secret key out of reports."""
@@ -227,8 +226,9 @@ class S3Endpoints:
             s3 = self.connect(service, CHECKSUMS["md5"], PROBE_TIMEOUT_S)
             self._probes[service] = s3, probe_objects(service, self.bucket, key_count=PROBE_KEYS)
         s3, uploads = self._probes[service]
-        send = partial(
-            Recorder(self.probe_log, time.monotonic, Origin.PROBE, node=service).send, s3
+        recorder = Recorder(self.probe_log, time.monotonic, Origin.PROBE, node=service)
+        send = making_room(
+            partial(recorder.send, s3), self._quota, Boto3Connection(s3, self.bucket)
         )
         if service not in self._with_bucket:
             if failure := ensure_bucket(service, send, self.bucket):
@@ -237,25 +237,21 @@ class S3Endpoints:
         self._used.add(service)
         upload = next(uploads)
         for _ in range(upload_count - 1):
-            if failure := put(service, send, upload, self._quota):
+            if failure := put(service, send, upload):
                 return failure
-        return put_and_get(service, send, upload, self._quota)
+        return put_and_get(service, send, upload)
 
-    def stores(self, clock: WorkloadClock) -> list[DataStore]:
-        """Return the store for the workload, if any endpoint takes uploads."""
-        if self._stores or not self.automatic:
-            return self._stores
-        nodes = self.automatic
-        self._used.update(nodes)
-        connect = partial(self._shared_client, is_aside=True)
-        server_count = self.servers_in_turn(nodes)
-        store = object_store(
-            nodes, connect, bucket=self.bucket, server_count=server_count, quota=self._quota
-        )
-        if len(nodes) > 1:
-            survey(store, clock)  # if it finds a problem, so will each trial
-        self._stores.append(store)
-        return self._stores
+    def store(self) -> Store | None:
+        """Return the store for workloads, if any endpoint takes uploads."""
+        if self._store is None and (nodes := self.automatic):
+            self._used.update(nodes)
+            client_of = partial(self._shared_client, is_aside=True)
+            self._store = object_store(
+                "S3", nodes, client_of, bucket=self.bucket, timeout_s=REQUEST_TIMEOUT_S
+            )
+            self._store.server_count = self.servers_in_turn(nodes)
+            self._store.quota = self._quota
+        return self._store
 
     def forget_bucket(self) -> None:
         """Let the next probe create the bucket again, in case an earlier test has lost it."""
@@ -346,6 +342,8 @@ class S3Endpoints:
             client.close()
         for client in self._shared_clients.values():
             client.close()
+        if self._store is not None:
+            self._store.close()
 
     def _shared_client(self, service: str, checksum: str, *, is_aside: bool = False) -> S3:
         """Return a client. One `is_aside` has other connections, since flips may count those."""

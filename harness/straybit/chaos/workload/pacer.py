@@ -4,9 +4,11 @@ from __future__ import annotations
 
 import itertools
 from collections.abc import Callable, Iterable
-from contextlib import ExitStack, closing
+from contextlib import AbstractContextManager, ExitStack, closing
 from functools import partial
 from typing import Protocol, TypeVar
+
+from straybit.target import Time
 
 T = TypeVar("T")
 U = TypeVar("U")
@@ -51,6 +53,10 @@ class Scheduler(Protocol):
         """Return `size` new workers."""
 
 
+class WorkloadClock(Time, Scheduler, Protocol):
+    """A system's clock, which also runs concurrent work."""
+
+
 class Lane:
     """Runs up to `limit` operations at a time. Only one thread may start them."""
 
@@ -80,7 +86,7 @@ class Lane:
 
 
 class Pacer:
-    """Owns lanes, and the timers that start their operations."""
+    """Runs the clients of all workloads. Each takes turns, and says when its next one is due."""
 
     def __init__(self, clock: Scheduler) -> None:
         self._clock = clock
@@ -88,21 +94,21 @@ class Pacer:
         self._pools = ExitStack()
 
     def lane(self, limit: int) -> Lane:
-        """Return a new lane. Create it before the timer that uses it."""
+        """Return a new lane. Create it before the client that uses it."""
         return Lane(self._open_workers(limit, "straybit-load"), limit)
 
     def every(self, interval_s: float, tick: Callable[[int], None], *, after_s: float = 0) -> None:
         """Call `tick` with 0, 1, 2 and so on. A late call does not delay the following ones."""
+        numbers = itertools.count()
+        due = self._clock.now() + after_s
 
-        def repeat() -> None:
-            due = self._clock.now() + after_s
-            for number in itertools.count():
-                if self._stop.wait(max(0.0, due - self._clock.now())):
-                    return
-                tick(number)
-                due += interval_s
+        def take_turn() -> float:
+            nonlocal due
+            tick(next(numbers))
+            due += interval_s
+            return due - self._clock.now()
 
-        self._open_workers(1, "straybit-pace").submit(repeat)
+        self.repeat(take_turn, after_s=after_s)
 
     def repeat(self, work: Callable[[], float], *, after_s: float) -> None:
         """Call `work` again and again. It returns how long to wait before the next call."""
@@ -114,9 +120,9 @@ class Pacer:
 
         self._open_workers(1, "straybit-client").submit(loop)
 
-    def after_work(self, callback: Callable[[], object]) -> None:
-        """Let `close` make a call, once all work that is added later has ended."""
-        self._pools.callback(callback)
+    def hold(self, resource: AbstractContextManager[T]) -> T:
+        """Enter a context that ends with `close`, after all work that is added later."""
+        return self._pools.enter_context(resource)
 
     def close(self) -> None:
         """Begin no more operations, and wait for those in progress."""

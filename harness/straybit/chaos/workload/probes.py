@@ -4,11 +4,13 @@ from __future__ import annotations
 
 import itertools
 from collections.abc import Callable, Iterator
-from functools import partial
+from contextlib import suppress
 
 from straybit.chaos.workload.payloads import payload
-from straybit.chaos.workload.quota import Quota
 from straybit.chaos.workload.s3_clients import Reply, S3Request
+from straybit.chaos.workload.stores.connection import Connection
+from straybit.chaos.workload.stores.quota import Quota
+from straybit.chaos.workload.stores.s3_errors import raise_unless_ok
 from straybit.chaos.workload.traffic import describe_reply
 
 PROBE_BYTES = 64
@@ -35,15 +37,34 @@ def ensure_bucket(service: str, send: Send, bucket: str) -> str:
     return f"create bucket through {service} failed: {describe_reply(reply)}"
 
 
-def put(service: str, send: Send, upload: S3Request, quota: Quota | None = None) -> str:
+def making_room(send: Send, quota: Quota, connection: Connection) -> Send:
+    """Return a function that sends an upload again if the quota can make room for it."""
+
+    def send_within_quota(request: S3Request) -> Reply:
+        if request.body is None:
+            return send(request)
+        replies: list[Reply] = []
+
+        def upload() -> None:
+            replies.append(send(request))
+            raise_unless_ok(replies[-1])
+
+        with suppress(OSError):  # the reply has it
+            quota.upload(upload, connection)
+        return replies[-1]
+
+    return send_within_quota
+
+
+def put(service: str, send: Send, upload: S3Request) -> str:
     """Send an upload. Return what went wrong, or an empty string."""
-    stored = send(upload) if quota is None else quota.upload(send, partial(send, upload))
+    stored = send(upload)
     return "" if stored.ok else f"put through {service} failed: {describe_reply(stored)}"
 
 
-def put_and_get(service: str, send: Send, upload: S3Request, quota: Quota | None = None) -> str:
+def put_and_get(service: str, send: Send, upload: S3Request) -> str:
     """Send an upload, and read its object. Return what went wrong, or an empty string."""
-    if failure := put(service, send, upload, quota):
+    if failure := put(service, send, upload):
         return failure
     fetched = send(S3Request("GET", upload.bucket, upload.key))
     if not fetched.ok:

@@ -27,6 +27,8 @@ from straybit.chaos.history.operations import (
     digest_of,
 )
 from straybit.chaos.workload.s3_clients import S3, Reply, S3Request
+from straybit.chaos.workload.stores.connection import CountedValues, RefusedError, UnmetError
+from straybit.chaos.workload.stores.s3_errors import ReplyError
 from straybit.quoting import gate
 
 MAX_ERROR_LENGTH = 200
@@ -39,28 +41,6 @@ _EVENTS = itertools.count(1)
 def next_event() -> int:
     """Return a number that is higher than that of every earlier event in any log."""
     return next(_EVENTS)
-
-
-class RefusedError(OSError):
-    """A request has failed, and certainly had no effect."""
-
-
-class UnmetError(RefusedError):
-    """The store says that the condition of a write does not hold."""
-
-
-_STATUS_BY_ERROR: Mapping[type[Exception], Status] = {
-    RefusedError: Status.REFUSED,
-    UnmetError: Status.UNMET,
-}
-
-
-class CountedValues(dict[str, bytes]):
-    """The result of a read that can show a key several times, with the `counts` by key."""
-
-    def __init__(self, values: Mapping[str, bytes], counts: Mapping[str, int]) -> None:
-        super().__init__(values)
-        self.counts = counts
 
 
 class OperationLog:
@@ -210,7 +190,7 @@ class Recorder:
         answered = msgspec.structs.replace(
             self._ended(operation, status, "" if status is Status.OK else reply.error),
             result=digest_of(reply.body) if has_body else None,
-            http=HttpReply(reply.status, reply.code, reply.noticed_by),
+            http=_as_http(reply),
             differences=_differences(failed_upload, reply.body),
         )
         self.log.complete(answered)
@@ -243,8 +223,10 @@ class Recorder:
         try:
             yield
         except Exception as error:
-            status = _STATUS_BY_ERROR.get(type(error), Status.UNKNOWN)
-            self.log.complete(self._ended(operation, status, describe_error(error)))
+            failed = self._ended(operation, _status_after(error), describe_error(error))
+            if isinstance(error, ReplyError):
+                failed = msgspec.structs.replace(failed, http=_as_http(error.reply))
+            self.log.complete(failed)
             raise
 
 
@@ -252,6 +234,16 @@ def describe_error(error: Exception) -> str:
     """Return a client's error as one short line without secrets."""
     words = " ".join(str(error).split()) or type(error).__name__
     return gate.mask(words)[:MAX_ERROR_LENGTH]
+
+
+def _status_after(error: Exception) -> Status:
+    if isinstance(error, UnmetError):
+        return Status.UNMET
+    return Status.REFUSED if isinstance(error, RefusedError) else Status.UNKNOWN
+
+
+def _as_http(reply: Reply) -> HttpReply:
+    return HttpReply(reply.status, reply.code, reply.noticed_by)
 
 
 def _call(s3: S3, request: S3Request) -> Reply:

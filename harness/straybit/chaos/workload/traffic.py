@@ -6,11 +6,11 @@ from collections.abc import Callable, Collection, Iterable
 from functools import partial
 from typing import Protocol
 
+from straybit.chaos.checkers.confirmation import READS_AFTER_RELAPSE
 from straybit.chaos.history.operations import Origin, Put, TrialStage, digest_of
 from straybit.chaos.workload.generators import Batches, KeySpace, Transfer, UploadKind
 from straybit.chaos.workload.recorder import OperationLog, Recorder
 from straybit.chaos.workload.s3_clients import S3, Reply, S3Request
-from straybit.chaos.workload.session import READS_AFTER_RELAPSE
 from straybit.target import Answer
 
 MIN_READS = 30

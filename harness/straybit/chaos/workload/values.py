@@ -6,9 +6,13 @@ import re
 from collections import Counter
 from collections.abc import Collection, Iterator
 
+from straybit.chaos.workload.payloads import payload
+
 MARKER = "sbdata"
 """The beginning of every value. Hexadecimal digits follow."""
 VALUE_LENGTH = 20
+PADDING_BYTES = (44, 44, 8_000)
+"""What follows the value in successive objects. Many stores keep small ones in their metadata."""
 _KEY_MARKER = "sbkey"
 """Keys have their own marker, so that a fault can aim at values alone."""
 
@@ -55,6 +59,12 @@ def prefix_of(run: int) -> str:
 def value_of(key: str) -> bytes:
     """Return the only value that is ever written to a key."""
     return (MARKER + key.removeprefix(_KEY_MARKER)).encode()
+
+
+def body_of(key: str) -> bytes:
+    """Return the whole object of a key, for a store that takes more than a short text."""
+    size = PADDING_BYTES[int(key[-4:], 16) % len(PADDING_BYTES)]
+    return value_of(key) + payload(0, key, size)
 
 
 def key_of(key_or_value: str) -> str:

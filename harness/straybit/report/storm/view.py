@@ -12,7 +12,8 @@ from straybit.journal.storms import RoundFault, RoundVerdict, StormRecord, Storm
 from straybit.report.page import choose_ticks
 from straybit.report.storm.spans import spans_of
 from straybit.report.storm.summary import describe_checks, headline_of
-from straybit.report.suite.view import SuiteRow, Tone
+from straybit.report.suite.row import SuiteRow
+from straybit.report.suite.tones import Tone
 
 COLOURS = 8
 """The number of colours for kinds of fault in storm.css."""

@@ -18,7 +18,9 @@ from straybit.report.picture import ends_of
 from straybit.report.storm.summary import summarize_storm
 from straybit.report.storm.view import StormView
 from straybit.report.suite.promises import describe_promises, without_repeats
-from straybit.report.suite.view import SuiteRow, SuiteView, tone_of
+from straybit.report.suite.row import SuiteRow
+from straybit.report.suite.tones import tone_of
+from straybit.report.suite.view import SuiteView
 from straybit.report.template import template
 
 MAX_PLAIN_ROWS = 2_000

@@ -1,96 +1,12 @@
-"""Reduce the workload's operations to a lane for each node. No I/O."""
+"""Add up the lanes and the writes of several trials. No I/O."""
 
 from __future__ import annotations
 
-from collections import Counter, defaultdict
+from collections import defaultdict
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 
-from straybit.chaos.checkers.availability import has_every_write_failed
-from straybit.chaos.checkers.ledger import check_ledger, describe_data, store_logs
-from straybit.chaos.history.records import TrialHistory
-from straybit.journal.data_checks import DataCheck, WriteFate, WriteLane, WriteRun
-from straybit.outcome import Outcome
-from straybit.report.suite.hot_keys import check_hot_keys
-
-MAX_SLOTS = 200
-"""The number of parts into which a long trial is divided."""
-MIN_SLOT_S = 0.25
-
-_RANKS = {fate: rank for rank, fate in enumerate(WriteFate)}
-
-
-def check_data(
-    history: TrialHistory,
-    *,
-    zero: float,
-    counted: set[int] | None = None,
-    outcome: Outcome | None = None,
-) -> DataCheck:
-    """Return what the workload did, with times that count from `zero`.
-
-    `counted` has the events of the intact writes of earlier checks, and gets those of this one.
-    Without the `outcome` of the trial, no promise has a verdict.
-    """
-    by_node: dict[str, list[tuple[float, WriteFate]]] = defaultdict(list)
-    intact: set[int] = set()
-    stores = store_logs(history)
-    for store in stores:
-        ledger = check_ledger(store)
-        lost = {write.key for write in (*ledger.lost, *ledger.changed) if write.is_ok}
-        intact.update(write.invoked for write in ledger.intact)
-        began = min((write.began for write in store.writes), default=history.start)
-        for write in store.puts.values():
-            fate = WriteFate.ACKNOWLEDGED if write.is_ok else WriteFate.FAILED
-            if write.key in lost:
-                fate = WriteFate.LOST
-            drawn_at = max(write.began, began)  # an older write may precede the test
-            by_node[write.node].append((drawn_at - zero, fate))
-    lanes = tuple(_make_lane(node, by_node[node]) for node in sorted(by_node))
-    repeated = len(intact.intersection(counted or ()))
-    if counted is not None:
-        counted |= intact
-    return DataCheck(
-        summary=describe_data(history),
-        intact=len(intact),
-        lanes=lanes,
-        repeated=repeated,
-        was_outage=any(has_every_write_failed(history, store) for store in stores),
-        hot_keys=check_hot_keys(history, outcome, zero=zero) if history.hot_keys else None,
-    )
-
-
-def _make_lane(node: str, writes: Sequence[tuple[float, WriteFate]]) -> WriteLane:
-    counts = Counter(fate for _, fate in writes)
-    return WriteLane(
-        node=node,
-        acknowledged=len(writes) - counts[WriteFate.FAILED],
-        failed=counts[WriteFate.FAILED],
-        lost=counts[WriteFate.LOST],
-        runs=_find_runs(writes),
-    )
-
-
-def _find_runs(writes: Sequence[tuple[float, WriteFate]]) -> tuple[WriteRun, ...]:
-    """Give each slot of time its worst fate, and join neighbours with the same one."""
-    times = [at_s for at_s, _ in writes]
-    slot_s = max(MIN_SLOT_S, (max(times) - min(times)) / MAX_SLOTS)
-    worst: dict[int, WriteFate] = {}
-    for at_s, fate in writes:
-        slot = int(at_s // slot_s)
-        if _RANKS[fate] >= _RANKS[worst.get(slot, fate)]:
-            worst[slot] = fate
-
-    runs = []
-    for first, fate in sorted(worst.items()):
-        if worst.get(first - 1) is fate:
-            continue
-        length = 1
-        while worst.get(first + length) is fate:
-            length += 1
-        at_s = round(first * slot_s, 3)
-        runs.append(WriteRun(fate=fate, at_s=at_s, took_s=round(length * slot_s, 3)))
-    return tuple(runs)
+from straybit.journal.data_checks import DataCheck, WriteLane
 
 
 def join_lanes(checks: Iterable[DataCheck]) -> list[WriteLane]:

@@ -17,13 +17,11 @@ from straybit.report.storm.summary import checks_of
 from straybit.report.suite.lanes import WriteCounts
 from straybit.report.suite.row import SuiteRow
 from straybit.report.suite.span_view import SpanView
-from straybit.report.suite.tones import Tone, tone_of
+from straybit.report.suite.tones import Tone
 from straybit.report.suite.trial_view import TrialView
 from straybit.report.suite.wording import (
     describe_defences,
 )
-
-__all__ = ["SuiteRow", "SuiteView", "Tone", "tone_of", "view_suite"]
 
 
 @dataclass(frozen=True)

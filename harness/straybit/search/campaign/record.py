@@ -96,7 +96,7 @@ def _record_nodes(
         try:
             trial.begin(require_steady=True)
         except InvalidTrial as error:
-            raise TargetError(str(error).removeprefix("INVALID: ")) from None
+            raise TargetError(error.explanation) from None
         messages = _trace(system, selector, lambda: trial.watch(STEP_S))
         trial.revert()
         trial.recover()

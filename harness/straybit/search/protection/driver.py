@@ -65,7 +65,7 @@ class RoundDriver:
         try:
             history = self._flip_file(round) if round.event is None else self._flip(round, before)
         except InvalidTrial as error:  # the cluster did not work before the round
-            raise SpoiledClusterError(str(error).removeprefix("INVALID: ")) from None
+            raise SpoiledClusterError(error.explanation) from None
         except (FlipIdError, UnsupportedError) as refusal:
             if not round.shots:
                 raise

@@ -63,7 +63,7 @@ class ClusterSupply:
         self.system = system
         system.trials = Trials(system, budgets=BUDGETS)
         self.cluster = cluster_of(system)
-        self._running.enter_context(with_workload(self.cluster))
+        self._running.enter_context(with_workload(self.cluster, is_test=False))
         self._baseline = system.backend.services.baseline_states
         if self.is_own:
             self._running.callback(self._abandon_volumes)

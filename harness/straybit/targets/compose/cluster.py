@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import itertools
 import shlex
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, contextmanager
 from dataclasses import dataclass
 from functools import partial
@@ -26,7 +26,6 @@ from straybit.targets.compose.containers.shells import UserCommand
 from straybit.targets.compose.disks.node_disks import ContainerDisks
 from straybit.targets.compose.disks.volume_rot import VolumeRot
 from straybit.targets.compose.errors import LeakyCutError
-from straybit.targets.compose.evidence.data_commands import find_leader
 from straybit.targets.compose.evidence.replacements import ReplacementCheck
 from straybit.targets.compose.host import ComposeHost
 from straybit.targets.compose.network.traffic import TEST, link_name, link_nodes
@@ -108,6 +107,11 @@ class _Volumes(Disks):
 class _ContainerCommands(NodeCommands):
     host: ComposeHost
 
+    leader_advice = (
+        "cluster.leader() needs `leader: {GROUP: COMMAND}` in x-straybit, "
+        "with a command that succeeds only in the leader"
+    )
+
     def run(self, node: str, command: str | Sequence[str], timeout_s: float) -> str:
         container, *replicas = self.host.containers_of(node)
         if replicas:
@@ -115,9 +119,6 @@ class _ContainerCommands(NodeCommands):
         text = command if isinstance(command, str) else list(map(str, command))
         gate.learn_shell_command(text if isinstance(text, str) else shlex.join(text))
         return self.host.services.shells.run(container, UserCommand("exec", text, timeout_s))
-
-    def leader(self, *, cut_off: Collection[str]) -> str:
-        return find_leader(self.host, cut_off=cut_off)
 
 
 @dataclass(frozen=True)
@@ -146,7 +147,7 @@ class _ContainerNetwork:
             with self.host.cut([link_nodes(link) for link in links]) as count_drops:
                 yield count_drops
         except LeakyCutError as error:
-            raise InvalidTrial(f"INVALID: {error}") from None
+            raise InvalidTrial(str(error)) from None
 
     def drop(self, links: Sequence[str], rate: float) -> AbstractContextManager[DropCounter]:
         return self.host.cut([link_nodes(link) for link in links], rate=rate)

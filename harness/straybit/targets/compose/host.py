@@ -261,7 +261,7 @@ def _without_verdict_if_lost() -> Iterator[None]:
     try:
         yield
     except LostContainerError as error:
-        raise InvalidTrial(f"INVALID: {error}") from None
+        raise InvalidTrial(str(error)) from None
 
 
 def _is_upload(message: CapturedMessage) -> bool:

@@ -6,7 +6,6 @@ import itertools
 import threading
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
-from dataclasses import replace
 from functools import partial
 from pathlib import Path
 from typing import Any, Protocol, Self, TypeVar
@@ -25,11 +24,11 @@ from straybit.chaos.instruments import InstrumentedSystem
 from straybit.chaos.network import ProxyPerLink, ResettingNetwork
 from straybit.chaos.site import Site
 from straybit.chaos.trial.trials import Trials
-from straybit.chaos.workload.object_client import object_store
 from straybit.chaos.workload.probes import MAX_LOGGED_PROBES
 from straybit.chaos.workload.recorder import OperationLog
 from straybit.chaos.workload.s3_clients import CHECKSUMS, MODES, S3, Mode, S3Route
-from straybit.chaos.workload.stores import DataStore
+from straybit.chaos.workload.stores.s3 import object_store
+from straybit.chaos.workload.stores.store import Store
 from straybit.compat.clusters import ClusterMethods, compares_versions
 from straybit.target import Exit
 from straybit.targets.reference.beliefs import (
@@ -228,21 +227,27 @@ class ReferenceCluster(Cluster, ClusterMethods):
             for name in self._endpoints
         }
 
-    def _stores(self) -> list[DataStore]:
-        def connect(name: str, checksum: str) -> S3:
-            new_client = partial(self._connect, name, CHECKSUMS[checksum])
-            return self.keep(f"workload {name} {checksum}", new_client)
-
+    def _stores(self) -> list[Store]:
         by_region: dict[str, list[str]] = {}
         for name in self.endpoints():
             by_region.setdefault(self.topology.service(name).region, []).append(name)
-        stores = [
-            replace(object_store(names, connect, bucket=WORKLOAD_BUCKET), name=f"S3 in {region}")
+        return [
+            self.keep(f"the store behind {names}", partial(self._new_store, region, names))
             for region, names in by_region.items()
         ]
-        for store in stores:  # keys decide where objects go, and a run must be repeatable
-            store.new_run = partial(next, self._workload_runs)
-        return stores
+
+    def _new_store(self, region: str, balancers: list[str]) -> Store:
+        def client_of(name: str, checksum: str) -> S3:
+            new_client = partial(self._connect, name, CHECKSUMS[checksum])
+            return self.keep(f"workload {name} {checksum}", new_client)
+
+        timeout_s = self.spec.rules.deadline_s
+        store = object_store(
+            f"S3 in {region}", balancers, client_of, bucket=WORKLOAD_BUCKET, timeout_s=timeout_s
+        )
+        # Keys decide where objects go, and a run must be repeatable.
+        store.new_run = partial(next, self._workload_runs)
+        return store
 
     def harness_client(self, balancer: str, mode: Mode = MODES["today-default"]) -> S3:
         """Return a new client whose requests are not judged as a test's, unlike those of `s3`."""

@@ -15,7 +15,7 @@ from straybit.chaos.faults.bit_rot import BitRot
 from straybit.chaos.faults.host_faults import HostReceipt
 from straybit.chaos.history.operations import DIGEST_LENGTH
 from straybit.chaos.history.rot import ReadResult, RotChange, RotHistory, RotRead, RotReceipt
-from straybit.chaos.workload.session import StoreSession
+from straybit.chaos.workload.once.keys import UniqueKeys
 from straybit.target import Time
 from straybit.targets.reference.control import Control, ControlError
 from straybit_faults.disk.protocol import FileStatus
@@ -70,11 +70,11 @@ class ObjectRot(FileDamage):
         self._object = (rot.bucket or "", rot.key or "")
         self._was_read = False
 
-    def inflict(self, sessions: Sequence[StoreSession]) -> None:
+    def inflict(self, written: Sequence[UniqueKeys]) -> None:
         """See FileDamage."""
         rot = self._rot
         if rot.key is None:
-            self._object = self._find_workload_object(sessions)
+            self._object = self._find_workload_object(written)
         bucket, key = self._object
         offset = rot.offset or 0
         before = self._control.stored_copy(bucket, key)
@@ -102,8 +102,8 @@ class ObjectRot(FileDamage):
             about=path,
         )
 
-    def _find_workload_object(self, sessions: Sequence[StoreSession]) -> tuple[str, str]:
-        keys = {key for session in sessions for key in session.acknowledged}
+    def _find_workload_object(self, written: Sequence[UniqueKeys]) -> tuple[str, str]:
+        keys = {key for unique in written for key in unique.acknowledged}
         for stored in self._control.objects():
             if stored.key in keys:
                 return stored.bucket, stored.key

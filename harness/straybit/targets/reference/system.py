@@ -113,7 +113,7 @@ class ClusterSystem(OperatedSystem):
             except RestoreError as error:
                 failure = f"the restore failed at the stage {error.stages[-1].name!r}: {error}"
                 if host.excuse:
-                    message = f"INVALID: {host.excuse}; {failure}"
+                    message = f"{host.excuse}; {failure}"
                     raise InvalidTrial(message, retry=Retry.SLOWER) from None
                 raise TrialFailed(failure) from None
 
@@ -185,7 +185,7 @@ class ClusterSystem(OperatedSystem):
     def add_flips(self, flips: Sequence[Flip]) -> None:
         """See InstrumentedSystem. Raises InvalidTrial if uploads fail without them."""
         if self._custom_traffic is None and (failures := self._plan_traffic(flips)):
-            raise InvalidTrial(f"INVALID: {failures[0]}")
+            raise InvalidTrial(failures[0])
 
     def _find_obstacles(self) -> tuple[str, ...]:
         """Return the reasons why no trial can begin."""

@@ -5,8 +5,9 @@ from suite_samples import RED_SUITE, write_suite
 
 from straybit.chaos.checkers.availability import time_to_available
 from straybit.chaos.checkers.containment import describe_escapes
+from straybit.chaos.checkers.data.catalog import describe_data, record_data
+from straybit.chaos.checkers.data.lanes import MAX_SLOTS
 from straybit.chaos.checkers.findings import TrialFindings
-from straybit.chaos.checkers.ledger import describe_data
 from straybit.chaos.history.records import FaultPeriod
 from straybit.chaos.workload.values import (
     count_values,
@@ -18,7 +19,7 @@ from straybit.chaos.workload.values import (
 from straybit.compat.histories import TrialHistory, upgraded
 from straybit.compat.store_records import DataRead, DataWrite, StoreHistory, WriteResult
 from straybit.journal.records import Trial
-from straybit.report.suite.lanes import MAX_SLOTS, WriteCounts, check_data
+from straybit.report.suite.lanes import WriteCounts
 
 MISSING = {"missing": ("k0",)}
 UNREAD = {"unread": ("k0",), "error": "refused"}
@@ -88,7 +89,7 @@ def test_writes_that_nobody_read_are_not_called_intact():
     """Neither in the line for the terminal nor in the counts."""
     history = history_of("+++")
     assert describe_data(history) == "no data was checked: nothing was read back"
-    assert str(WriteCounts.of([check_data(history, zero=0)])) == "no data was checked"
+    assert str(WriteCounts.of([record_data(history, zero=0)])) == "no data was checked"
 
 
 @pytest.mark.parametrize(
@@ -109,7 +110,7 @@ def test_availability_counts_from_the_last_failure_or_silence(results, took_s):
 
 def test_a_lane_stays_small_and_shows_a_single_loss():
     """The worst fate in a slot is drawn."""
-    check = check_data(history_of("+-" * 5_000, a=MISSING), zero=0)
+    check = record_data(history_of("+-" * 5_000, a=MISSING), zero=0)
     (lane,) = check.lanes
     assert (check.intact, lane.acknowledged, lane.failed, lane.lost) == (4_999, 5_000, 5_000, 1)
     assert lane.runs[0].fate == "lost"
@@ -151,7 +152,7 @@ def test_writes_behind_a_node_that_was_left_down_are_named():
     history = history_of(a=UNREAD, left_down=("a",))
     assert TrialFindings(history).data_problems == ()
     assert describe_data(history).startswith("no data was checked: 1 of the acknowledged writes")
-    assert check_data(history, zero=0).intact == 0
+    assert record_data(history, zero=0).intact == 0
 
 
 @pytest.mark.parametrize("b", [MISSING, UNREAD])

@@ -73,7 +73,7 @@ def test_the_end_waits_for_requests_in_progress():
         lambda *_: True, rates={"eu": 200}, deadline_s=1, now=time.monotonic, clock=clock
     ) as load:
         settle(load, 1)
-    assert clock.closed == ["straybit-pace", "straybit-load"]
+    assert clock.closed == ["straybit-client", "straybit-load"]
 
 
 def test_a_request_that_raises_has_failed_and_is_counted():
@@ -99,7 +99,7 @@ class Counted(Load):
             rates={"eu": 1.0, "us": 1.0},
             deadline_s=1,
             now=lambda: self.now_s,
-            clock=Mock(),
+            clock=Mock(now=lambda: self.now_s),
         )
         self.__enter__()
 

@@ -4,10 +4,12 @@ import pytest
 
 from straybit.backends.clock import LIVE
 from straybit.chaos.checkers.ledger import check_ledger
-from straybit.chaos.workload.object_client import object_store
-from straybit.chaos.workload.quota import Quota
+from straybit.chaos.workload.once.workload import WriteOnce
+from straybit.chaos.workload.protocol import Audit
 from straybit.chaos.workload.s3_clients import Reply
-from straybit.chaos.workload.session import StoreSession
+from straybit.chaos.workload.stores.connection import Kind
+from straybit.chaos.workload.stores.s3 import Boto3Connection
+from straybit.chaos.workload.stores.store import Store
 
 
 class SmallBucket:
@@ -32,14 +34,16 @@ class SmallBucket:
 def overfill(change):
     """Fill a bucket, change it, write twice more, and return the log."""
     s3 = SmallBucket()
-    session = StoreSession(object_store("a", lambda *_: s3, bucket="b", quota=Quota("b")), LIVE)
+    nodes = {"a": (Kind.PUT, Kind.GET)}
+    store = Store("S3", nodes, lambda *_: Boto3Connection(s3, "b"), stores_objects=True)
+    workload = WriteOnce(store, LIVE)
     for number in range(12):
         if number == 10:
             change(s3)
-        session.write("a")
-    session.check_limits(100)
-    session.audit()
-    return session.so_far()
+        workload.write_now()
+    workload.is_within_limits(12, 100)
+    workload.read_owed(Audit(since=0), is_late=True)
+    return workload.keys.so_far()
 
 
 def test_a_full_bucket_is_thinned_out():

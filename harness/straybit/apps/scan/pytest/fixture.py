@@ -155,7 +155,7 @@ class Flipping:
         if receipt is not None and not receipt.control:
             self.flipped.append(_describe(receipt, self.sent))
         if receipt is None and error is None:
-            raise InvalidTrial(f"INVALID: {self._explain_miss(on_link)}")
+            raise InvalidTrial(self._explain_miss(on_link))
 
     def _of_kind(self, messages: list[CapturedMessage]) -> list[CapturedMessage]:
         """Return the messages whose direction and kind match the flip."""

@@ -20,7 +20,8 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
 from enum import StrEnum
 
-from straybit.chaos.checkers.keys.logs import HotKeyLog, KeyLog, hot_key_logs
+from straybit.chaos.checkers.confirmation import confirming_reads
+from straybit.chaos.checkers.keys.logs import HotKeyLog, KeyLog
 from straybit.chaos.checkers.keys.violations import (
     Violation,
     explain_in_order,
@@ -28,15 +29,11 @@ from straybit.chaos.checkers.keys.violations import (
     is_about_delete,
     shortest,
 )
-from straybit.chaos.history.operations import Delete, HotKeyLayout, Operation, Status, TrialStage
-from straybit.chaos.history.records import TrialHistory
+from straybit.chaos.history.operations import Delete, Operation, Status, StoreLayout, TrialStage
 
 MIN_READS = 3
 MIN_READS_IN_ALL = 9
 """How often a key is read through each node, and through all of them together."""
-READS_AFTER_CHANGE = 15
-"""A balancer that picks one of three replicas at random avoids one this often in 0.2% of cases."""
-READS_AFTER_RELAPSE = 60
 
 
 class Harm(StrEnum):
@@ -118,16 +115,8 @@ class KeyFindings:
             yield layout.why_stopped
 
 
-def describe_hot_keys(history: TrialHistory) -> tuple[list[str], list[str]]:
-    """Return lines about the problems of the hot keys, and about what was checked."""
-    stores = list(map(check_keys, hot_key_logs(history)))
-    problems = [line for keys in stores for line in keys.describe_harm(history.start)]
-    problems += [keys.describe_unread() for keys in stores if keys.unread]
-    remarks = [_describe_intact(stores)] if stores and not problems else []
-    return problems, remarks + [line for keys in stores for line in keys.describe_gaps()]
-
-
-def _describe_intact(stores: Sequence[KeyFindings]) -> str:
+def describe_intact(stores: Sequence[KeyFindings]) -> str:
+    """Say how many keys were checked, after how many operations."""
     intact = sum(keys.intact for keys in stores)
     if not intact:
         return "no hot key was read back"
@@ -139,7 +128,7 @@ def _describe_intact(stores: Sequence[KeyFindings]) -> str:
     )
 
 
-def reads_in_a_row(layout: HotKeyLayout) -> int:
+def reads_in_a_row(layout: StoreLayout) -> int:
     """Return how often each pass of the audit reads a key through each node."""
     return max(MIN_READS, layout.server_count, math.ceil(MIN_READS_IN_ALL / len(layout.readers)))
 
@@ -158,7 +147,7 @@ def check_keys(store: HotKeyLog) -> KeyFindings:
 class _KeyAudit:
     """The reads of one key after its last write."""
 
-    def __init__(self, log: KeyLog, layout: HotKeyLayout) -> None:
+    def __init__(self, log: KeyLog, layout: StoreLayout) -> None:
         self._log = log
         self._layout = layout
         self._nodes = [node for node in layout.readers if node not in layout.left_down]
@@ -206,7 +195,7 @@ class _KeyAudit:
         runs = [len(list(run)) for _, run in itertools.groupby(self._answers[node])]
         if len(runs) <= 1:
             return sum(runs) >= reads_in_a_row(self._layout)
-        return runs[-1] >= (READS_AFTER_CHANGE if len(runs) == 2 else READS_AFTER_RELAPSE)
+        return runs[-1] >= confirming_reads(len(runs) - 1)
 
     def _find_harm(self, last_stale: Sequence[Operation]) -> tuple[Harm, Violation] | None:
         log = self._log

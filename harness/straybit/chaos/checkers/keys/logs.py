@@ -7,7 +7,7 @@ from collections.abc import Iterable
 from functools import cached_property
 
 from straybit.chaos.checkers.register import ReadVerdict, Register
-from straybit.chaos.history.operations import Get, HotKeyLayout, List, Operation, Origin, PutIf
+from straybit.chaos.history.operations import Get, List, Operation, Origin, PutIf, StoreLayout
 from straybit.chaos.history.records import TrialHistory
 
 
@@ -62,7 +62,7 @@ class KeyLog:
 class HotKeyLog:
     """The keys of one store. A listing is one read of each key, and not a snapshot."""
 
-    def __init__(self, layout: HotKeyLayout, log: Iterable[Operation]) -> None:
+    def __init__(self, layout: StoreLayout, log: Iterable[Operation]) -> None:
         self.layout = layout
         self.keys: dict[str, KeyLog] = {}
         self.operations = [

@@ -13,6 +13,7 @@ from straybit.chaos.checkers.keys.logs import HotKeyLog, KeyLog, hot_key_logs
 from straybit.chaos.checkers.keys.violations import Violation, explain_read, shortest
 from straybit.chaos.checkers.keys.witness import explain_impasse
 from straybit.chaos.checkers.ledger import check_ledger, stale_reads, store_logs
+from straybit.chaos.checkers.readings import StoreLog
 from straybit.chaos.history.operations import Get, List, Operation, PutIf, Status, TrialStage
 from straybit.chaos.history.records import TrialHistory
 from straybit.journal.data_checks import PromiseVerdict
@@ -52,8 +53,8 @@ def check_fresh_reads(history: TrialHistory) -> PromiseFindings:
     promise = _Promise("fresh reads", history)
     if stale := _find_stale(promise.keys, _GETS):
         return promise.broken(stale, len(stale))
-    names = {layout.name for layout in history.hot_keys}
-    lagging = {store.layout.name for store in store_logs(history) if stale_reads(store)} - names
+    others = [store for store in store_logs(history) if not promise.has_same_clients(store)]
+    lagging = {_name_of_reads(store) for store in others if stale_reads(store)}
     remark = "".join(f"; the stale reads of {name} do not count" for name in sorted(lagging))
     return promise.broken_by_new_key() or promise.held(_GETS, "reads", remark)
 
@@ -109,6 +110,10 @@ def needs_more_reads(history: TrialHistory) -> bool:
     return check_fresh_reads(history).verdict is PromiseVerdict.UNCHECKED
 
 
+def _name_of_reads(store: StoreLog) -> str:
+    return "`read`" if store.layout.reads_own_copies else store.layout.name
+
+
 def _gets_and_conditions(log: KeyLog) -> list[Operation]:
     return log.gets + [one for one in log.writes if one.is_ok and isinstance(one.request, PutIf)]
 
@@ -150,11 +155,15 @@ class _Promise:
         others = (violation for violation in violations if violation is not example)
         return PromiseFindings(self._name, PromiseVerdict.BROKEN, reason, (example, *others))
 
+    def has_same_clients(self, store: StoreLog) -> bool:
+        """Return whether the keys that are written once are read as the hot ones are."""
+        names = {hot.layout.name for hot in self.stores}
+        return store.layout.name in names and not store.layout.reads_own_copies
+
     def broken_by_new_key(self) -> PromiseFindings | None:
         """Look at the keys that are written once, if the same clients read them."""
-        names = {store.layout.name for store in self.stores}
         for store in store_logs(self._history):
-            if store.layout.name in names and (stale := stale_reads(store)):
+            if self.has_same_clients(store) and (stale := stale_reads(store)):
                 read = stale[0]
                 reason = (
                     f"at {read.ended - self._history.start:.1f} s: a read through {read.node} "

@@ -2,14 +2,17 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import contextmanager
 from dataclasses import dataclass
 from functools import partial
 
-from straybit.chaos.history.operations import Delete, Put, PutIf
-from straybit.chaos.workload.mixed.clients import KeyClient, Kind
-from straybit.chaos.workload.mixed.keys import HotKey
-from straybit.chaos.workload.recorder import Recorder
+from straybit.chaos.history.operations import Delete, Origin, Put, PutIf, TrialStage
+from straybit.chaos.workload.mixed.keys import HotKey, KeyPool
+from straybit.chaos.workload.pacer import WorkloadClock
+from straybit.chaos.workload.recorder import OperationLog, Recorder
+from straybit.chaos.workload.stores.connection import Connection, Kind
+from straybit.chaos.workload.stores.store import OPERATION_TIMEOUT_S, Store
 
 SMALL_BYTES = 100
 
@@ -18,32 +21,36 @@ SMALL_BYTES = 100
 class KeyRequests:
     """Methods name values as the log does, and raise the errors of the client."""
 
-    client: KeyClient
+    connection: Connection
     recorder: Recorder
+    has_objects: bool
 
     def write(
         self, kind: Kind, key: HotKey, *, size: int = SMALL_BYTES, expected: str | None = None
     ) -> str | None:
         """Change a key, and return its new value. Only If-Match has an `expected` one."""
-        client, call = self.client, self.recorder.call
+        connection, call = self.connection, self.recorder.call
         if kind is Kind.DELETE:
-            call(Delete(key.name), partial(client.delete, key.name))
+            call(Delete(key.name), partial(connection.delete, key.name))
             return None
-        value, body = key.new_value(size if client.stores_objects else 0)
+        value, body = key.new_value(size if self.has_objects else 0)
         if kind is Kind.PUT:
-            call(Put(key.name, value), partial(client.put, key.name, body))
+            call(Put(key.name, value), partial(connection.put, key.name, body))
         elif kind in (Kind.IF_MATCH, Kind.IF_NONE_MATCH):
             old_body = None if expected is None else key.body_of(expected)
-            call(PutIf(key.name, value, expected), partial(client.put_if, key.name, body, old_body))
+            call(
+                PutIf(key.name, value, expected),
+                partial(connection.put_if, key.name, body, old_body),
+            )
         else:
-            with client.staged(kind, key.name, body) as finish:
+            with connection.staged(kind, key.name, body) as finish:
                 call(Put(key.name, value, how=str(kind)), finish)
         key.last_value = value
         return value
 
     def get(self, key: HotKey) -> str | None:
         """Return the value of a key."""
-        value = self.recorder.get(key.name, lambda: key.name_of(self.client.get(key.name)))
+        value = self.recorder.get(key.name, lambda: key.name_of(self.connection.get(key.name)))
         if key.has_value(value):
             key.last_value = value
         return value
@@ -52,12 +59,30 @@ class KeyRequests:
         """Return the values of those keys that exist."""
 
         def send() -> dict[str, str | None]:
-            sizes = self.client.list_sizes(neighbours[0].name[:-1])
+            sizes = self.connection.list_sizes(neighbours[0].name[:-1])
             listed = (key for key in neighbours if key.name in sizes)
             return {key.name: key.name_of_size(sizes[key.name]) for key in listed}
 
         return self.recorder.list_whole((key.name for key in neighbours), send)
 
-    def close(self) -> None:
-        """Close the client."""
-        self.client.close()
+
+class LoggedKeys:
+    """Some hot keys of one store, and the log of all requests about them."""
+
+    def __init__(self, store: Store, name: str, clock: WorkloadClock) -> None:
+        self.store = store
+        self.clock = clock
+        self.log = OperationLog()
+        self.pool = KeyPool(store.new_run(), clock.now)
+        self._name = name
+
+    @contextmanager
+    def requests(
+        self, node: str, stage: TrialStage, timeout_s: float = OPERATION_TIMEOUT_S
+    ) -> Iterator[KeyRequests]:
+        """Yield one client of a node."""
+        recorder = Recorder(
+            self.log, self.clock.now, Origin.MIXED, node=node, store=self._name, stage=stage
+        )
+        with self.store.connection(node, timeout_s) as connection:
+            yield KeyRequests(connection, recorder, self.store.stores_objects)

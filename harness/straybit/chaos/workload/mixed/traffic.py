@@ -10,15 +10,15 @@ from contextlib import suppress
 from dataclasses import dataclass
 from functools import partial
 
-from straybit.chaos.history.operations import TrialStage
-from straybit.chaos.workload.mixed.clients import Kind
-from straybit.chaos.workload.mixed.keys import COLD_KEYS, HotKey
-from straybit.chaos.workload.mixed.requests import SMALL_BYTES, KeyRequests
-from straybit.chaos.workload.mixed.s3_client import PART_BYTES
-from straybit.chaos.workload.mixed.session import MixedSession
+from straybit.chaos.history.operations import StoreLayout, TrialStage
+from straybit.chaos.workload.mixed.keys import COLD_KEYS, HotKey, KeyPool
+from straybit.chaos.workload.mixed.requests import SMALL_BYTES, KeyRequests, LoggedKeys
+from straybit.chaos.workload.mixed.tryout import TryoutResult
 from straybit.chaos.workload.pacer import Pacer
-from straybit.chaos.workload.recorder import UnmetError
-from straybit.chaos.workload.stores import OPERATION_TIMEOUT_S
+from straybit.chaos.workload.protocol import Conditions
+from straybit.chaos.workload.stores.connection import Kind, UnmetError
+from straybit.chaos.workload.stores.s3 import PART_BYTES
+from straybit.chaos.workload.stores.store import OPERATION_TIMEOUT_S
 
 READ_WEIGHTS = {Kind.GET: 24, Kind.LIST: 8}
 WRITE_WEIGHTS = {
@@ -72,82 +72,87 @@ class Pace:
         return dice.uniform(0, 2 * self._clients * max(self._operation_s, 1 / self._max_per_s))
 
 
-def start_clients(
-    session: MixedSession,
-    pacer: Pacer,
-    *,
-    must_wait: Callable[[], bool],
-    has_fault: Callable[[], bool],
-    slowdown: float,
-    max_writes: int,
-    max_per_s: float = MAX_OPERATIONS_PER_S,
-) -> None:
-    """Run clients until `pacer` is closed."""
-    clients = list(_connect_clients(session, has_fault))
-    pace = Pace(session.usual_read_s, clients=len(clients) * slowdown, max_per_s=max_per_s)
-    times_full = session.store.quota.times_full
+@dataclass
+class SteadyClients:
+    """The clients of one store. They use the kinds that have worked in the `tryout`."""
 
-    def take_turn(client: _Client) -> float:
-        if session.write_count >= max_writes:
-            session.layout.why_stopped = (
-                f"the mixed workload stopped at its limit of {max_writes:,} writes"
-            )
-        if session.store.quota.times_full > times_full:
-            session.layout.why_stopped = "the mixed workload stopped at the store's quota"
-        if session.layout.why_stopped or must_wait():
-            return pace.draw_pause_s(client.dice)
+    keys: LoggedKeys
+    layout: StoreLayout
+    tryout: TryoutResult
+    dice: random.Random
+    write_count: int = 0
 
-        began = session.clock.now()
+    def start(self, pacer: Pacer, conditions: Conditions, may_write: Callable[[], bool]) -> None:
+        """Run them until `pacer` is closed."""
+        clients = list(self._connect(pacer, conditions.has_fault))
+        pace = Pace(
+            self.tryout.usual_read_s,
+            clients=len(clients) * conditions.slow_motion * conditions.store_count,
+            max_per_s=MAX_OPERATIONS_PER_S / conditions.lightness,
+        )
+
+        def take_turn(client: _Client) -> float:
+            if not may_write() or conditions.must_wait():
+                return pace.draw_pause_s(client.dice)
+            return self._send_next(client, pace)
+
+        for client in clients:
+            pacer.repeat(partial(take_turn, client), after_s=pace.draw_pause_s(client.dice) / 2)
+
+    def _send_next(self, client: _Client, pace: Pace) -> float:
+        """Return the pause before the client's next operation."""
+        began = self.keys.clock.now()
         is_answered = client.send_next()
-        took_s = session.clock.now() - began
+        took_s = self.keys.clock.now() - began
         # Only a fault explains a failure. Otherwise, more work could keep a store from recovering.
-        is_telling = is_answered or not has_fault()
-        if client.requests.client.starts_processes:
+        is_telling = is_answered or not client.has_fault()
+        if client.requests.connection.starts_processes:
             if is_telling:
                 pace.adapt_to(took_s)
             return pace.draw_pause_s(client.dice)
         backs_off = is_telling and not is_answered
         return pace.draw_pause_s(client.dice) + (took_s if backs_off else -took_s)
 
-    for client in clients:
-        pacer.after_work(client.requests.close)
-        pacer.repeat(partial(take_turn, client), after_s=pace.draw_pause_s(client.dice) / 2)
+    def _connect(self, pacer: Pacer, has_fault: Callable[[], bool]) -> Iterator[_Client]:
+        layout = self.layout
+        min_timeout_s = math.ceil(MIN_TIMEOUT_IN_READS * self.tryout.usual_read_s)
 
+        def enough_of(nodes: tuple[str, ...]) -> tuple[str, ...]:
+            wanted = MIN_BALANCERS if self.keys.store.has_rotation else MIN_NODES
+            return nodes * math.ceil(wanted / len(nodes))
 
-def _connect_clients(session: MixedSession, has_fault: Callable[[], bool]) -> Iterator[_Client]:
-    layout = session.layout
+        def connect(node: str, timeout_s: float, weights: dict[Kind, int]) -> _Client:
+            timeout_s = min(max(timeout_s, min_timeout_s), OPERATION_TIMEOUT_S)
+            requests = pacer.hold(self.keys.requests(node, TrialStage.FAULT, timeout_s))
+            usable = {kind: weight for kind, weight in weights.items() if kind in self.tryout.kinds}
+            dice = random.Random(self.dice.random())
+            return _Client(self.keys.pool, requests, usable, dice, has_fault, self._count_write)
 
-    def enough_of(nodes: tuple[str, ...]) -> tuple[str, ...]:
-        wanted = MIN_BALANCERS if session.store.has_rotation else MIN_NODES
-        return nodes * math.ceil(wanted / len(nodes))
+        for node, timeout_s in itertools.product(enough_of(layout.writers), WRITE_TIMEOUTS_S):
+            reads = READ_WEIGHTS if node in layout.readers else {}
+            yield connect(node, timeout_s, WRITE_WEIGHTS | reads)
+        for node in enough_of(layout.readers):
+            yield connect(node, READ_TIMEOUT_S, READ_WEIGHTS)
 
-    def connect(node: str, timeout_s: float, weights: dict[Kind, int]) -> _Client:
-        timeout_s = max(timeout_s, MIN_TIMEOUT_IN_READS * session.usual_read_s)
-        requests = session.connect(node, TrialStage.FAULT, min(timeout_s, OPERATION_TIMEOUT_S))
-        usable = {kind: weight for kind, weight in weights.items() if kind in session.kinds}
-        return _Client(session, requests, usable, random.Random(session.dice.random()), has_fault)
-
-    for node, timeout_s in itertools.product(enough_of(layout.writers), WRITE_TIMEOUTS_S):
-        reads = READ_WEIGHTS if node in layout.readers else {}
-        yield connect(node, timeout_s, WRITE_WEIGHTS | reads)
-    for node in enough_of(layout.readers):
-        yield connect(node, READ_TIMEOUT_S, READ_WEIGHTS)
+    def _count_write(self) -> None:
+        self.write_count += 1
 
 
 @dataclass
 class _Client:
-    session: MixedSession
+    keys: KeyPool
     requests: KeyRequests
     weights: dict[Kind, int]
     dice: random.Random
     has_fault: Callable[[], bool]
+    count_write: Callable[[], None]
     can_write: bool = False
     """Whether its last write was answered. If not, it sends only puts, which excuse no loss."""
 
     def send_next(self) -> bool:
         """Return whether the operation got an answer."""
         (kind,) = self.dice.choices(list(self.weights), list(self.weights.values()))
-        keys = self.session.keys
+        keys = self.keys
         with suppress(Exception):  # the log has it
             if kind is Kind.GET:
                 self.requests.get(keys.for_read(self.dice))
@@ -162,7 +167,7 @@ class _Client:
 
     def _write_cold_key(self) -> bool:
         """Use up a cold key during a fault, or else add one. Return whether there was a write."""
-        keys = self.session.keys
+        keys = self.keys
         if self.has_fault():
             if key := keys.take_cold():
                 self._write(Kind.DELETE if Kind.DELETE in self.weights else Kind.PUT, key)
@@ -184,13 +189,13 @@ class _Client:
         if kind is Kind.MULTIPART and self.dice.random() < TWO_PARTS_SHARE:
             size += PART_BYTES
 
-        self.session.write_count += 1
+        self.count_write()
         could_write, self.can_write = self.can_write, False
         try:
             with suppress(UnmetError):
                 self.requests.write(kind, key, size=size, expected=expected)
-                self.session.keys.last_written = key
+                self.keys.last_written = key
             self.can_write = True
         finally:
             if could_write and not self.can_write:  # an interrupted write may leave damage
-                self.session.keys.retire(key)
+                self.keys.retire(key)

@@ -3,18 +3,24 @@
 from __future__ import annotations
 
 import statistics
-from collections.abc import Callable, Collection
-from contextlib import closing, suppress
+from collections.abc import Callable, Collection, Sequence
+from contextlib import suppress
 from dataclasses import dataclass
 
 from straybit.chaos.errors import TargetError
-from straybit.chaos.history.operations import Get, TrialStage
-from straybit.chaos.workload.mixed.clients import Kind
+from straybit.chaos.history.operations import Get, StoreLayout, TrialStage
+from straybit.chaos.workload.kind_probe import Duty, KindProbe
+from straybit.chaos.workload.mixed.duties import KindSender
 from straybit.chaos.workload.mixed.keys import HotKey
-from straybit.chaos.workload.mixed.requests import KeyRequests
-from straybit.chaos.workload.mixed.session import MixedSession
-from straybit.chaos.workload.recorder import UnmetError, describe_error
+from straybit.chaos.workload.mixed.requests import KeyRequests, LoggedKeys
+from straybit.chaos.workload.recorder import describe_error
+from straybit.chaos.workload.stores.connection import Kind, UnmetError
 
+KINDS = (
+    *(Kind.GET, Kind.PUT, Kind.DELETE, Kind.LIST),
+    *(Kind.COPY, Kind.MULTIPART, Kind.IF_MATCH, Kind.IF_NONE_MATCH),
+)
+"""All that the mixed workload can send."""
 ATTEMPTS = 3
 """A kind that works in one of these stays in, however it has failed in the others."""
 EFFECT_TIMEOUT_S = 5.0
@@ -35,24 +41,29 @@ class TryoutResult:
     kinds: tuple[Kind, ...]
     left_out: dict[str, str]
     usual_read_s: float
+    has_followers: bool
+    """Whether some node has not taken a plain write."""
 
 
-def try_each_kind(session: MixedSession, *, cut_off: Collection[str]) -> TryoutResult:
+def try_each_kind(keys: LoggedKeys, layout: StoreLayout, cut_off: Collection[str]) -> TryoutResult:
     """Return what works.
 
     Raises TargetError unless keys can be read and overwritten, and if a kind has stopped
     working: leaving that out would hide the harm of an earlier fault.
     """
-    writer = _find_writer(session, cut_off)
-    reader = min(session.layout.readers, key=lambda node: (node in cut_off, node != writer))
+    store = keys.store
+    writers = _find_writers(keys, [node for node in layout.writers if node not in cut_off])
+    writer = writers[0]
+    reader = min(layout.readers, key=lambda node: (node in cut_off, node != writer))
+    kinds = [kind for kind in KINDS if kind is Kind.GET or kind in store.nodes[writer]]
+    have_worked = store.working_kinds.setdefault(layout.name, set())
+    problems = {}
     with (
-        closing(session.connect(writer, TrialStage.BASELINE)) as writing,
-        closing(session.connect(reader, TrialStage.BASELINE)) as reading,
+        keys.requests(writer, TrialStage.BASELINE) as writing,
+        keys.requests(reader, TrialStage.BASELINE) as reading,
     ):
-        tryout = _Tryout(session, writing, reading)
-        problems = {}
-        have_worked = session.store.working_kinds.setdefault(session.layout.name, set())
-        for kind in filter(writing.client.kinds.__contains__, Kind):
+        tryout = _Tryout(keys, layout.name, writing, reading)
+        for kind in kinds:
             error = tryout.error_of(kind)
             if error is not None and kind in have_worked and kind not in _ESSENTIAL:
                 error = tryout.require_excuse(kind, error, cut_off=cut_off)
@@ -61,14 +72,15 @@ def try_each_kind(session: MixedSession, *, cut_off: Collection[str]) -> TryoutR
                 have_worked.add(kind)
             elif kind in _ESSENTIAL:
                 problem = f"{_ESSENTIAL[kind]} does not work: {problems[kind]}"
-                raise TargetError(session.store.explain(problem))
+                raise TargetError(store.explain(store.application_path, problem))
 
-    gets = [one for one in session.log.operations() if isinstance(one.request, Get) and one.is_ok]
+    gets = [one for one in keys.log.operations() if isinstance(one.request, Get) and one.is_ok]
     return TryoutResult(
         writer=writer,
         kinds=tuple(kind for kind, problem in problems.items() if not problem),
         left_out={str(kind): problem for kind, problem in problems.items() if problem},
         usual_read_s=statistics.median(get.ended - get.began for get in gets),
+        has_followers=len(writers) < len(layout.writers),
     )
 
 
@@ -77,22 +89,20 @@ _MAY_LAG = {Kind.LIST}
 """A stale listing breaks a promise, but is no harm."""
 
 
-def _find_writer(session: MixedSession, cut_off: Collection[str]) -> str:
-    problem = "all nodes are down"
-    for node in [node for node in session.layout.writers if node not in cut_off] * ATTEMPTS:
-        with closing(session.connect(node, TrialStage.BASELINE)) as requests:
-            try:
-                requests.write(Kind.PUT, session.keys.new_key())
-            except Exception as error:
-                problem = f"no write is acknowledged: {describe_error(error)}"
-            else:
-                return node
-    raise TargetError(session.store.explain(problem))
+def _find_writers(keys: LoggedKeys, nodes: Sequence[str]) -> list[str]:
+    duty = Duty(Kind.PUT, nodes, KindSender(keys, Kind.PUT), max_failures=ATTEMPTS)
+    probe = KindProbe(duty, keys.clock)
+    if probe.problems:
+        raise TargetError(keys.store.explain(keys.store.application_path, probe.problems[0]))
+    return probe.accepting
 
 
 class _Tryout:
-    def __init__(self, session: MixedSession, writing: KeyRequests, reading: KeyRequests) -> None:
-        self._session = session
+    def __init__(
+        self, keys: LoggedKeys, name: str, writing: KeyRequests, reading: KeyRequests
+    ) -> None:
+        self._keys = keys
+        self._name = name
         self._writing = writing
         self._reading = reading
 
@@ -101,7 +111,7 @@ class _Tryout:
         last_error = None
         for _ in range(ATTEMPTS):
             try:
-                self._try(kind, self._session.keys.new_key())
+                self._try(kind, self._keys.pool.new_key())
             except Exception as error:
                 last_error = error
             else:
@@ -125,10 +135,10 @@ class _Tryout:
         if is_excused:
             return error
         problem = f"{kind} no longer works: {describe_error(error)}"
-        raise TargetError(f"{self._session.layout.name}: {problem}")
+        raise TargetError(f"{self._name}: {problem}")
 
     def _works_soon(self, kind: Kind) -> bool:
-        return self._session.clock.wait_until(
+        return self._keys.clock.wait_until(
             lambda: self.error_of(kind) is None, EFFECT_TIMEOUT_S, every_s=RETRY_INTERVAL_S
         )
 
@@ -159,7 +169,7 @@ class _Tryout:
             raise _IgnoredError("the store ignores it")
 
     def _await(self, value: str | None, read: Callable[[], str | None]) -> None:
-        clock = self._session.clock
+        clock = self._keys.clock
         if not clock.wait_until(lambda: read() == value, EFFECT_TIMEOUT_S, every_s=POLL_INTERVAL_S):
             raise _IgnoredError(
                 f"a read found {read() or 'nothing'} instead of {value or 'nothing'}"

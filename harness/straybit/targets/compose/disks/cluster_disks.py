@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import itertools
 from collections.abc import Callable, Collection, Iterable, Sequence
-from contextlib import ExitStack, closing
+from contextlib import AbstractContextManager, ExitStack, closing
 from ipaddress import ip_address
 
 from straybit.backends.containers.containers import service_of
@@ -141,20 +141,16 @@ class ClusterDisks:
             self.require_restorable()
             self._protect(SavedVolumes, self.nodes())
 
-    def make_private(self, await_nodes: Callable[[], None]) -> None:
-        """Restart all nodes on copies of their volumes and call `await_nodes`, only once."""
+    def make_private(self, around_restart: Callable[[], AbstractContextManager[None]]) -> None:
+        """Restart all nodes on copies of their volumes inside that block, only once."""
         if not self._is_protected_by(PrivateVolumes):
             self.require_restorable()
             users = self.users_of(volumes.volumes_in(*self.nodes().values()))
             self._require_restartable(users)
-            self._protect(PrivateVolumes, users, await_nodes)
+            with around_restart():
+                self._protect(PrivateVolumes, users)
 
-    def _protect(
-        self,
-        kind: type[SavedVolumes | PrivateVolumes],
-        users: Iterable[str],
-        await_nodes: Callable[[], None] = lambda: None,
-    ) -> None:
+    def _protect(self, kind: type[SavedVolumes | PrivateVolumes], users: Iterable[str]) -> None:
         """Interrupt the nodes to protect their volumes. No other place does so before a fault."""
         names = volumes.volumes_in(*self.nodes().values())
         # The engine gives out the lowest free address, and peers may remember the old ones.
@@ -172,7 +168,6 @@ class ClusterDisks:
             on_error.callback(self.restore)
             self._protection.begin()
             on_error.pop_all()
-        await_nodes()
 
     def _is_protected_by(self, kind: type[SavedVolumes | PrivateVolumes]) -> bool:
         if self._protection is None:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from contextlib import contextmanager
 
 import msgspec
@@ -16,6 +16,7 @@ from straybit.quoting import gate
 from straybit.quoting.complaints import MAX_BRIEF_LENGTH
 from straybit.targets.compose.disks.agent import AgentProcess, VolumeRefusedError
 from straybit.targets.compose.disks.layer import find_in_layer
+from straybit.targets.compose.disks.restart_check import RestartCheck
 from straybit.targets.compose.disks.stops import halt
 from straybit.targets.compose.disks.volumes import volumes_in
 from straybit.targets.compose.node_names import container_of
@@ -61,7 +62,7 @@ class ContainerDisks(NodeDisks):
         except VolumeRefusedError as error:
             raise VolumeRefusedError(f"{self._fault} is refused: {error}.") from None
         except BackendError as error:
-            raise InvalidTrial(f"INVALID: {self._fault} could not be applied: {error}") from None
+            raise InvalidTrial(f"{self._fault} could not be applied: {error}") from None
 
     @property
     def _agent(self) -> AgentProcess:
@@ -75,15 +76,28 @@ class ContainerDisks(NodeDisks):
     def prepare(self) -> None:
         """See NodeDisks."""
         with self._explaining():
-            self._disks.make_private(self._await_nodes)
-            self._agent.do(protocol.Sync())
+            self._disks.make_private(self._around_restart)
+            self._sync()
 
-    def _await_nodes(self) -> None:
-        if problems := self._system.await_restart():
-            raise InvalidTrial(
-                f"INVALID: before any fault, the nodes did not work after their restart "
-                f"on private disks: {problems[0]}"
-            )
+    @contextmanager
+    def _around_restart(self) -> Iterator[None]:
+        stores = self._system.data.stores_in_use()
+        check = RestartCheck(stores, sync=self._sync, has_changed=self._has_changed)
+        with check.around_restart():
+            yield
+            if problems := self._system.await_restart():
+                raise InvalidTrial(
+                    "before any fault, the nodes did not work after their restart "
+                    f"on private disks: {problems[0]}"
+                )
+
+    def _sync(self) -> None:
+        self._agent.do(protocol.Sync())
+
+    def _has_changed(self, nodes: Collection[str], pattern: str) -> bool:
+        """A gateway or a user's client may have no volume, so then any node may have its data."""
+        holders = [node for node in nodes if container_of(node) in self._mounts] or self._mounts
+        return any(self.search(node, pattern, only_changed=True) for node in holders)
 
     def halt(self) -> None:
         """See NodeDisks."""

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from contextlib import closing
+from contextlib import closing, suppress
 from dataclasses import dataclass, field
 from functools import partial
 
@@ -12,16 +12,13 @@ from straybit.backends.containers.containers import service_of
 from straybit.chaos.history.operations import TrialStage
 from straybit.chaos.history.rot import ReadResult, RotRead
 from straybit.chaos.trial.workloads import SEED_TIMEOUT_S
-from straybit.chaos.workload.object_client import (
-    PADDING_BYTES,
-    ObjectClient,
-    body_of,
-    require_success,
-)
+from straybit.chaos.workload.once.keys import UniqueKeys
+from straybit.chaos.workload.once.seeding import seed
+from straybit.chaos.workload.protocol import NotReadyError
 from straybit.chaos.workload.recorder import describe_error
 from straybit.chaos.workload.s3_clients import S3Route
-from straybit.chaos.workload.session import StoreSession
-from straybit.chaos.workload.values import value_of
+from straybit.chaos.workload.stores.s3_errors import require_success
+from straybit.chaos.workload.values import PADDING_BYTES, body_of, value_of
 from straybit.targets.compose.containers.services import ComposeServices
 from straybit_faults.disk.protocol import Needle
 from straybit_faults.flip import FlipIdError
@@ -78,46 +75,43 @@ def needles_in(data: bytes, offset: int | None) -> list[Needle]:
 # -- the workload ----------------------------------------------------------------------------------
 
 
-def await_every_size(session: StoreSession, is_on_disk: Callable[[bytes], bool]) -> None:
+def await_every_size(unique: UniqueKeys, is_on_disk: Callable[[bytes], bool]) -> None:
     """Store more objects, a few times, until a node has one of every size.
 
     A quorum may acknowledge a write without that node. The rot would then hit another kind of file,
     or find nothing in the file that it names.
     """
     sizes: set[int] = set()
-    for _ in range(MAX_REFILLS if _has_objects(session) else 0):
-        for key in session.acknowledged:
+    for _ in range(MAX_REFILLS if unique.store.stores_objects else 0):
+        for key in unique.acknowledged:
             size = len(body_of(key))
             if size not in sizes and is_on_disk(value_of(key)):
                 sizes.add(size)
         if len(sizes) == len(set(PADDING_BYTES)):
             return
         for _size in PADDING_BYTES:
-            session.write_everywhere()
-        session.seed(SEED_TIMEOUT_S)  # waits until reads show them
+            unique.write_through(unique.layout.writers)
+        with suppress(NotReadyError):  # the audit reports that
+            seed(unique, SEED_TIMEOUT_S)  # waits until reads show them
 
 
-def await_write_on_shard(session: StoreSession, node: str) -> None:
+def await_write_on_shard(unique: UniqueKeys, node: str) -> None:
     """Write more ids until a node that gets only some of them shows one."""
 
     def shows_one() -> bool:
-        reading = session.read_everywhere(TrialStage.BASELINE, session.acknowledged).get(node)
-        return reading is None or len(reading.missing) < len(session.acknowledged)
+        reading = unique.read_everywhere(TrialStage.BASELINE, unique.acknowledged).get(node)
+        return reading is None or len(reading.missing) < len(unique.acknowledged)
 
-    if node in session.store.shards and not _has_objects(session):
-        session.write_until(shows_one, SEED_TIMEOUT_S)
-
-
-def _has_objects(session: StoreSession) -> bool:
-    return all(isinstance(client, ObjectClient) for client in session.store.clients.values())
+    if node in unique.path.shards and not unique.store.stores_objects:
+        unique.write_until(shows_one, SEED_TIMEOUT_S)
 
 
-def workload_data(sessions: Sequence[StoreSession]) -> StoredData:
+def workload_data(written: Sequence[UniqueKeys]) -> StoredData:
     """Return the writes so far. Large objects come first, since small ones may be metadata."""
     data = StoredData()
-    for session in sessions:
-        keys = list(session.acknowledged)
-        has_objects = _has_objects(session)
+    for unique in written:
+        keys = list(unique.acknowledged)
+        has_objects = unique.store.stores_objects
         if has_objects:
             keys.sort(key=lambda key: -len(body_of(key)))
         for key in keys:
@@ -126,21 +120,21 @@ def workload_data(sessions: Sequence[StoreSession]) -> StoredData:
             if has_objects:
                 data.needles += needles_in(body_of(key).removeprefix(value), None)
         batches = [[key] for key in keys] if has_objects else [keys]
-        for node in session.layout.readers:
+        for node in unique.layout.readers:
             for batch in batches:
-                compare = partial(_compare_writes, session, node, batch)
+                compare = partial(_compare_writes, unique, node, batch)
                 body = body_of(batch[0]) if has_objects else None
                 data.readers.append(DataReader(node, compare, body))
     return data
 
 
 def _compare_writes(
-    session: StoreSession, node: str, keys: Sequence[str], rotten: bytes
+    unique: UniqueKeys, node: str, keys: Sequence[str], rotten: bytes
 ) -> ReadResult:
-    reading, listed = session.probe(node, keys)
+    reading, listed = unique.probe(node, keys)
     if reading.changed or (rotten and rotten in listed.values()):
         return ReadResult.WRONG
-    if reading.missing and node in session.layout.replicas:
+    if reading.missing and node in unique.layout.replicas:
         return ReadResult.MISSING
     return ReadResult.RIGHT
 

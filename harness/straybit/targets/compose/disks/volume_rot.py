@@ -11,8 +11,8 @@ from straybit.backends.threads import DeferredSignals
 from straybit.chaos.disks import FileDamage, RotAim
 from straybit.chaos.errors import UnsupportedError
 from straybit.chaos.history.rot import ReadResult, RotChange, RotHistory, RotRead, RotReceipt
+from straybit.chaos.workload.once.keys import UniqueKeys
 from straybit.chaos.workload.s3_clients import S3Route
-from straybit.chaos.workload.session import StoreSession
 from straybit.chaos.workload.tap import ClientTap
 from straybit.targets.compose.disks import stored_data
 from straybit.targets.compose.disks.agent import VolumeRefusedError
@@ -83,14 +83,14 @@ class VolumeRot(FileDamage):
             self._disks.agent.do(protocol.StopWatching())
             self._disks.agent.do(protocol.CheckPath(self._mounts[self.node], self._pattern))
 
-    def inflict(self, sessions: Sequence[StoreSession]) -> None:
+    def inflict(self, written: Sequence[UniqueKeys]) -> None:
         """See FileDamage."""
         rot = self._rot
         if rot.key is None and rot.value is None and rot.offset is None:
-            for session in sessions:
-                stored_data.await_every_size(session, self._is_on_disk)
-                stored_data.await_write_on_shard(session, self._host.node_of(self.node))
-        workload = stored_data.workload_data(sessions)
+            for unique in written:
+                stored_data.await_every_size(unique, self._is_on_disk)
+                stored_data.await_write_on_shard(unique, self._host.node_of(self.node))
+        workload = stored_data.workload_data(written)
         data = self._find_data(workload)
         request = protocol.DamageFile(
             mounts=self._mounts[self.node],

@@ -2,16 +2,20 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
+from contextlib import suppress
 
 from straybit.backends.clock import LIVE
 from straybit.chaos.errors import TargetError
+from straybit.chaos.history.operations import TrialStage
 from straybit.chaos.trial.workloads import SEED_TIMEOUT_S
-from straybit.chaos.workload.session import StoreSession
-from straybit.chaos.workload.stores import DataStore
-from straybit.chaos.workload.survey import survey
+from straybit.chaos.workload.discovery import find_object_store, find_stores
+from straybit.chaos.workload.once.keys import UniqueKeys
+from straybit.chaos.workload.once.seeding import seed, why_unseen
+from straybit.chaos.workload.protocol import NotReadyError
+from straybit.chaos.workload.stores.store import Store
 from straybit.targets.announce import announce
-from straybit.targets.compose.evidence.data_commands import command_store, key_store
+from straybit.targets.compose.evidence.data_commands import command_clients
 from straybit.targets.compose.host import ComposeHost
 
 NEEDS_RESET = (
@@ -37,7 +41,9 @@ class ComposeData:
         self._run_traffic = run_traffic
         self._is_as_learned = is_as_learned
         self._is_erased_by_reset = False
-        self.stores: list[DataStore] = []
+        self.stores: list[Store] = []
+        self.stores_in_use: Callable[[], Sequence[Store]] = tuple
+        """Returns the stores that the current test writes to, also with its own clients."""
         self.has_workload: Callable[[], bool] = lambda: False
 
     @property
@@ -48,19 +54,26 @@ class ComposeData:
     def learn(self) -> None:
         """Find the stores of x-straybit."""
         self._host.count_s3_servers()
-        for store in self._host.s3_endpoints.stores(LIVE):
+        for store in find_object_store(self._host.s3_endpoints, LIVE):
             if self._can_keep_data(store):
                 self.stores.append(store)
             else:
                 announce(f"S3 is not checked for lost objects: {NEEDS_RESET}")
-        for store in filter(None, [command_store(self._host), key_store(self._host)]):
-            # Reading each key takes long, so that is left to the first trial that needs it.
-            if not store.is_only_mixed and (problem := survey(store, LIVE)):
-                raise TargetError(problem)
-            self.admit(store)
-            self.stores.append(store)
+        if clients := command_clients(self._host):
+            groups = self._host.node_names.all_groups()
+            for store in find_stores(clients, groups, LIVE, rename=self._unused_name):
+                if store.path.is_usable:
+                    self.admit(store)
+                self.stores.append(store)
+        for store in self.stores:
+            announce(store.path.early_loss)
 
-    def admit(self, store: DataStore) -> None:
+    def _unused_name(self, name: str) -> str:
+        """Logs tell stores apart by their names, and a group may be called S3."""
+        is_taken = any(store.name == name for store in self.stores)
+        return f"the commands of {name}" if is_taken else name
+
+    def admit(self, store: Store) -> None:
         """Check a store to which the workload has just written."""
         if not self._is_as_learned():
             raise TargetError(
@@ -70,16 +83,18 @@ class ComposeData:
         if not self._can_keep_data(store):
             raise TargetError(NEEDS_RESET)
 
-    def _can_keep_data(self, store: DataStore) -> bool:
+    def _can_keep_data(self, store: Store) -> bool:
         """Return whether the reset spares a store, or the traffic can do without the reset."""
         services = self._host.services
         if not services.hints.reset:
             return True
-        session = StoreSession(store, LIVE)
-        session.seed(SEED_TIMEOUT_S)
+        keys = UniqueKeys(store, store.path, LIVE)
+        with suppress(NotReadyError):  # each trial reports that
+            seed(keys, SEED_TIMEOUT_S)
         services.reset()
         self._run_traffic()
-        if session.has_kept_data():
+        holdings = keys.read_everywhere(TrialStage.BASELINE)
+        if not why_unseen(keys.so_far(), holdings):
             return True
         is_repeatable = self._run_traffic() and self._is_as_learned()
         services.reset()

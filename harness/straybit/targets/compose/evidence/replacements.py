@@ -6,19 +6,15 @@ The next workload forgets the writes of the last one, so no later trial would mi
 from __future__ import annotations
 
 import math
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Collection
 
 from straybit.backends.clock import LIVE
-from straybit.chaos.checkers.ledger import check_ledger
-from straybit.chaos.checkers.readings import find_owed
 from straybit.chaos.errors import LateHarmError
-from straybit.chaos.history.operations import TrialStage
 from straybit.chaos.steady import await_no_problems
 from straybit.chaos.trial.budgets import budgets_with
 from straybit.chaos.trial.prober import OVERRUN_FACTOR
 from straybit.chaos.trial.trials import Trials
-from straybit.chaos.workload.runner import Workload
-from straybit.chaos.workload.session import StoreSession
+from straybit.chaos.workload.workload_set import WorkloadSet
 from straybit.targets.compose.system import START_POLL_S, ComposeSystem
 
 
@@ -30,7 +26,7 @@ class ReplacementCheck:
         self._host = system.backend
         self._checked_at = LIVE.now()
 
-    def __call__(self, workload: Workload | None) -> None:
+    def __call__(self, workloads: WorkloadSet | None) -> None:
         """Raise LateHarmError if a new container crashes, stays broken, or lacks writes."""
         trials = self._system.trials
         if not isinstance(trials, Trials):
@@ -41,10 +37,9 @@ class ReplacementCheck:
         if not replaced or self._host.away():
             return
 
-        sessions = workload.sessions if workload else ()
         timeout_s = OVERRUN_FACTOR * budgets_with(trials.budgets or {})["recovered"]
         problems = await_no_problems(
-            lambda: self._find_problems(sessions),
+            lambda: self._find_problems(workloads),
             LIVE,
             timeout_s,
             give_up=lambda: self._crashes(replaced, since),
@@ -57,10 +52,10 @@ class ReplacementCheck:
             nodes = ", ".join(map(self._host.node_of, replaced))
             raise LateHarmError(f"The cluster broke after {nodes} got a new container: {harm[0]}")
 
-    def _find_problems(self, sessions: Sequence[StoreSession]) -> list[str]:
+    def _find_problems(self, workloads: WorkloadSet | None) -> list[str]:
         health = self._system.health
         problems = health.absent() or health.failures()
-        return problems or [line for session in sessions for line in _find_harm(session)]
+        return problems or [line for one in workloads or () for line in one.find_new_harm()]
 
     def _crashes(self, names: Collection[str], since: float) -> list[str]:
         exits = [exit for exit in self._host.exits() if exit.t >= since and not exit.host]
@@ -71,23 +66,3 @@ def _last_judged_at(trials: Trials) -> float:
     ends = [trial.released_at for trial in trials.made]
     ends += [repair.history.ended for repair in trials.repairs]
     return max(filter(None, ends), default=-math.inf)
-
-
-def _find_harm(session: StoreSession) -> Iterator[str]:
-    """Yield what is wrong with the writes, apart from what a trial has already found."""
-    ledger = check_ledger(session.so_far())
-    known = {write.key for write in (*ledger.lost, *ledger.changed)}
-    holdings = session.read_everywhere(TrialStage.INTERLUDE)
-    for node, reading in holdings.items():
-        if reading.error and node in session.layout.readers and node not in ledger.unreadable:
-            yield f"{node} cannot be read: {reading.error}"
-        if set(reading.changed) - known:
-            yield f"an acknowledged write is changed on {node}"
-
-    missing = {node: set(keys) for node, keys in find_owed(session.so_far(), holdings).items()}
-    if holdings:
-        by_node = (set(reading.missing) for reading in holdings.values())
-        missing["every node"] = set.intersection(*by_node)
-    for place, keys in missing.items():
-        if lost := keys - known:
-            yield f"{len(lost)} of {ledger.acknowledged} acknowledged writes are missing on {place}"

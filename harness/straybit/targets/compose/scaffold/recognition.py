@@ -13,7 +13,7 @@ from straybit.backends import BackendError
 from straybit.backends.clock import LIVE
 from straybit.backends.containers.containers import service_of
 from straybit.chaos.steady import await_no_problems
-from straybit.chaos.workload.stores import OPERATION_TIMEOUT_S
+from straybit.chaos.workload.stores.store import OPERATION_TIMEOUT_S
 from straybit.targets.compose.containers.health import MAX_COMMANDS_AT_ONCE
 from straybit.targets.compose.containers.services import ComposeServices
 from straybit.targets.compose.containers.shells import UserCommand

@@ -15,9 +15,8 @@ from straybit.backends.clock import LIVE
 from straybit.chaos.errors import TargetError
 from straybit.chaos.steady import await_no_problems
 from straybit.chaos.workload.endpoints import S3Endpoints
-from straybit.chaos.workload.object_client import PADDING_BYTES, body_of
 from straybit.chaos.workload.s3_clients import CHECKSUMS
-from straybit.chaos.workload.values import make_key, value_of
+from straybit.chaos.workload.values import PADDING_BYTES, body_of, make_key, value_of
 from straybit.targets.compose.containers.services import ComposeServices
 from straybit.targets.compose.description.hints import S3Hint
 from straybit.targets.compose.description.links import published_ports

@@ -14,7 +14,7 @@ from straybit.backends import BackendError
 from straybit.backends.clock import LIVE
 from straybit.backends.containers.containers import service_of
 from straybit.chaos.steady import await_no_problems
-from straybit.chaos.workload.stores import OPERATION_TIMEOUT_S
+from straybit.chaos.workload.stores.store import OPERATION_TIMEOUT_S
 from straybit.chaos.workload.values import make_hot_key, make_key, value_of
 from straybit.targets.compose.containers.health import MAX_COMMANDS_AT_ONCE
 from straybit.targets.compose.containers.services import ComposeServices
@@ -22,7 +22,7 @@ from straybit.targets.compose.containers.shells import UserCommand
 from straybit.targets.compose.description.hints import Hints
 from straybit.targets.compose.description.mistakes import BLANK_COMMAND
 from straybit.targets.compose.disks.volumes import mounts_of
-from straybit.targets.compose.evidence.data_commands import CommandClient, KeyCommands
+from straybit.targets.compose.evidence.data_commands import CommandConnection
 from straybit.targets.compose.scaffold.knowledge import MIXED_COMMANDS
 from straybit.targets.compose.scaffold.recognition import (
     RETRY_INTERVAL_S,
@@ -33,7 +33,7 @@ from straybit.targets.compose.scaffold.seen import SeenCluster, TriedCommand
 
 Errors = dict[str, str]
 """Why something has failed, by container."""
-_Command = TypeVar("_Command", str, KeyCommands)
+_Command = TypeVar("_Command", str, CommandConnection)
 
 
 class CommandTryout:
@@ -84,11 +84,11 @@ class CommandTryout:
 
     def _write(self, name: str, command: str) -> None:
         key = next(self._keys)
-        CommandClient(self._services, name, command, "").write(key, value_of(key))
+        CommandConnection(self._services, name, {"write": command}).add(key, value_of(key))
         self._acknowledged.append(key)
 
     def _read(self, name: str, command: str) -> None:
-        values = CommandClient(self._services, name, "", command).read(())
+        values = CommandConnection(self._services, name, {"read": command}).read(())
         keys = [key for key in self._acknowledged if key in values]
         if not keys:
             raise BackendError(f"`read` in {name} printed no id that `write` has stored")
@@ -114,14 +114,14 @@ class CommandTryout:
         """Store a key, overwrite it and delete it. Stop at the first step that keeps failing."""
         texts = {key: self._runnable(key) for key in MIXED_COMMANDS}
         clients = {
-            name: KeyCommands(self._services, name, {key: texts[key][name] for key in texts})
+            name: CommandConnection(self._services, name, {key: texts[key][name] for key in texts})
             for name in names
             if name in texts["put"]
         }
         hot_key = make_hot_key(secrets.randbits(32), 0)
 
         def write(value: bytes | None) -> Errors:
-            def send(_: str, client: KeyCommands) -> None:
+            def send(_: str, client: CommandConnection) -> None:
                 if value is None:
                     client.delete(hot_key)
                 else:
@@ -131,7 +131,7 @@ class CommandTryout:
             return errors if len(errors) == len(clients) else {}  # followers may refuse it
 
         def read(value: bytes | None) -> Errors:
-            def compare(name: str, client: KeyCommands) -> None:
+            def compare(name: str, client: CommandConnection) -> None:
                 if client.get(hot_key) != value:
                     expected = (
                         "only the value of the last `put`" if value else "nothing after `delete`"

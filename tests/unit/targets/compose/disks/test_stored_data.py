@@ -3,9 +3,10 @@
 import pytest
 
 from straybit.backends.clock import LIVE
-from straybit.chaos.workload.object_client import ObjectClient
-from straybit.chaos.workload.session import StoreSession
-from straybit.chaos.workload.stores import ClientAccess, DataStore
+from straybit.chaos.workload.once.keys import UniqueKeys
+from straybit.chaos.workload.once.seeding import seed
+from straybit.chaos.workload.stores.client import ClientConnection, kinds_of
+from straybit.chaos.workload.stores.store import Store
 from straybit.targets.compose.disks.stored_data import (
     await_every_size,
     await_write_on_shard,
@@ -24,17 +25,19 @@ class MemoryClient:
         return self.values
 
 
-class Objects(ClientAccess, ObjectClient):
-    """Counts as a store of objects, and needs no S3 server."""
+def keys_in(clients, **facts):
+    kinds = {node: kinds_of(client) for node, client in clients.items()}
+    store = Store("", kinds, lambda node, _: ClientConnection(clients[node], None), **facts)
+    return UniqueKeys(store, store.path, LIVE)
 
 
 @pytest.mark.parametrize("missed", [b"0134", b"25"])
 def test_a_node_that_missed_the_objects_of_one_size_gets_another(missed):
     """Every third object is large, and these are preferred to all small ones."""
-    session = StoreSession(DataStore("S3", {"lb": Objects(MemoryClient())}), LIVE)
-    assert session.seed(5) == ""
-    await_every_size(session, lambda value: value[-1] not in missed)
-    needles = [needle.data for needle in workload_data([session]).needles]
+    keys = keys_in({"lb": MemoryClient()}, stores_objects=True)
+    seed(keys, 5)
+    await_every_size(keys, lambda value: value[-1] not in missed)
+    needles = [needle.data for needle in workload_data([keys]).needles]
     assert b"".join(data[-1:] for data in needles if data.startswith(b"sbdata")) == b"258013467"
 
 
@@ -54,9 +57,9 @@ def test_a_shard_that_missed_the_first_writes_gets_one():
     """Its files would otherwise have nothing to damage."""
     values = {}
     shards = {"a": Shard(values, "0123456789abcde"), "b": Shard(values, "f")}
-    clients = {node: ClientAccess(shard) for node, shard in shards.items()}
-    session = StoreSession(DataStore("ids", clients, shards={"a", "b"}), LIVE)
-    session.seed(5)
-    assert not shards["b"].read(session.acknowledged)
-    await_write_on_shard(session, "b")
-    assert shards["b"].read(session.acknowledged)
+    keys = keys_in(shards)
+    keys.path.shards = {"a", "b"}
+    seed(keys, 5)
+    assert not shards["b"].read(keys.acknowledged)
+    await_write_on_shard(keys, "b")
+    assert shards["b"].read(keys.acknowledged)

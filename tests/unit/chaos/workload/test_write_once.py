@@ -7,9 +7,25 @@ import pytest
 
 from straybit.backends.clock import LIVE
 from straybit.chaos.checkers.ledger import check_ledger, describe_problems
-from straybit.chaos.workload.object_client import body_of, object_store
-from straybit.chaos.workload.runner import Workload
+from straybit.chaos.workload.once.workload import WriteOnce
+from straybit.chaos.workload.protocol import Audit
 from straybit.chaos.workload.s3_clients import Reply
+from straybit.chaos.workload.stores.connection import Kind
+from straybit.chaos.workload.stores.s3 import Boto3Connection
+from straybit.chaos.workload.stores.store import Store
+from straybit.chaos.workload.values import body_of
+from straybit.chaos.workload.workload_set import on_each_store
+
+
+def workload_on(s3, nodes, **facts):
+    kinds = dict.fromkeys(nodes, (Kind.PUT, Kind.GET))
+    store = Store("S3", kinds, lambda *_: Boto3Connection(s3, "b"), stores_objects=True, **facts)
+    return WriteOnce(store, LIVE)
+
+
+def read_back(workload):
+    workload.read_owed(Audit(since=0), is_late=True)
+    return workload.keys.so_far()
 
 
 def audit(on_read, *, server_count):
@@ -20,14 +36,9 @@ def audit(on_read, *, server_count):
         return Reply(True, body=body_of(key))
 
     s3 = Mock(put=lambda *_: Reply(True), get=get)
-    stores = [
-        object_store("ab", lambda *_: s3, bucket=bucket, server_count=server_count)
-        for bucket in ("eu", "us")
-    ]
-    workload = Workload(stores, LIVE)
-    workload.write_everywhere()
-    workload.audit(skip=())
-    return [read for session in workload.sessions for read in session.so_far().audit.values()]
+    workloads = [workload_on(s3, "ab", server_count=server_count) for _ in ("eu", "us")]
+    on_each_store(WriteOnce.write_now, workloads)
+    return [read for log in on_each_store(read_back, workloads) for read in log.audit.values()]
 
 
 def test_all_endpoints_are_read_at_once():
@@ -50,13 +61,11 @@ def test_a_failed_write_may_be_missing_but_not_changed(is_stored):
     if is_stored:
         replies[9] = Reply(True, body=b"other")
     s3 = Mock(put=Mock(side_effect=[Reply(True), Reply(False, 500)]))
-    workload = Workload([object_store("a", lambda *_: s3, bucket="eu")], LIVE)
-    workload.write_everywhere()
-    (key,) = workload.sessions[0].acknowledged
+    workload = workload_on(s3, "a")
+    workload.write_now()
+    (key,) = workload.keys.acknowledged
     s3.get.side_effect = [Reply(True, body=body_of(key)), *replies]
     workload.write_for_flip()
-    workload.audit(skip=())
-    workload.confirm()
-    problems = describe_problems(check_ledger(workload.sessions[0].so_far()), fault_at=0)
+    problems = describe_problems(check_ledger(read_back(workload)), fault_at=0)
     expected = ["a failed write is stored with another value on a"] if is_stored else []
     assert [line.partition(":")[0] for line in problems] == expected

@@ -1,6 +1,6 @@
-"""The mixed workload's client for S3.
+"""The connections of workloads to S3.
 
-botocore signs and sends its requests. boto3's models, events and parsers are left out,
+botocore signs and sends their requests. boto3's models, events and parsers are left out,
 because they take most of the processor time of a small request.
 """
 
@@ -9,7 +9,7 @@ from __future__ import annotations
 import base64
 import hashlib
 import threading
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterator, Mapping
 from contextlib import AbstractContextManager, contextmanager, suppress
 from functools import partial
 from typing import TYPE_CHECKING
@@ -17,9 +17,10 @@ from urllib.parse import quote
 from xml.etree import ElementTree as ET
 
 from straybit.chaos.history.operations import digest_of
-from straybit.chaos.workload.mixed.clients import KeyClient, Kind
-from straybit.chaos.workload.recorder import RefusedError, UnmetError
-from straybit.chaos.workload.s3_clients import S3Address, ignore_unverified_warning
+from straybit.chaos.workload.s3_clients import S3, Reply, S3Address, ignore_unverified_warning
+from straybit.chaos.workload.stores.connection import Connection, Kind, RefusedError, UnmetError
+from straybit.chaos.workload.stores.s3_errors import NoConnectionError, ReplyError, raise_unless_ok
+from straybit.chaos.workload.stores.store import Store
 
 if TYPE_CHECKING:
     from botocore.awsrequest import AWSResponse
@@ -28,8 +29,55 @@ PART_BYTES = 5 << 20
 """The least that S3 allows for any part but the last."""
 MAX_ETAGS = 10_000
 
-_TIMEOUT_STATUSES = (408, 499)
-"""The only errors of the class 4xx after which a server may still carry out the request."""
+_NAMESPACE = "http://s3.amazonaws.com/doc/2006-03-01/"
+KINDS = frozenset(Kind) - {Kind.SCAN, Kind.GET_MANY, Kind.LEADER}
+
+
+def object_store(
+    name: str,
+    nodes: Collection[str],
+    client_of: Callable[[str, str], S3],
+    *,
+    bucket: str,
+    timeout_s: float,
+) -> Store:
+    """Return the store behind some endpoints. `client_of` takes one of them, and a checksum."""
+    etags = ETags()
+
+    def connect(node: str, timeout_s: float) -> S3Connection:
+        address = client_of(node, "md5").address
+        return S3Connection(address, bucket, timeout_s=timeout_s, etags=etags)
+
+    return Store(
+        name,
+        dict.fromkeys(nodes, KINDS),
+        connect,
+        timeout_s=timeout_s,
+        stores_objects=True,
+        probed_kinds=(Kind.ADD, Kind.GET),
+        connect_with_checksum=lambda node, name: Boto3Connection(client_of(node, name), bucket),
+    )
+
+
+class Boto3Connection(Connection):
+    """Plain requests by a shared, unmodified boto3, for flips that aim at its checksums."""
+
+    def __init__(self, s3: S3, bucket: str) -> None:
+        self._s3 = s3
+        self._bucket = bucket
+
+    def put(self, key: str, value: bytes) -> None:
+        """See Connection."""
+        raise_unless_ok(self._s3.put(self._bucket, key, value))
+
+    def get(self, key: str) -> bytes | None:
+        """See Connection."""
+        reply = self._s3.get(self._bucket, key)
+        return None if reply.status == 404 else raise_unless_ok(reply).body
+
+    def delete(self, key: str) -> None:
+        """See Connection."""
+        raise_unless_ok(self._s3.delete(self._bucket, key))
 
 
 class ETags:
@@ -55,11 +103,8 @@ class ETags:
         raise RefusedError("the server has sent no ETag")
 
 
-class S3KeyClient(KeyClient):
-    """See `KeyClient`. It has one connection, so only one thread may use it."""
-
-    kinds = frozenset(Kind)
-    stores_objects = True
+class S3Connection(Connection):
+    """One connection to an endpoint. Its uploads carry an MD5."""
 
     def __init__(self, address: S3Address, bucket: str, *, timeout_s: float, etags: ETags) -> None:
         from botocore.auth import S3SigV4Auth  # noqa: PLC0415 - slow
@@ -74,12 +119,22 @@ class S3KeyClient(KeyClient):
         self._signer = address.keys and S3SigV4Auth(Credentials(*address.keys), "s3", region)
 
     def put(self, key: str, value: bytes) -> None:
-        """See KeyClient."""
+        """See Connection."""
         reply = _require_success(self._send("PUT", f"/{key}", value))
         self._etags.add(value, _etag_of(reply))
 
+    def add(self, key: str, value: bytes) -> None:
+        """See Connection. The first write creates the bucket."""
+        try:
+            self.put(key, value)
+        except ReplyError as error:
+            if error.reply.code != "NoSuchBucket":
+                raise
+            self._send("PUT", "", _location_of(self._address.region))
+            self.put(key, value)
+
     def put_if(self, key: str, value: bytes, expected: bytes | None) -> None:
-        """See KeyClient."""
+        """See Connection."""
         condition = {"If-Match": self._etags.of(expected)} if expected else {"If-None-Match": "*"}
         reply = self._send("PUT", f"/{key}", value, condition)
         if reply.status_code == 412 or (expected and _error_code(reply) == "NoSuchKey"):
@@ -87,7 +142,7 @@ class S3KeyClient(KeyClient):
         self._etags.add(value, _etag_of(_require_success(reply)))
 
     def get(self, key: str) -> bytes | None:
-        """See KeyClient. A balancer's own 404 says nothing about the key."""
+        """See Connection. A balancer's own 404 says nothing about the key."""
         reply = self._send("GET", f"/{key}")
         if reply.status_code == 404 and _error_code(reply):
             return None
@@ -95,11 +150,11 @@ class S3KeyClient(KeyClient):
         return reply.content
 
     def delete(self, key: str) -> None:
-        """See KeyClient."""
+        """See Connection."""
         _require_success(self._send("DELETE", f"/{key}"))
 
     def list_sizes(self, prefix: str) -> dict[str, int]:
-        """See KeyClient."""
+        """See Connection."""
         listing = _document(self._send("GET", f"?list-type=2&prefix={prefix}"), "ListBucketResult")
         if listing.findtext("{*}IsTruncated") == "true":
             raise RefusedError("the listing has several pages")
@@ -111,11 +166,11 @@ class S3KeyClient(KeyClient):
     def staged(
         self, kind: Kind, key: str, value: bytes
     ) -> AbstractContextManager[Callable[[], None]]:
-        """See KeyClient."""
+        """See Connection."""
         return self._with_source(key, value) if kind is Kind.COPY else self._with_parts(key, value)
 
     def close(self) -> None:
-        """See KeyClient."""
+        """See Connection."""
         self._session.close()
 
     @contextmanager
@@ -170,18 +225,39 @@ class S3KeyClient(KeyClient):
             self._signer.add_auth(request)
         if not address.verifies:
             ignore_unverified_warning()
+        request.stream_output = True  # so that an error in the body can be told from no reply
         try:
             reply = (address.answer or self._session.send)(request.prepare())
         except (EndpointConnectionError, ConnectTimeoutError):
-            raise RefusedError("no connection") from None
+            raise NoConnectionError("no connection") from None
         except BotoCoreError as error:
-            raise OSError(f"no reply ({type(error).__name__})") from None
+            raise TimeoutError(f"no reply ({type(error).__name__})") from None
+        _read_body(reply)
         if body and reply.status_code >= 300:
             self.close()  # MinIO resets the connection of an upload that it has not read
-        # urllib3 1 does not compare the two.
-        if len(reply.content) < int(_header(reply, "content-length") or 0):
-            raise OSError("the reply was cut short")
         return reply
+
+
+def _read_body(reply: AWSResponse) -> None:
+    from urllib3.exceptions import HTTPError, ReadTimeoutError  # noqa: PLC0415 - with botocore
+
+    try:
+        size = len(reply.content)
+    except ReadTimeoutError:
+        raise TimeoutError("no reply (ReadTimeoutError)") from None
+    except HTTPError:
+        size = -1
+    if size < int(_header(reply, "content-length") or 0):  # urllib3 1 does not compare the two
+        raise OSError("the reply was cut short")
+
+
+def _location_of(region: str | None) -> bytes:
+    """Return the body that creates a bucket. S3 requires the region, except in its first one."""
+    if region in (None, "us-east-1"):
+        return b""
+    configuration = ET.Element("CreateBucketConfiguration", xmlns=_NAMESPACE)
+    ET.SubElement(configuration, "LocationConstraint").text = region
+    return bytes(ET.tostring(configuration))
 
 
 def _header(reply: AWSResponse, name: str) -> str | None:
@@ -194,11 +270,8 @@ def _etag_of(reply: AWSResponse) -> str | None:
 
 
 def _require_success(reply: AWSResponse) -> AWSResponse:
-    status = reply.status_code
-    if 400 <= status < 500 and status not in _TIMEOUT_STATUSES:
-        raise RefusedError(_describe(reply))
-    if status >= 300:
-        raise OSError(_describe(reply))
+    if reply.status_code >= 300:
+        raise_unless_ok(Reply(ok=False, status=reply.status_code, code=_error_code(reply)))
     return reply
 
 

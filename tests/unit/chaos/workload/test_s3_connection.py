@@ -1,4 +1,4 @@
-"""What the mixed workload's S3 client makes of unusual replies. Real servers send the others."""
+"""What the workloads' connection to S3 makes of unusual replies. Real servers send the others."""
 
 from contextlib import closing
 from io import BytesIO
@@ -7,10 +7,9 @@ import pytest
 from botocore.awsrequest import AWSResponse
 from urllib3 import HTTPResponse
 
-from straybit.chaos.workload.mixed.clients import Kind
-from straybit.chaos.workload.mixed.s3_client import ETags, S3KeyClient
-from straybit.chaos.workload.recorder import RefusedError, UnmetError
 from straybit.chaos.workload.s3_clients import S3Address
+from straybit.chaos.workload.stores.connection import Kind, RefusedError, UnmetError
+from straybit.chaos.workload.stores.s3 import ETags, S3Connection
 
 NO_SUCH_KEY = b"<Error><Code>NoSuchKey</Code></Error>"
 
@@ -42,7 +41,7 @@ def copy(client):
     ],
 )
 def test_only_a_certain_failure_is_a_refusal(send, status, body, error):
-    """A plain OSError is an unknown result, and no error is taken for an absent key."""
+    """Any other OSError is an unknown result, and no error is taken for an absent key."""
 
     def answer(request):
         raw = HTTPResponse(BytesIO(body), preload_content=False)
@@ -51,7 +50,8 @@ def test_only_a_certain_failure_is_a_refusal(send, status, body, error):
     etags = ETags()
     etags.add(b"old", "tag")
     address = S3Address("http://127.0.0.1:1", None, None, answer, verifies=True)
-    client = S3KeyClient(address, "bucket", timeout_s=1, etags=etags)
+    client = S3Connection(address, "bucket", timeout_s=1, etags=etags)
     with closing(client), pytest.raises(error) as raised:
         send(client)
-    assert raised.type is error
+    for meaning in (RefusedError, UnmetError):
+        assert isinstance(raised.value, meaning) == issubclass(error, meaning)

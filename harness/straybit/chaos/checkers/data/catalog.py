@@ -1,0 +1,70 @@
+"""Ask the checkers of all workloads at once."""
+
+from __future__ import annotations
+
+from straybit.chaos.checkers.data.mixed import HotKeyFindings
+from straybit.chaos.checkers.data.once import WriteOnceFindings
+from straybit.chaos.checkers.data.protocol import DataFindings, Promise, ReportContext
+from straybit.chaos.errors import UnsupportedError
+from straybit.chaos.history.records import TrialHistory
+from straybit.journal.data_checks import DataCheck
+from straybit.outcome import Outcome
+
+DATA_CHECKERS: tuple[type[DataFindings], ...] = (WriteOnceFindings, HotKeyFindings)
+"""If several can judge a promise, the last one does."""
+
+
+def check_workloads(history: TrialHistory) -> list[DataFindings]:
+    """Return the findings of each workload that ran."""
+    findings = (checker(history) for checker in DATA_CHECKERS)
+    return [data for data in findings if data.layouts]
+
+
+def describe_data(history: TrialHistory) -> str:
+    """Say what was checked, such as `212 acknowledged writes are intact, read through 3 nodes`."""
+    if not (workloads := check_workloads(history)):
+        return f"no data was checked: {history.why_no_data or 'add `write` and `read`'}"
+    problems: list[str] = []
+    remarks: list[str] = []
+    for data in workloads:
+        own_problems, own_remarks = data.describe()
+        problems += own_problems
+        remarks += own_remarks
+    return "; ".join(dict.fromkeys([*problems, *remarks]))
+
+
+def record_data(
+    history: TrialHistory,
+    *,
+    zero: float,
+    counted: set[int] | None = None,
+    outcome: Outcome | None = None,
+) -> DataCheck:
+    """Return what the workloads did, for reports. `ReportContext` describes the arguments."""
+    context = ReportContext(
+        zero=zero, outcome=outcome, counted=set() if counted is None else counted
+    )
+    check = DataCheck(summary=describe_data(history))
+    for data in check_workloads(history):
+        check = data.add_to(check, context)
+    return check
+
+
+def workload_for(promise: Promise) -> str | None:
+    """Return the name of the workload that a promise needs; None if the usual one is enough."""
+    return next(checker.workload for checker in DATA_CHECKERS if promise in checker.promises)
+
+
+def judge_of(promise: Promise, history: TrialHistory) -> DataFindings:
+    """Return the findings that can tell whether a promise was kept. Raises UnsupportedError."""
+    for data in reversed(check_workloads(history)):
+        if promise in data.promises:
+            return data
+    raise UnsupportedError(
+        f'{promise} needs cluster.trial(..., workload="{workload_for(promise)}")'
+    )
+
+
+def require_promise(promise: Promise, history: TrialHistory) -> None:
+    """Raise TrialFailed if a promise was broken, and InvalidTrial if that is not known."""
+    judge_of(promise, history).require(promise)

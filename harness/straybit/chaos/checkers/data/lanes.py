@@ -1,0 +1,66 @@
+"""Reduce the writes of a trial to a lane for each node, as reports draw them."""
+
+from __future__ import annotations
+
+from collections import Counter, defaultdict
+from collections.abc import Iterable, Sequence
+
+from straybit.chaos.checkers.ledger import LedgerFindings
+from straybit.chaos.checkers.readings import StoreLog
+from straybit.journal.data_checks import WriteFate, WriteLane, WriteRun
+
+MAX_SLOTS = 200
+"""The number of parts into which a long trial is divided."""
+MIN_SLOT_S = 0.25
+
+_RANKS = {fate: rank for rank, fate in enumerate(WriteFate)}
+
+
+def draw_lanes(
+    stores: Iterable[tuple[StoreLog, LedgerFindings]], *, start: float, zero: float
+) -> tuple[WriteLane, ...]:
+    """Return the lanes of a trial that began at `start`, with times that count from `zero`."""
+    by_node: dict[str, list[tuple[float, WriteFate]]] = defaultdict(list)
+    for store, ledger in stores:
+        lost = {write.key for write in (*ledger.lost, *ledger.changed) if write.is_ok}
+        began = min((write.began for write in store.writes), default=start)
+        for write in store.puts.values():
+            fate = WriteFate.ACKNOWLEDGED if write.is_ok else WriteFate.FAILED
+            if write.key in lost:
+                fate = WriteFate.LOST
+            drawn_at = max(write.began, began)  # an older write may precede the test
+            by_node[write.node].append((drawn_at - zero, fate))
+    return tuple(_make_lane(node, by_node[node]) for node in sorted(by_node))
+
+
+def _make_lane(node: str, writes: Sequence[tuple[float, WriteFate]]) -> WriteLane:
+    counts = Counter(fate for _, fate in writes)
+    return WriteLane(
+        node=node,
+        acknowledged=len(writes) - counts[WriteFate.FAILED],
+        failed=counts[WriteFate.FAILED],
+        lost=counts[WriteFate.LOST],
+        runs=_find_runs(writes),
+    )
+
+
+def _find_runs(writes: Sequence[tuple[float, WriteFate]]) -> tuple[WriteRun, ...]:
+    """Give each slot of time its worst fate, and join neighbours with the same one."""
+    times = [at_s for at_s, _ in writes]
+    slot_s = max(MIN_SLOT_S, (max(times) - min(times)) / MAX_SLOTS)
+    worst: dict[int, WriteFate] = {}
+    for at_s, fate in writes:
+        slot = int(at_s // slot_s)
+        if _RANKS[fate] >= _RANKS[worst.get(slot, fate)]:
+            worst[slot] = fate
+
+    runs = []
+    for first, fate in sorted(worst.items()):
+        if worst.get(first - 1) is fate:
+            continue
+        length = 1
+        while worst.get(first + length) is fate:
+            length += 1
+        at_s = round(first * slot_s, 3)
+        runs.append(WriteRun(fate=fate, at_s=at_s, took_s=round(length * slot_s, 3)))
+    return tuple(runs)

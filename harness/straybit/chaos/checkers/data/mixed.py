@@ -1,0 +1,99 @@
+"""The findings of the mixed workload, which the modules in `checkers/keys/` work out."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from functools import cached_property
+
+import msgspec
+
+from straybit.chaos.checkers.data.protocol import EXPIRED, DataFindings, Promise, ReportContext
+from straybit.chaos.checkers.keys import promises
+from straybit.chaos.checkers.keys.examples import check_hot_keys
+from straybit.chaos.checkers.keys.harm import KeyFindings, check_keys, describe_intact
+from straybit.chaos.checkers.keys.logs import hot_key_logs
+from straybit.chaos.errors import InvalidTrial, TrialFailed
+from straybit.chaos.history.operations import Origin, StoreLayout
+from straybit.journal.data_checks import DataCheck, PromiseVerdict
+
+_CHECKS = {
+    Promise.FRESH_READS: promises.check_fresh_reads,
+    Promise.FRESH_LISTINGS: promises.check_fresh_listings,
+    Promise.LINEARIZABILITY: promises.check_linearizability,
+}
+
+
+class HotKeyFindings(DataFindings):
+    """What became of the hot keys."""
+
+    checker = "hot-keys"
+    workload = "mixed"
+    promises = tuple(_CHECKS)
+
+    @property
+    def layouts(self) -> list[StoreLayout]:
+        """See DataFindings."""
+        return self.history.hot_keys
+
+    @cached_property
+    def _stores(self) -> list[KeyFindings]:
+        return list(map(check_keys, hot_key_logs(self.history)))
+
+    @cached_property
+    def harm(self) -> list[str]:
+        """See DataFindings."""
+        return [line for keys in self._stores for line in keys.describe_harm(self.history.start)]
+
+    @property
+    def unread(self) -> list[str]:
+        """See DataFindings."""
+        return [keys.describe_unread() for keys in self._stores if keys.unread]
+
+    def describe_unreadable(self) -> Iterator[str]:
+        """See DataFindings."""
+        for keys in self._stores:
+            for node, error in keys.errors.items():
+                yield f"some hot keys cannot be read through {node}: {error}"
+
+    def read_times(self) -> Iterator[float]:
+        """See DataFindings."""
+        return (read.began for read in self.history.log if read.origin is Origin.MIXED)
+
+    def describe_escapes(self) -> list[str]:
+        """See DataFindings."""
+        return [f"the damage reached a client: {harm}" for harm in self.harm]
+
+    def describe(self) -> tuple[list[str], list[str]]:
+        """See DataFindings."""
+        problems = [*self.harm, *self.unread]
+        remarks = [] if problems else [describe_intact(self._stores)]
+        return problems, remarks + [line for keys in self._stores for line in keys.describe_gaps()]
+
+    def find_gaps(self) -> dict[str, str]:
+        """See DataFindings."""
+        gaps: dict[str, str] = {}
+        for keys in self._stores:
+            layout = keys.store.layout
+            gaps |= layout.left_out
+            if layout.why_stopped:
+                gaps["further overwrites"] = layout.why_stopped
+            if keys.expired:
+                gaps["older hot keys"] = EXPIRED
+        return gaps
+
+    def require(self, promise: Promise) -> None:
+        """See DataFindings."""
+        findings = _CHECKS[promise](self.history)
+        if findings.verdict is PromiseVerdict.BROKEN:
+            raise TrialFailed(f"The promise of {findings.name} was broken {findings.reason}")
+        if findings.verdict is PromiseVerdict.UNCHECKED:
+            raise InvalidTrial(f"no verdict on {findings.name}: {findings.reason}")
+
+    def needs_longer_fault(self) -> bool:
+        """See DataFindings."""
+        return promises.needs_more_reads(self.history)
+
+    def add_to(self, check: DataCheck, context: ReportContext) -> DataCheck:
+        """See DataFindings."""
+        hot_keys = check_hot_keys(self.history, context.outcome, zero=context.zero)
+        return msgspec.structs.replace(check, hot_keys=hot_keys)

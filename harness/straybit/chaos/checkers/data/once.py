@@ -1,0 +1,223 @@
+"""The findings of the usual workload, from the ledger of each store."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Sequence
+from functools import cached_property
+
+import msgspec
+
+from straybit.chaos.checkers.availability import has_every_write_failed
+from straybit.chaos.checkers.damage import is_receiver
+from straybit.chaos.checkers.data.lanes import draw_lanes
+from straybit.chaos.checkers.data.protocol import EXPIRED, DataFindings, Promise, ReportContext
+from straybit.chaos.checkers.duplicates import describe_duplicates, why_uncounted
+from straybit.chaos.checkers.ledger import (
+    LedgerFindings,
+    check_ledger,
+    describe_problems,
+    fault_began_at,
+    shards_of,
+    stale_reads,
+    store_logs,
+    telling_reads,
+)
+from straybit.chaos.checkers.readings import StoreLog
+from straybit.chaos.checkers.symptoms import has_only_workload_noticed
+from straybit.chaos.durations import format_duration
+from straybit.chaos.errors import InvalidTrial, TrialFailed, UnsupportedError
+from straybit.chaos.history.operations import StoreLayout
+from straybit.journal.data_checks import DataCheck
+
+
+class WriteOnceFindings(DataFindings):
+    """What became of the keys that were written once."""
+
+    checker = "ledger"
+    promises = (Promise.FRESH_READS, Promise.NO_DUPLICATES)
+
+    @property
+    def layouts(self) -> list[StoreLayout]:
+        """See DataFindings."""
+        return self.history.stores
+
+    @cached_property
+    def _logs(self) -> list[StoreLog]:
+        return store_logs(self.history)
+
+    @cached_property
+    def ledgers(self) -> list[LedgerFindings]:
+        """The ledger of each store."""
+        return list(map(check_ledger, self._logs))
+
+    # -- harm --------------------------------------------------------------------------------------
+
+    @property
+    def harm(self) -> list[str]:
+        """See DataFindings."""
+        return self._describe_problems(one for one in self.ledgers if one.has_wrong_data)
+
+    @property
+    def unread(self) -> list[str]:
+        """See DataFindings."""
+        return self._describe_problems(one for one in self.ledgers if not one.has_wrong_data)
+
+    def _describe_problems(self, ledgers: Iterable[LedgerFindings]) -> list[str]:
+        fault_at = fault_began_at(self.history)
+        names_store = len(self.layouts) > 1
+        return [
+            line
+            for ledger in ledgers
+            for line in describe_problems(ledger, fault_at, names_store=names_store)
+        ]
+
+    def describe_unreadable(self) -> Iterator[str]:
+        """See DataFindings."""
+        for log in self._logs:
+            yield from _describe_unreadable(log)
+
+    def describe_unseen_returns(self) -> Iterator[str]:
+        """See DataFindings. Such a node may have lost everything.
+
+        Other probes can vouch for a node that may have a reason: a damaged file, or a new role
+        in a store where some nodes refused reads before the fault, too.
+        """
+        history = self.history
+        for log in () if history.away else self._logs:
+            may_refuse = bool(history.rot) or not log.audit.keys() <= set(log.layout.readers)
+            if not may_refuse or has_only_workload_noticed(history):
+                yield from _describe_unreadable(log)
+
+    def read_times(self) -> list[float]:
+        """See DataFindings."""
+        return [read.began for log in self._logs for read in log.audit.values()]
+
+    def describe_escapes(self) -> Iterator[str]:
+        """See DataFindings."""
+        for ledger in self.ledgers:
+            nodes = ledger.wrong_nodes
+            is_local = nodes and all(is_receiver(self.history, node) for node in nodes)
+            if ledger.has_wrong_data and not is_local:
+                problem = self._describe_problems([ledger])[0]
+                yield f"the damage did not stay with its receiver: {problem}"
+
+    # -- what was checked --------------------------------------------------------------------------
+
+    def describe(self) -> tuple[list[str], list[str]]:
+        """See DataFindings."""
+        ledgers = [one for log, one in zip(self._logs, self.ledgers, strict=True) if log.audit]
+        duplicates = list(filter(None, map(describe_duplicates, self._logs)))
+        if not any(ledger.acknowledged for ledger in ledgers):
+            return [], ["no data was checked: nothing was read back", *duplicates]
+        problems = self._describe_problems(ledgers)
+        remarks = [] if problems else list(self._describe_intact(ledgers))
+        return problems, [*remarks, *self._describe_limits(ledgers), *duplicates]
+
+    def _describe_intact(self, ledgers: Sequence[LedgerFindings]) -> Iterator[str]:
+        if not (count := _count_within_reach(ledgers)):
+            return
+        subject = "write is" if count == 1 else "writes are"
+        nodes = sorted({node for ledger in ledgers for node in ledger.read_through})
+        through = nodes[0] if len(nodes) == 1 else f"{len(nodes)} nodes"
+        yield f"{count:,} acknowledged {subject} intact, read through {through}"
+        if shards := [node for layout in self.layouts for node in shards_of(layout)]:
+            yield f"not checked as replicas: {', '.join(shards)}"
+
+    def _describe_limits(self, ledgers: Sequence[LedgerFindings]) -> Iterator[str]:
+        if out_of_reach := sum(ledger.out_of_reach for ledger in ledgers):
+            prefix = "" if _count_within_reach(ledgers) else "no data was checked: "
+            yield f"{prefix}{out_of_reach:,} of the acknowledged writes could not be read"
+        if expired := sum(ledger.expired for ledger in ledgers):
+            yield f"{expired:,} older writes had expired, and were not checked"
+        for layout in self.layouts:
+            if layout.why_stopped:
+                yield layout.why_stopped
+            if layout.deleted:
+                yield f"straybit deleted {len(layout.deleted):,} of its objects to make room"
+        for ledger in ledgers:
+            for node, error in ledger.unreadable.items():
+                yield f"{node} was not read: {error}"
+
+    def find_gaps(self) -> dict[str, str]:
+        """See DataFindings."""
+        gaps = {}
+        for layout, ledger in zip(self.layouts, self.ledgers, strict=True):
+            for node in shards_of(layout):
+                gaps[f"{node} as a replica"] = "it did not show every write before the fault"
+            if layout.why_stopped:
+                gaps["further writes"] = layout.why_stopped
+            for node, error in ledger.unreadable.items():
+                gaps[f"reads through {node}"] = error
+            if ledger.expired:
+                gaps["older writes"] = EXPIRED
+        return gaps
+
+    def add_to(self, check: DataCheck, context: ReportContext) -> DataCheck:
+        """See DataFindings."""
+        history = self.history
+        intact = {write.invoked for ledger in self.ledgers for write in ledger.intact}
+        repeated = len(intact & context.counted)
+        context.counted.update(intact)
+        stores = zip(self._logs, self.ledgers, strict=True)
+        return msgspec.structs.replace(
+            check,
+            intact=len(intact),
+            lanes=draw_lanes(stores, start=history.start, zero=context.zero),
+            repeated=repeated,
+            was_outage=any(has_every_write_failed(history, log) for log in self._logs),
+        )
+
+    # -- promises ----------------------------------------------------------------------------------
+
+    def require(self, promise: Promise) -> None:
+        """See DataFindings."""
+        if promise is Promise.NO_DUPLICATES:
+            self._require_no_duplicates()
+        else:
+            self._require_fresh_reads()
+
+    def _require_no_duplicates(self) -> None:
+        logs = [log for log in self._logs if log.listings]
+        if not logs:
+            raise UnsupportedError(
+                "expect_no_duplicates needs `write` and `read` in x-straybit, "
+                "or clients whose read returns a list of pairs"
+            )
+        if lines := list(filter(None, map(describe_duplicates, logs))):
+            raise TrialFailed("\n".join(lines))
+        for log in logs:
+            if reason := why_uncounted(log, self.history):
+                raise InvalidTrial(f"no verdict on duplicates: {reason}")
+
+    def _require_fresh_reads(self) -> None:
+        fault_at = fault_began_at(self.history)
+        for log in self._logs:
+            if stale := stale_reads(log):
+                count = sum(not read.error for read in log.reads)
+                nodes = ", ".join(sorted({read.node for read in stale}))
+                first = format_duration(max(0.0, stale[0].began - fault_at))
+                raise TrialFailed(
+                    f"{len(stale)} of {count} reads missed a write that was acknowledged before "
+                    f"they began: through {nodes}, first {first} after the fault began"
+                )
+        for log in self._logs:
+            if not log.layout.replicas:
+                raise InvalidTrial(
+                    "no node showed all writes before the fault, "
+                    "so a stale read looks like a read of another shard"
+                )
+            if not telling_reads(log, fault_at, self.history.reverted or fault_at):
+                raise InvalidTrial(
+                    "no write was acknowledged and then read during the fault; "
+                    "hold it for longer, with trial.expect_available or trial.watch"
+                )
+
+
+def _describe_unreadable(log: StoreLog) -> Iterator[str]:
+    for node, read in log.audit.items():
+        if read.unread and node in log.layout.readers:
+            yield f"{node} cannot be read: {read.error}"
+
+
+def _count_within_reach(ledgers: Iterable[LedgerFindings]) -> int:
+    return sum(ledger.acknowledged - ledger.out_of_reach for ledger in ledgers)

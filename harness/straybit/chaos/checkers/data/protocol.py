@@ -1,0 +1,101 @@
+"""What every workload's checker answers about a history."""
+
+from __future__ import annotations
+
+from abc import ABC, abstractmethod
+from collections.abc import Collection, Iterable, Mapping, Sequence
+from dataclasses import dataclass, field
+from enum import StrEnum
+from typing import ClassVar
+
+from straybit.chaos.history.operations import StoreLayout
+from straybit.chaos.history.records import TrialHistory
+from straybit.journal.data_checks import DataCheck
+from straybit.outcome import Outcome
+
+EXPIRED = "they had expired, according to `keeps_data_for`"
+
+
+class Promise(StrEnum):
+    """What only some stores promise, by the method with which a test expects it."""
+
+    FRESH_READS = "expect_fresh_reads"
+    FRESH_LISTINGS = "expect_fresh_listings"
+    LINEARIZABILITY = "expect_linearizable"
+    NO_DUPLICATES = "expect_no_duplicates"
+
+
+@dataclass(frozen=True, kw_only=True)
+class ReportContext:
+    """What the record of a trial's data depends on, apart from its history."""
+
+    zero: float
+    """The time from which those in the record count."""
+    outcome: Outcome | None = None
+    """Without the outcome of the trial, no promise has a verdict."""
+    counted: set[int] = field(default_factory=set)
+    """The events of the intact writes of earlier trials. It gets those of this one."""
+
+
+class DataFindings(ABC):
+    """What became of the data of one workload, in each store that had it."""
+
+    checker: ClassVar[str]
+    """Its name in a record's `decided_by`."""
+    workload: ClassVar[str | None] = None
+    """The name of its workload; see `Workload`."""
+    promises: ClassVar[Collection[Promise]] = ()
+
+    def __init__(self, history: TrialHistory) -> None:
+        self.history = history
+
+    @property
+    @abstractmethod
+    def layouts(self) -> Sequence[StoreLayout]:
+        """The stores on which the workload ran."""
+
+    @property
+    @abstractmethod
+    def harm(self) -> Sequence[str]:
+        """A line for each way in which acknowledged data is missing, changed or undone."""
+
+    @property
+    @abstractmethod
+    def unread(self) -> Sequence[str]:
+        """Lines about the data that no node could show."""
+
+    @abstractmethod
+    def describe_unreadable(self) -> Iterable[str]:
+        """Describe each node that could be read before the fault, and not in the audit."""
+
+    def describe_unseen_returns(self) -> Iterable[str]:
+        """Describe those of them for whose return nothing else can vouch."""
+        return ()
+
+    @abstractmethod
+    def read_times(self) -> Iterable[float]:
+        """Return when reads began, including the last one of the audit."""
+
+    @abstractmethod
+    def describe_escapes(self) -> Iterable[str]:
+        """Describe the harm that did not stay with the nodes that the faults hit."""
+
+    @abstractmethod
+    def describe(self) -> tuple[Sequence[str], Sequence[str]]:
+        """Return lines about the problems, and about what was checked."""
+
+    @abstractmethod
+    def find_gaps(self) -> Mapping[str, str]:
+        """Return what was not checked, each with its reason."""
+
+    @abstractmethod
+    def require(self, promise: Promise) -> None:
+        """Raise TrialFailed if one of its `promises` was broken, and InvalidTrial if unknown."""
+
+    def needs_longer_fault(self) -> bool:
+        """Return whether holding the active faults would give its promises a verdict."""
+        return False
+
+    @abstractmethod
+    def add_to(self, check: DataCheck, context: ReportContext) -> DataCheck:
+        """Return the record for reports, with the members that are about this workload."""

@@ -1,0 +1,55 @@
+"""The steady traffic of the workloads as probes, which notice a fault and the recovery from it."""
+
+from __future__ import annotations
+
+import math
+from functools import partial
+from typing import Any
+
+from straybit.chaos.checkers.ledger import fault_began_at
+from straybit.chaos.history.records import WORKLOAD_PROBE, WRITE_PROBE
+from straybit.chaos.instruments import HealthProbe
+from straybit.chaos.trial.observer import Observer
+from straybit.chaos.workload.kind_probe import find_unmet
+from straybit.chaos.workload.protocol import Workload
+
+
+def symptom_probes(observer: Observer) -> list[HealthProbe]:
+    """Return the probes that report how the workloads have felt a fault."""
+    history = observer.history
+
+    def symptoms(workload: Workload[Any]) -> list[str]:
+        observer.fetch_side_faults()
+        outages = [period for period in history.periods if period.is_outage]
+        since = min((one.began for one in outages if one.ended is None), default=-math.inf)
+        return list(workload.find_symptoms(fault_began_at(history), since=since))
+
+    return [HealthProbe(WORKLOAD_PROBE, partial(symptoms, one)) for one in _probing(observer)]
+
+
+def write_probes(observer: Observer) -> list[HealthProbe]:
+    """Return the probes that pass once the nodes take writes as they did before the fault."""
+
+    def refusals(workload: Workload[Any]) -> list[str]:
+        is_whole = not (observer.cut_off() or observer.subject.stopped())
+        duties = workload.steady_duties(fault_began_at(observer.history), is_whole=is_whole)
+        return find_unmet(duties, observer.subject.clock)
+
+    return [HealthProbe(WRITE_PROBE, partial(refusals, one)) for one in _probing(observer)]
+
+
+def _probing(observer: Observer) -> list[Workload[Any]]:
+    workloads = observer.workloads
+    if workloads is None or not workloads.is_running or workloads.must_wait():
+        return []
+    return [workload for workload in workloads if workload.is_probe]
+
+
+def find_lag(observer: Observer, since: float) -> list[str]:
+    """Read while the workloads run. Describe each node that lacks a write from before `since`."""
+    fault_at = max(period.began for period in observer.history.periods)
+    return [
+        line
+        for workload in observer.workloads or ()
+        for line in workload.find_lag(fault_at, since=since)
+    ]

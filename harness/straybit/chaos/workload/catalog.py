@@ -1,0 +1,15 @@
+"""The workloads that exist. A trial opens them in this order, and reads them back in it."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from straybit.chaos.workload.mixed.workload import HotKeys
+from straybit.chaos.workload.once.workload import WriteOnce
+from straybit.chaos.workload.protocol import Workload
+
+WorkloadType = type[Workload[Any]]
+
+WORKLOADS: tuple[WorkloadType, ...] = (WriteOnce, HotKeys)
+BY_NAME = {workload.name: workload for workload in WORKLOADS if workload.name}
+"""Those that a test has to ask for."""

@@ -1,0 +1,92 @@
+"""The one probe of a store: whether a kind of operation works where it has to."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Callable, Iterable, Sequence
+from dataclasses import KW_ONLY, dataclass
+
+from straybit.chaos.workload.stores.connection import Kind
+from straybit.chaos.workload.stores.store import OPERATION_TIMEOUT_S
+from straybit.target import Time
+
+POLL_INTERVAL_S = 0.02
+
+
+@dataclass(frozen=True)
+class Attempt:
+    """An operation through `node`. `error` is empty if it has worked."""
+
+    node: str
+    error: str = ""
+
+
+Send = Callable[[Sequence[str]], Iterable[Attempt]]
+"""Gets the nodes that are still awaited, and returns new attempts.
+
+It may return those of the steady traffic, and send nothing.
+"""
+
+
+@dataclass(frozen=True)
+class Duty:
+    """A kind of operation that must work through one of `nodes`, and all `required` ones."""
+
+    kind: Kind
+    nodes: Sequence[str]
+    send: Send
+    _: KW_ONLY
+    required: Sequence[str] = ()
+    max_failures: int = 1
+    """How many failures of a node chance cannot explain."""
+
+
+class KindProbe:
+    """Waits until a duty is met, or its nodes have failed too often."""
+
+    def __init__(self, duty: Duty, clock: Time) -> None:
+        self._duty = duty
+        self._attempts: list[Attempt] = []
+        clock.wait_until(self._is_decided, OPERATION_TIMEOUT_S, every_s=POLL_INTERVAL_S)
+
+    @property
+    def accepting(self) -> list[str]:
+        """The nodes through which it has worked."""
+        nodes = {attempt.node for attempt in self._attempts if not attempt.error}
+        return [node for node in self._duty.nodes if node in nodes]
+
+    @property
+    def problems(self) -> list[str]:
+        """A line for each way in which the duty is not met."""
+        kind = self._duty.kind
+        is_write = kind in (Kind.ADD, Kind.PUT)
+        if not self._duty.nodes:
+            return ["all nodes are down"]
+        if not self.accepting:
+            problem = "no write is acknowledged" if is_write else f"{kind} no longer works"
+            return [": ".join([problem, *(attempt.error for attempt in self._attempts[-1:])])]
+        errors = {attempt.node: attempt.error for attempt in self._attempts}
+        refused = "writes" if is_write else kind
+        return [
+            f"{node} no longer takes {refused}: {errors.get(node, 'no answer')}"
+            for node in self._awaited()
+        ]
+
+    def _awaited(self) -> list[str]:
+        accepting = self.accepting
+        wanted = self._duty.required if accepting else self._duty.nodes
+        return [node for node in wanted if node not in accepting]
+
+    def _is_decided(self) -> bool:
+        self._attempts += self._duty.send(self._awaited())
+        counts = Counter(attempt.node for attempt in self._attempts)
+        failures = [counts[node] for node in self._awaited()]
+        return all(failures) and sum(failures) >= self._duty.max_failures * len(failures)
+
+
+def find_unmet(duties: Iterable[Duty], clock: Time) -> list[str]:
+    """Return the problems of the first duty that is not met. Later ones may depend on it."""
+    for duty in duties:
+        if problems := KindProbe(duty, clock).problems:
+            return problems
+    return []

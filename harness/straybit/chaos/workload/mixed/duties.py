@@ -1,0 +1,78 @@
+"""Probe each kind of operation through each node, before a fault and after it."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Collection, Iterator, Sequence
+from contextlib import suppress
+
+from straybit.chaos.checkers.confirmation import confirming_reads
+from straybit.chaos.history.operations import StoreLayout, TrialStage
+from straybit.chaos.workload.kind_probe import Attempt, Duty, KindProbe
+from straybit.chaos.workload.mixed.requests import KeyRequests, LoggedKeys
+from straybit.chaos.workload.protocol import on_each
+from straybit.chaos.workload.recorder import describe_error
+from straybit.chaos.workload.stores.connection import Kind, UnmetError
+
+_NEEDS_VALUE = (Kind.DELETE, Kind.IF_MATCH)
+
+
+class KindSender:
+    """Sends one kind of operation, with keys that are never judged. See `Send`.
+
+    An attempt has to meet every server behind its node, so it is several operations in a row.
+    """
+
+    def __init__(self, keys: LoggedKeys, kind: Kind) -> None:
+        self._keys = keys
+        self._kind = kind
+        self._failures: Counter[str] = Counter()
+
+    def __call__(self, nodes: Sequence[str]) -> list[Attempt]:
+        """Make one attempt through each of these nodes."""
+        keys = self._keys
+        return on_each(self._attempt, nodes, keys.clock, in_turn=keys.store.has_rotation)
+
+    def _attempt(self, node: str) -> Attempt:
+        store = self._keys.store
+        count = store.server_count
+        if store.has_rotation and self._failures[node]:
+            count = max(count, confirming_reads(self._failures[node]))
+        try:
+            with self._keys.requests(node, TrialStage.BASELINE) as requests:
+                self._send_in_a_row(requests, count)
+        except Exception as error:
+            self._failures[node] += 1
+            return Attempt(node, describe_error(error))
+        return Attempt(node)
+
+    def _send_in_a_row(self, requests: KeyRequests, count: int) -> None:
+        keys = [self._keys.pool.new_key() for _ in range(count)]
+        if self._kind in _NEEDS_VALUE:
+            for key in keys:
+                requests.write(Kind.PUT, key)
+        for key in keys:
+            if self._kind is Kind.LIST:
+                requests.list([key])
+                continue
+            with suppress(UnmetError):  # that is an answer, and the node may only be behind
+                requests.write(self._kind, key, expected=key.last_value)
+
+
+def find_duties(
+    keys: LoggedKeys, layout: StoreLayout, kinds: Collection[Kind], *, has_followers: bool
+) -> Iterator[Duty]:
+    """Yield what must work after a fault. The audit itself shows whether reads do.
+
+    If every node takes a kind now, each must take it again. Otherwise roles may change.
+    """
+    for kind in kinds:
+        if kind is Kind.GET:
+            continue
+        nodes = layout.readers if kind is Kind.LIST else layout.writers
+        works_everywhere = not has_followers
+        if works_everywhere and kind is not Kind.PUT and len(nodes) > 1:
+            probe = KindProbe(Duty(kind, nodes, KindSender(keys, kind)), keys.clock)
+            works_everywhere = len(probe.accepting) == len(nodes)
+        required = nodes if works_everywhere else ()
+        yield Duty(kind, nodes, KindSender(keys, kind), required=required)

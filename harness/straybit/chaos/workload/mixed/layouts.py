@@ -1,0 +1,58 @@
+"""Find the nodes of a store that share their keys, as an application sees them."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Collection
+
+from straybit.chaos.errors import TargetError
+from straybit.chaos.history.operations import StoreLayout
+from straybit.chaos.workload.once.survey import Survey
+from straybit.chaos.workload.protocol import NotReadyError, Opening
+from straybit.chaos.workload.stores.store import KeyPath, Store
+
+
+def find_layouts(store: Store, opening: Opening) -> list[StoreLayout]:
+    """Return a layout for the whole store, or for each shard. See `Workload.open` for errors."""
+    path = store.application_path
+    groups = _writers_by_readers(path, _find_replicas(store, opening))
+    if not groups:
+        problem = "no node finds every key; use a client that follows redirects"
+        raise TargetError(store.explain(path, problem))
+    unread = [node for node in path.readers if not any(node in readers for readers in groups)]
+    return [
+        StoreLayout(
+            name=store.name if len(groups) == 1 else f"{store.name} of {', '.join(readers)}",
+            writers=tuple(writers),
+            readers=readers,
+            server_count=store.server_count,
+            keeps_data_s=store.keeps_data_s,
+            left_out={f"reads through {node}": "it did not show every key" for node in unread},
+        )
+        for readers, writers in groups.items()
+    ]
+
+
+def _find_replicas(store: Store, opening: Opening) -> Collection[str]:
+    """Reading each key takes long, so a survey is left to the first trial that needs it."""
+    for layout in opening.layouts:
+        if not layout.reads_own_copies:
+            return layout.replicas
+    path = store.application_path
+    if not path.is_surveyed:
+        Survey(store, path, opening.clock).conclude()
+    if path.early_loss:
+        raise NotReadyError(path.early_loss, is_loss=True)
+    return path.replicas
+
+
+def _writers_by_readers(
+    path: KeyPath, replicas: Collection[str]
+) -> dict[tuple[str, ...], list[str]]:
+    if replicas:
+        return {tuple(sorted(replicas)): list(path.writers)}
+    groups = defaultdict(list)
+    for writer, holders in path.holders.items():
+        if holders and writer in path.writers:
+            groups[holders].append(writer)
+    return groups

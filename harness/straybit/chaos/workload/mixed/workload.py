@@ -1,0 +1,244 @@
+"""The mixed workload, as trials, audits and storms see it. `checkers/keys/` judges it."""
+
+from __future__ import annotations
+
+import random
+from collections import defaultdict
+from collections.abc import Callable, Collection, Mapping, Sequence
+from contextlib import suppress
+from dataclasses import replace
+from typing import Self
+
+import msgspec
+
+from straybit.chaos.checkers.keys.harm import KeyFindings, check_keys, reads_in_a_row
+from straybit.chaos.checkers.keys.logs import HotKeyLog
+from straybit.chaos.checkers.register import may_have_effect
+from straybit.chaos.history.operations import (
+    Delete,
+    Operation,
+    Put,
+    PutIf,
+    StoreLayout,
+    TrialStage,
+)
+from straybit.chaos.history.records import TrialHistory
+from straybit.chaos.workload.kind_probe import Duty
+from straybit.chaos.workload.mixed.duties import find_duties
+from straybit.chaos.workload.mixed.keys import COLD_KEYS, KEYS_PER_LISTING, HotKey
+from straybit.chaos.workload.mixed.layouts import find_layouts
+from straybit.chaos.workload.mixed.requests import KeyRequests, LoggedKeys
+from straybit.chaos.workload.mixed.traffic import SteadyClients
+from straybit.chaos.workload.mixed.tryout import try_each_kind
+from straybit.chaos.workload.pacer import Pacer, WorkloadClock
+from straybit.chaos.workload.protocol import (
+    Audit,
+    Conditions,
+    Opening,
+    Owed,
+    Workload,
+    on_each,
+    read_each,
+)
+from straybit.chaos.workload.recorder import next_event
+from straybit.chaos.workload.stores.connection import Kind
+from straybit.chaos.workload.stores.store import Store
+
+MIN_LATE_PASSES = 3
+"""How many passes over the keys show that a value has come, gone, and come again."""
+MAX_LATE_PASSES = 30
+
+_WrittenKey = tuple[HotKey, list[Operation]]
+
+
+class HotKeys(Workload[_WrittenKey]):
+    """Several clients overwrite, read and delete a few keys, on nodes that share their keys."""
+
+    name = "mixed"
+    noun = "the mixed workload"
+    needs = "`s3`, or `put` and `get`, in x-straybit, or the fixture straybit_clients"
+    sample_size = 4
+
+    def __init__(
+        self, store: Store, layout: StoreLayout, clock: WorkloadClock, cut_off: Collection[str]
+    ) -> None:
+        super().__init__(store, layout, clock)
+        unjudged = LoggedKeys(store, layout.name, clock)  # so that what is left out cannot count
+        tryout = self._tryout = try_each_kind(unjudged, layout, cut_off)
+        layout.left_out.update(tryout.left_out)
+        self._duties = list(
+            find_duties(unjudged, layout, tryout.kinds, has_followers=tryout.has_followers)
+        )
+        self._keys = LoggedKeys(store, layout.name, clock)
+        self._dice = random.Random(0)
+        self._clients = SteadyClients(self._keys, layout, tryout, self._dice)
+        self._older_keys: list[HotKey] = []
+        self._pending: Mapping[str, Sequence[str]] = {}
+        self._late_passes = 0
+
+    # -- before the faults -------------------------------------------------------------------------
+
+    @classmethod
+    def suits(cls, store: Store) -> bool:
+        """See Workload."""
+        return store.application_path.is_usable and bool(store.nodes_with(Kind.PUT))
+
+    @classmethod
+    def is_doubtful(cls, store: Store) -> bool:
+        """See Workload."""
+        has_overwritten = any(Kind.PUT in kinds for kinds in store.working_kinds.values())
+        return Kind.PUT in store.doubtful_kinds and not has_overwritten
+
+    @classmethod
+    def open(cls, store: Store, opening: Opening) -> list[Self]:
+        """See Workload. Each shard gets one."""
+        workloads = []
+        for layout in find_layouts(store, opening):
+            workload = cls(store, layout, opening.clock, opening.cut_off)
+            workload._dice.seed(opening.dice.random())
+            workload._write_cold_keys()
+            workloads.append(workload)
+        return workloads
+
+    def _write_cold_keys(self) -> None:
+        pool = self._keys.pool
+        with (
+            suppress(Exception),  # the log has it, and clients add the rest
+            self._keys.requests(self._tryout.writer, TrialStage.BASELINE) as requests,
+        ):
+            for _ in range(COLD_KEYS):
+                key = pool.new_key()
+                requests.write(Kind.PUT, key)
+                pool.cold.append(key)
+
+    def join(self, history: TrialHistory) -> None:
+        """See Workload."""
+        history.hot_keys.append(self.layout)
+
+    def operations(self) -> list[Operation]:
+        """See Workload."""
+        return self._keys.log.operations()
+
+    # -- during the faults -------------------------------------------------------------------------
+
+    def start(self, pacer: Pacer, conditions: Conditions) -> None:
+        """See Workload."""
+
+        def may_write() -> bool:
+            return self.is_within_limits(self._clients.write_count, conditions.max_writes)
+
+        self._clients.start(pacer, conditions, may_write)
+
+    # -- after them --------------------------------------------------------------------------------
+
+    def last_duties(self) -> Sequence[Duty]:
+        """See Workload. A store that has reached its quota may refuse any write."""
+        return () if self.store.quota.times_full else self._duties
+
+    def begin_audit(self, audit: Audit) -> None:
+        """See Workload."""
+        self._keys.pool.retire_all()
+        layout = self.layout
+        layout.left_down = tuple(node for node in layout.readers if node in audit.down)
+        layout.last_audit = next_event()
+        layout.overdue_from = None
+        self._late_passes = 0
+        self._list_everything()  # a read may repair what a listing would have shown
+        self._pending = self._check().pending
+
+    def read_owed(self, audit: Audit, *, is_late: bool) -> Owed:
+        """See Workload. Keys are read until they have settled, or have shown harm."""
+        if is_late and self._pending and self.layout.overdue_from is None:
+            self.layout.overdue_from = next_event()
+        was_answered = self._read_pending()
+        findings = self._check()
+        shown_at = self.clock.now()
+        self._pending = findings.pending
+
+        is_overdue = self.layout.overdue_from is not None
+        self._late_passes += is_overdue
+        enough_passes = MIN_LATE_PASSES if findings.harm else MAX_LATE_PASSES
+        is_hopeless = is_overdue and (not was_answered or self._late_passes >= enough_passes)
+        is_pending = bool(findings.pending) and not is_hopeless
+        if not is_pending:
+            self._list_everything()
+        return Owed(
+            lag=[f"{node} had not caught up" for node in findings.lagging(audit.since)],
+            is_pending=is_pending,
+            needs_time=findings.is_waiting and not is_overdue,
+            shown_at=shown_at,
+        )
+
+    def _check(self) -> KeyFindings:
+        return check_keys(HotKeyLog(self.layout, self.operations()))
+
+    def _read_pending(self) -> bool:
+        """Return whether any read was answered."""
+        since = next_event()
+        by_name = {key.name: key for key in (*self._older_keys, *self._keys.pool.all)}
+        # In the same order, a few keys that cannot be read would always hide those behind them.
+        shuffled = {
+            node: self._dice.sample(names, len(names)) for node, names in self._pending.items()
+        }
+
+        def read(requests: KeyRequests, name: str) -> None:
+            for _ in range(reads_in_a_row(self.layout)):
+                requests.get(by_name[name])
+
+        self._through_each(shuffled, read)
+        return any(read.is_ok for read in self._keys.log.operations(after=since))
+
+    def _list_everything(self) -> None:
+        """List this trial's keys through every node and server, if the store has listings."""
+        if Kind.LIST not in self._tryout.kinds:
+            return
+        pool = self._keys.pool
+        pages = {key.name: pool.neighbours(key) for key in pool.all[::KEYS_PER_LISTING]}
+        nodes = [node for node in self.layout.readers if node not in self.layout.left_down]
+
+        def list_page(requests: KeyRequests, name: str) -> None:
+            for _ in range(self.layout.server_count):
+                requests.list(pages[name])
+
+        self._through_each(dict.fromkeys(nodes, tuple(pages)), list_page)
+
+    def _through_each(
+        self, names: Mapping[str, Sequence[str]], read: Callable[[KeyRequests, str], object]
+    ) -> None:
+        def through(node: str) -> None:
+            with (
+                suppress(Exception),  # the log has it
+                self._keys.requests(node, TrialStage.RECOVERY) as requests,
+            ):
+                read_each(names[node], lambda name: read(requests, name))
+
+        on_each(through, list(names), self.clock, in_turn=self.store.has_rotation)
+
+    # -- in a storm --------------------------------------------------------------------------------
+
+    def stored(self) -> list[_WrittenKey]:
+        """See Workload."""
+        by_key = defaultdict(list)
+        for operation in self.operations():
+            if isinstance(operation.request, Put | PutIf | Delete) and may_have_effect(operation):
+                by_key[operation.key].append(_as_plain_write(operation))
+        return [(key, by_key[key.name]) for key in self._keys.pool.all if key.name in by_key]
+
+    def adopt(self, data: Sequence[_WrittenKey], first: Self) -> None:
+        """See Workload."""
+        for key, writes in data:
+            self._older_keys.append(key)
+            for write in writes:
+                self._keys.log.add(write)
+        required = {duty.kind: duty.required for duty in first._duties}
+        self._duties = [
+            replace(duty, required=required.get(duty.kind, duty.required)) for duty in self._duties
+        ]
+
+
+def _as_plain_write(write: Operation) -> Operation:
+    """Its own round has judged a condition, so only the effect is left."""
+    request = write.request
+    if isinstance(request, PutIf):
+        request = Put(request.key, request.value)
+    return msgspec.structs.replace(write, request=request, stage=TrialStage.BASELINE)

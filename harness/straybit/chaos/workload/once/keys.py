@@ -1,0 +1,209 @@
+"""Write new keys through the nodes of one store, and read them back. The log gets every answer."""
+
+from __future__ import annotations
+
+import itertools
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from contextlib import AbstractContextManager, nullcontext, suppress
+from dataclasses import replace
+from functools import partial
+
+import msgspec
+
+from straybit.chaos.checkers.readings import Reading, StoreLog
+from straybit.chaos.history.operations import (
+    List,
+    Operation,
+    Origin,
+    StoreLayout,
+    TrialStage,
+    digest_of,
+)
+from straybit.chaos.workload.kind_probe import Attempt, Duty, KindProbe
+from straybit.chaos.workload.pacer import WorkloadClock
+from straybit.chaos.workload.protocol import on_each, read_each
+from straybit.chaos.workload.recorder import OperationLog, Recorder, describe_error, next_event
+from straybit.chaos.workload.stores.connection import Connection, Kind
+from straybit.chaos.workload.stores.store import KeyPath, Store
+from straybit.chaos.workload.values import body_of, make_key, value_of
+
+RETRY_INTERVAL_S = 0.1
+
+
+class UniqueKeys:
+    """Keys that are each written once, along one path. `write` and `read` are thread-safe."""
+
+    def __init__(self, store: Store, path: KeyPath, clock: WorkloadClock) -> None:
+        self.store = store
+        self.path = path
+        self.clock = clock
+        self.log = OperationLog()
+        self.layout = StoreLayout(
+            name=store.name,
+            writers=path.writers,
+            replicas=tuple(sorted(path.replicas)),
+            holders=path.holders,
+            keeps_data_s=store.keeps_data_s,
+            reads_own_copies=path.read is Kind.SCAN,
+            first_event=next_event(),
+        )
+        self.readers = path.readers
+        """The nodes whose data is awaited before the fault."""
+        self.run = store.new_run()
+        self.checksum: str | None = None
+        """What further uploads carry, if the store has a choice."""
+        self.acknowledged: list[str] = []
+        self.older: list[str] = []
+        """The keys of earlier trials that are read, too."""
+        self.attempt_count = 0
+        self._numbers = itertools.count()
+        self._recorder = Recorder(self.log, clock.now, Origin.WORKLOAD, store=store.name)
+
+    def all(self) -> list[str]:
+        """Return the keys that must be there."""
+        return [*self.older, *self.acknowledged]
+
+    def operations(self) -> list[Operation]:
+        """Return the log so far, and note in the layout what was deleted until now."""
+        operations = self.log.operations()
+        self.layout.deleted = tuple(sorted(self.store.quota.deleted.intersection(self.all())))
+        return operations
+
+    def so_far(self) -> StoreLog:
+        """Return the log so far, as checkers read it."""
+        return StoreLog(self.layout, self.operations())
+
+    # -- writes ------------------------------------------------------------------------------------
+
+    def new_key(self) -> str:
+        """Return a key that nobody has used."""
+        number = next(self._numbers)
+        self.attempt_count = number + 1
+        return make_key(self.run, number)
+
+    def write(self, node: str, stage: TrialStage = TrialStage.FAULT, key: str = "") -> Attempt:
+        """Write a new key through a node."""
+        store = self.store
+        key = key or self.new_key()
+        value = body_of(key) if store.stores_objects else value_of(key)
+        recorder = replace(self._recorder, node=node, stage=stage)
+        try:
+            with self._writing_connection(node) as connection:
+                send = connection.add if self.path.write is Kind.ADD else connection.put
+                store.quota.upload(partial(recorder.write, key, value, send), connection)
+        except Exception as error:
+            return Attempt(node, describe_error(error))
+        if store.stores_objects:
+            store.quota.add(key, value)
+        self.acknowledged.append(key)
+        return Attempt(node)
+
+    def _writing_connection(self, node: str) -> AbstractContextManager[Connection]:
+        if self.checksum is None or self.store.connect_with_checksum is None:
+            return self.store.connection(node)
+        return nullcontext(self.store.connect_with_checksum(node, self.checksum))
+
+    def write_through(
+        self, nodes: Sequence[str], stage: TrialStage = TrialStage.FAULT
+    ) -> list[Attempt]:
+        """Write one key through each of these nodes, all at once."""
+        return on_each(partial(self.write, stage=stage), nodes, self.clock)
+
+    def write_until(self, is_enough: Callable[[], bool], timeout_s: float) -> str:
+        """Write through all nodes, and return what is wrong if none acknowledges anything."""
+        send = partial(self.write_through, stage=TrialStage.BASELINE)
+        duty = Duty(self.path.write, self.layout.writers, send)
+        deadline = self.clock.now() + timeout_s
+        problems: Sequence[str] = ()
+        while not is_enough():
+            problems = KindProbe(duty, self.clock).problems
+            if self.clock.now() >= deadline or not duty.nodes:
+                break
+            if problems:
+                self.clock.pause(RETRY_INTERVAL_S)
+        return "" if self.acknowledged else "".join(problems)
+
+    # -- reads -------------------------------------------------------------------------------------
+
+    def read(self, node: str, stage: TrialStage, only: Sequence[str] | None = None) -> bool:
+        """Read all acknowledged writes, or `only` some. Return whether all reads were answered."""
+        recorder = replace(self._recorder, node=node, stage=stage).for_reading()
+        with suppress(Exception):  # the log has it
+            self._send_reads(recorder, self.all() if only is None else only, is_all=only is None)
+            return True
+        return False
+
+    def read_through(
+        self, nodes: Sequence[str], stage: TrialStage, only: Sequence[str] | None = None
+    ) -> None:
+        """Call `read` for each of these nodes."""
+        read = partial(self.read, stage=stage, only=only)
+        on_each(read, nodes, self.clock, in_turn=self.store.has_rotation)
+
+    def read_everywhere(
+        self, stage: TrialStage, only: Sequence[str] | None = None
+    ) -> dict[str, Reading]:
+        """Call `read` for every node, and return what each has."""
+        since = next_event()
+        self.read_through(self.readers, stage, only)
+        return self.so_far().holdings(since, stage)
+
+    def read_until(
+        self, is_done: Callable[[Mapping[str, Reading]], bool], timeout_s: float
+    ) -> dict[str, Reading]:
+        """Read through all nodes before any fault, and return what each had in the end."""
+        holdings: dict[str, Reading] = {}
+
+        def read_and_check() -> bool:
+            holdings.update(self.read_everywhere(TrialStage.BASELINE))
+            return is_done(holdings)
+
+        self.clock.wait_until(read_and_check, timeout_s, every_s=RETRY_INTERVAL_S)
+        return holdings
+
+    def probe(self, node: str, keys: Sequence[str]) -> tuple[Reading, Mapping[str, bytes]]:
+        """Read some keys for a probe, and also return all that was listed.
+
+        Raises the client's error, unless some read has shown a wrong value.
+        """
+        own_log = OperationLog()
+        recorder = replace(self._recorder, log=own_log, node=node).for_reading()
+        failure = None
+        listed: Mapping[str, bytes] = {}
+        try:
+            listed = self._send_reads(recorder, keys, is_all=False)
+        except Exception as error:
+            failure = error
+        reads = own_log.operations()
+        for read in reads:
+            self.log.add(msgspec.structs.replace(read, origin=Origin.PROBE))
+        (reading,) = StoreLog(self.layout, [*self.so_far().puts.values(), *reads]).reads
+        if failure is not None and not reading.changed:
+            raise failure
+        return reading, listed
+
+    def _send_reads(
+        self, recorder: Recorder, keys: Sequence[str], *, is_all: bool
+    ) -> Mapping[str, bytes]:
+        """Return whatever was listed, and raise the client's errors."""
+        with self.store.connection(recorder.node) as connection:
+            if not self.path.reads_singly:
+                return recorder.read(List(None if is_all else tuple(keys)), keys, connection.read)
+            read_each(keys, partial(self._get_from_every_server, recorder, connection))
+        return {}
+
+    def _get_from_every_server(self, recorder: Recorder, connection: Connection, key: str) -> None:
+        def get_digest() -> str | None:
+            value = connection.get(key)
+            return None if value is None else digest_of(value)
+
+        for _ in range(self.store.server_count):
+            if recorder.get(key, get_digest) is None:
+                return
+
+    # -- keys of earlier trials --------------------------------------------------------------------
+
+    def adopt(self, writes: Iterable[Operation]) -> None:
+        """Expect these writes to be there, whether or not they are now."""
+        keys = [self.log.add(write).key for write in writes]
+        self.older = list(dict.fromkeys([*self.older, *keys]))

@@ -1,0 +1,113 @@
+"""Store the first keys before a fault, and find out what is wrong if the nodes do not show them."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+
+from straybit.chaos.checkers.readings import Reading, StoreLog, count_copies, find_owed
+from straybit.chaos.history.operations import Operation, TrialStage
+from straybit.chaos.workload.once.keys import UniqueKeys
+from straybit.chaos.workload.protocol import NotReadyError
+from straybit.chaos.workload.recorder import next_event
+from straybit.chaos.workload.values import value_of
+
+SEED_WRITES = 6
+"""How many acknowledged writes exist before each fault."""
+TELLING_LOSSES = 3
+"""A node that has lost all of this many writes does not store them at all."""
+
+
+def seed(keys: UniqueKeys, timeout_s: float) -> None:
+    """Store some data, and note which nodes show it. Raises NotReadyError."""
+    if problem := keys.write_until(lambda: len(keys.acknowledged) >= SEED_WRITES, timeout_s):
+        raise NotReadyError(problem)
+    holdings = keys.read_until(lambda holdings: not why_unseen(keys.so_far(), holdings), timeout_s)
+    complete = {node for node, reading in holdings.items() if reading.is_complete}
+    failed = {node for node, reading in holdings.items() if reading.error}
+    keys.layout.replicas = tuple(sorted(keys.path.replicas | (complete - keys.path.shards)))
+    keys.layout.readers = tuple(node for node in keys.readers if node not in failed)
+    keys.layout.copies = count_copies(holdings)
+
+    log = keys.so_far()
+    if loss := describe_early_loss(log, holdings):
+        raise NotReadyError(loss, is_loss=True)
+    if problem := why_unseen(log, holdings):
+        raise NotReadyError(problem)
+
+
+def adopt_oldest_writes(keys: UniqueKeys) -> None:
+    """Expect the store's oldest writes to survive, too, if they are intact after `seed`.
+
+    If a reset or an earlier fault has erased any, the new writes take their place.
+    """
+    path = keys.path
+    if path.reads_singly or keys.readers != path.readers:
+        return
+    keys.older = [write.key for write in path.oldest_writes]
+    since = next_event()
+    keys.read_through(keys.layout.readers, TrialStage.BASELINE)
+    with_oldest = StoreLog(keys.layout, [*path.oldest_writes, *keys.operations()])
+    holdings = with_oldest.holdings(since, TrialStage.BASELINE)
+    is_spoiled = any(read.changed or read.expired or read.error for read in holdings.values())
+    has_all_copies = count_copies(holdings) >= keys.layout.copies
+    if has_all_copies and not is_spoiled and not find_owed(with_oldest, holdings):
+        keys.adopt(path.oldest_writes)
+    else:
+        keys.older = []
+        path.oldest_writes = list(keys.so_far().promised.values())
+
+
+def why_unseen(log: StoreLog, holdings: Mapping[str, Reading]) -> str:
+    """Return how these readings fail to show the writes so far, or an empty string."""
+    owed = find_owed(log, holdings)
+    for node, reading in holdings.items():
+        if reading.changed:
+            return f"a read through {node} returns another value than was written"
+        if node in owed:
+            return f"{node} no longer shows new writes"
+    if count_copies(holdings):
+        return ""
+    problem = "no read shows a write that was acknowledged"
+    unseen = _shown_nowhere(log, holdings)
+    if len(unseen) < len(log.promised):
+        problem = f"no read shows {_describe_share(unseen, log)}, written through {_nodes(unseen)}"
+    errors = [reading.error for reading in holdings.values() if reading.error]
+    return ": ".join([problem, *errors[:1]])
+
+
+def describe_early_loss(log: StoreLog, holdings: Mapping[str, Reading]) -> str:
+    """Return a line if a store that shows other writes has lost some without a fault.
+
+    A mistake in the description would instead hide all writes, or all through some node.
+    """
+    answers = [reading for reading in holdings.values() if not reading.unread]
+    has_replica = any(reading.node in log.layout.replicas for reading in answers)
+    lost = _shown_nowhere(log, holdings)
+    if not lost or not (has_replica or len(answers) == len(holdings)):
+        return ""
+    lost_keys = {write.key for write in lost}
+    storing = {write.node for key, write in log.promised.items() if key not in lost_keys}
+    never_stored = [write for write in lost if write.node not in storing]
+    if not storing or len(never_stored) >= TELLING_LOSSES:
+        return ""
+    verb = "is" if len(lost) == 1 else "are"
+    return (
+        f"{log.layout.name} has lost data without any fault: {_describe_share(lost, log)} {verb} "
+        f"missing on every node, written through {_nodes(lost)}; "
+        f"the first is {value_of(lost[0].key).decode()}"
+    )
+
+
+def _shown_nowhere(log: StoreLog, holdings: Mapping[str, Reading]) -> list[Operation]:
+    keys = set(log.promised)
+    for reading in holdings.values():
+        keys.intersection_update((*reading.missing, *reading.unread))
+    return [write for key, write in log.promised.items() if key in keys]
+
+
+def _describe_share(writes: list[Operation], log: StoreLog) -> str:
+    return f"{len(writes)} of {len(log.promised)} acknowledged writes"
+
+
+def _nodes(writes: list[Operation]) -> str:
+    return ", ".join(sorted({write.node for write in writes}))

@@ -1,0 +1,114 @@
+"""Find out, without a fault, which nodes of a store get which writes."""
+
+from __future__ import annotations
+
+import math
+from collections import Counter, defaultdict
+from collections.abc import Mapping
+from functools import partial
+
+from straybit.chaos.checkers.readings import Reading, StoreLog
+from straybit.chaos.errors import TargetError
+from straybit.chaos.workload.once.keys import UniqueKeys
+from straybit.chaos.workload.once.seeding import describe_early_loss, why_unseen
+from straybit.chaos.workload.pacer import WorkloadClock
+from straybit.chaos.workload.stores.store import KeyPath, Store
+
+SURVEY_WRITES = 40
+"""How many writes tell a replica from a shard.
+
+A node that holds three quarters of all data shows all of them once in 100,000 times.
+"""
+SURVEY_TIMEOUT_S = 15.0
+"""How long a store may take to accept those writes, and again to copy them."""
+_PARTLY_SHOWN = (
+    "A write must fail unless it was stored, and the reads must cover every node's data."
+)
+
+
+class Survey:
+    """Writes some keys along a path, and reads them. Raises TargetError if that does not work."""
+
+    def __init__(self, store: Store, path: KeyPath, clock: WorkloadClock) -> None:
+        self._store = store
+        self._path = path
+        self._keys = keys = UniqueKeys(store, path, clock)
+        # Once the writes have expired, every node looks like a replica.
+        self._patience_s = min(SURVEY_TIMEOUT_S, (store.keeps_data_s or math.inf) / 4)
+
+        def has_enough() -> bool:
+            return len(keys.acknowledged) >= SURVEY_WRITES
+
+        if problem := keys.write_until(has_enough, SURVEY_TIMEOUT_S):
+            raise TargetError(store.explain(path, problem))
+        # Only time tells a shard from a replica that is still catching up.
+        self._holdings = keys.read_until(_are_complete, self._patience_s)
+        self.early_loss = describe_early_loss(keys.so_far(), self._holdings)
+        if not self.early_loss:
+            self._require_shown()
+
+    def _require_shown(self) -> None:
+        if problem := why_unseen(self._keys.so_far(), self._holdings):
+            advice = _PARTLY_SHOWN if self.reach() else ""
+            raise TargetError(self._store.explain(self._path, problem, advice=advice))
+
+    def reach(self) -> dict[str, set[str]]:
+        """Return, for each node that has taken writes, the nodes that show any of them."""
+        promised = self._keys.so_far().promised
+        reach = defaultdict(set)
+        for node, reading in self._holdings.items():
+            for key in promised.keys() - {*reading.missing, *reading.unread, *reading.expired}:
+                reach[promised[key].node].add(node)
+        return reach
+
+    def conclude(self) -> None:
+        """Note in the path which nodes are replicas, and which hold shards."""
+        path, holdings = self._path, self._holdings
+        path.is_surveyed = True
+        path.early_loss = self.early_loss
+        if self.early_loss:
+            return
+        count = len(self._keys.acknowledged)
+        path.replicas = {node for node, reading in holdings.items() if reading.is_complete}
+        path.shards = {node for node, read in holdings.items() if 0 < len(read.missing) < count}
+        if path.shards:
+            path.holders = self._confirm_holders(_find_holders(self._keys.so_far(), holdings))
+        path.oldest_writes = list(self._keys.so_far().promised.values())
+
+    def _confirm_holders(self, likely: Mapping[str, set[str]]) -> dict[str, tuple[str, ...]]:
+        """Write until chance cannot explain that a shard has all writes through some node."""
+        keys, shards = self._keys, self._path.shards
+        writers = [writer for writer, nodes in likely.items() if nodes & shards]
+        if not writers:
+            return {}
+
+        def proven_writers() -> list[str]:
+            counts = Counter(write.node for write in keys.so_far().promised.values())
+            return [writer for writer in writers if counts[writer] >= SURVEY_WRITES]
+
+        keys.layout.writers = tuple(writers)
+        keys.write_until(lambda: proven_writers() == writers, self._patience_s)
+        find_holders = partial(_find_holders, keys.so_far())
+        shown = find_holders(
+            keys.read_until(lambda holdings: find_holders(holdings) == likely, self._patience_s)
+        )
+        holders = {writer: tuple(sorted(shown[writer])) for writer in proven_writers()}
+        # After a failover, a follower takes the writes of its shard.
+        for follower in shards - likely.keys():
+            own_shards = {nodes for nodes in holders.values() if follower in nodes}
+            if len(own_shards) == 1:
+                holders[follower] = own_shards.pop()
+        return holders
+
+
+def _are_complete(holdings: Mapping[str, Reading]) -> bool:
+    return all(reading.is_complete for reading in holdings.values())
+
+
+def _find_holders(log: StoreLog, holdings: Mapping[str, Reading]) -> dict[str, set[str]]:
+    """Return, for each node that has taken writes, the nodes that show all of them."""
+    holders = {write.node: set(holdings) for write in log.promised.values()}
+    for node, reading in holdings.items():
+        for key in (*reading.missing, *reading.unread, *reading.expired):
+            holders[log.puts[key].node].discard(node)
+    return holders

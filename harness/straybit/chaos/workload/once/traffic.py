@@ -1,0 +1,73 @@
+"""The steady writes and reads of keys that are written once."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Callable
+from functools import partial
+
+from straybit.chaos.history.operations import TrialStage
+from straybit.chaos.workload.once.keys import UniqueKeys
+from straybit.chaos.workload.pacer import Pacer
+from straybit.chaos.workload.protocol import Conditions
+
+WRITE_INTERVAL_S = 0.2
+WRITES_PER_READ = 3
+SLOW_WRITE_S = 1.0
+SLOW_WRITE_FACTOR = 4
+"""A write hangs if it takes this long, and this many times as long as the quickest before it."""
+MAX_WRITES_IN_FLIGHT = 12
+"""The limit for each node."""
+RECENT_KEYS = 2
+"""How many of the latest keys a read asks for, if each takes a request."""
+
+
+class SteadyKeys:
+    """Keeps one write and one read going through each node, while `may_write` allows it.
+
+    A write that hangs because of a fault could hide a failover, so another begins beside it.
+    At any other time, more work would only keep a slow node from recovering.
+    """
+
+    def __init__(
+        self, keys: UniqueKeys, pacer: Pacer, conditions: Conditions, may_write: Callable[[], bool]
+    ) -> None:
+        self._keys = keys
+        self._conditions = conditions
+        self._may_write = may_write
+        promised = keys.so_far().promised.values()
+        quickest_s = min((write.ended - write.began for write in promised), default=0)
+        self._slow_s = max(SLOW_WRITE_S, SLOW_WRITE_FACTOR * quickest_s)
+        self._writers = {node: pacer.lane(MAX_WRITES_IN_FLIGHT) for node in keys.layout.writers}
+        self._readers = {node: pacer.lane(1) for node in keys.path.readers}
+        self._last_fault_at = -math.inf
+
+        lightness = conditions.lightness if keys.path.reads_singly else 1
+        self.interval_s = WRITE_INTERVAL_S * conditions.slow_motion * lightness
+
+    def tick(self, number: int) -> None:
+        """Begin the next operations."""
+        keys = self._keys
+        is_resting = self._conditions.is_resting() and keys.path.write in keys.store.probed_kinds
+        if self._conditions.must_wait() or is_resting:
+            return
+        now = keys.clock.now()
+        self._begin_writes(now)
+        if number % WRITES_PER_READ == 0:
+            for node, lane in self._readers.items():
+                lane.start(partial(self._read_recent, node), now)
+
+    def _begin_writes(self, now: float) -> None:
+        if self._conditions.has_fault():
+            self._last_fault_at = now
+        if not self._may_write():
+            return
+        hangs_if_begun_by = min(self._last_fault_at, now - self._slow_s)
+        for node, lane in self._writers.items():
+            if all(began <= hangs_if_begun_by for began in lane.in_flight):
+                lane.start(partial(self._keys.write, node), now)
+
+    def _read_recent(self, node: str) -> None:
+        keys = self._keys
+        only = keys.acknowledged[-RECENT_KEYS:] if keys.path.reads_singly else None
+        keys.read(node, TrialStage.FAULT, only)

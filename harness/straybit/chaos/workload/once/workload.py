@@ -1,0 +1,291 @@
+"""The usual workload, as trials, audits and storms see it. `checkers/ledger.py` judges it."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from functools import partial
+from typing import Self
+
+import msgspec
+
+from straybit.chaos.checkers.availability import find_symptoms, required_writers
+from straybit.chaos.checkers.confirmation import confirming_reads
+from straybit.chaos.checkers.ledger import LedgerFindings, check_ledger
+from straybit.chaos.checkers.readings import USUAL_LAG_S, Reading, StoreLog, find_owed
+from straybit.chaos.history.operations import Operation, TrialStage
+from straybit.chaos.history.records import TrialHistory
+from straybit.chaos.workload.kind_probe import Attempt, Duty, Send, find_unmet
+from straybit.chaos.workload.once.keys import UniqueKeys
+from straybit.chaos.workload.once.seeding import adopt_oldest_writes, seed, why_unseen
+from straybit.chaos.workload.once.traffic import SteadyKeys
+from straybit.chaos.workload.pacer import Pacer, WorkloadClock
+from straybit.chaos.workload.protocol import (
+    Audit,
+    Conditions,
+    NotReadyError,
+    Opening,
+    Owed,
+    Workload,
+    on_each,
+)
+from straybit.chaos.workload.recorder import next_event
+from straybit.chaos.workload.stores.store import Store
+from straybit.chaos.workload.workload_set import WorkloadSet
+
+FAILURES_OF_REPLICA = 2
+FAILURES_OF_SHARD = 10
+"""How many failed writes chance cannot explain. A shard refuses the keys of all others."""
+
+
+class WriteOnce(Workload[Operation]):
+    """Writes a new key through every node, again and again. Faults of data aim at its `keys`."""
+
+    sample_size = 20
+
+    def __init__(self, store: Store, clock: WorkloadClock) -> None:
+        self.keys = UniqueKeys(store, store.path, clock)
+        super().__init__(store, self.keys.layout, clock)
+        self._exposed: Sequence[str] = ()
+        self._changes = 1
+        """How often some node has changed its answers, as far as confirmations can tell."""
+
+    # -- before the faults -------------------------------------------------------------------------
+
+    @classmethod
+    def suits(cls, store: Store) -> bool:
+        """See Workload."""
+        return store.path.is_usable
+
+    @classmethod
+    def open(cls, store: Store, opening: Opening) -> list[Self]:
+        """See Workload. It neither writes through nodes that are down, nor waits for their data."""
+        if loss := store.path.early_loss:
+            raise NotReadyError(loss, is_loss=True)
+        workload = cls(store, opening.clock)
+        keys = workload.keys
+        keys.layout.writers = tuple(one for one in keys.path.writers if one not in opening.cut_off)
+        keys.readers = tuple(one for one in keys.path.readers if one not in opening.cut_off)
+        seed(keys, opening.timeout_s)
+        adopt_oldest_writes(keys)
+        workload._times_full = store.quota.times_full  # earlier trials may have filled it
+        return [workload]
+
+    def resumed(self) -> Self:
+        """See Workload."""
+        earlier = self.keys.so_far()
+        ledger = check_ledger(earlier)
+        damaged = {write.key for write in (*ledger.lost, *ledger.changed)}
+        workload = type(self)(self.store, self.clock)
+        keys = workload.keys
+        keys.layout = workload.layout = msgspec.structs.replace(self.layout, last_audit=None)
+        for key, write in earlier.puts.items():
+            if key not in damaged:
+                keys.log.add(write)
+        keys.acknowledged = [key for key in earlier.promised if key not in damaged]
+        return workload
+
+    def join(self, history: TrialHistory) -> None:
+        """See Workload."""
+        history.stores.append(self.layout)
+
+    def operations(self) -> list[Operation]:
+        """See Workload."""
+        return self.keys.operations()
+
+    # -- during the faults -------------------------------------------------------------------------
+
+    def start(self, pacer: Pacer, conditions: Conditions) -> None:
+        """See Workload."""
+
+        def may_write() -> bool:
+            return self.is_within_limits(self.keys.attempt_count, conditions.max_writes)
+
+        traffic = SteadyKeys(self.keys, pacer, conditions, may_write)
+        pacer.every(traffic.interval_s, traffic.tick, after_s=traffic.interval_s)
+
+    def write_now(self) -> None:
+        """See Workload."""
+        self.keys.write_through(self.layout.writers)
+
+    def write_for_flip(self) -> None:
+        """Like `write_now`, but let the audit read these keys even if their writes fail."""
+        key_by_node = {node: self.keys.new_key() for node in self.layout.writers}
+        self._exposed = list(key_by_node.values())
+
+        def write(node: str) -> Attempt:
+            return self.keys.write(node, key=key_by_node[node])
+
+        on_each(write, self.layout.writers, self.clock)
+
+    @property
+    def is_probe(self) -> bool:
+        """See Workload."""
+        return self.keys.path.write not in self.store.probed_kinds
+
+    def find_symptoms(self, fault_at: float, *, since: float) -> Iterator[str]:
+        """See Workload."""
+        return find_symptoms(self.keys.so_far(), fault_at, since=since)
+
+    # -- after them --------------------------------------------------------------------------------
+
+    def steady_duties(self, fault_at: float, *, is_whole: bool) -> list[Duty]:
+        """See Workload."""
+        seen_until = next_event()
+
+        def new_writes(nodes: Sequence[str]) -> list[Attempt]:
+            nonlocal seen_until
+            if self.layout.why_stopped:
+                return self.keys.write_through(nodes)
+            ended = [one for one in self.keys.log.operations() if one.completed > seen_until]
+            seen_until = max((one.completed for one in ended), default=seen_until)
+            return [Attempt(one.node, one.error) for one in StoreLog(self.layout, ended).writes]
+
+        required = required_writers(self.keys.so_far(), fault_at) if is_whole else ()
+        return [self._duty(new_writes, required)]
+
+    def _duty(self, send: Send, required: Sequence[str]) -> Duty:
+        max_failures = FAILURES_OF_REPLICA
+        if not self.layout.replicas:
+            max_failures = FAILURES_OF_SHARD * max(1, len(required))
+        kind, nodes = self.keys.path.write, self.layout.writers
+        return Duty(kind, nodes, send, required=required, max_failures=max_failures)
+
+    def find_lag(self, fault_at: float, *, since: float) -> Iterator[str]:
+        """See Workload. If each key takes a request, only those around the fault are read.
+
+        The others are left to the last audit, or a trial would slow down with each fault.
+        """
+        keys = self.keys
+        writes = keys.so_far().promised.values()
+        around = [write.key for write in writes if fault_at - USUAL_LAG_S <= write.ended < since]
+        holdings = keys.read_everywhere(
+            TrialStage.INTERLUDE, around if keys.path.reads_singly else None
+        )
+        log = keys.so_far()
+        for node, owed in find_owed(log, holdings).items():
+            if any(log.puts[key].ended < since for key in owed):
+                yield f"{node} had not caught up"
+        for node, reading in holdings.items():
+            if reading.error and node in self.layout.readers:
+                yield f"{node} cannot be read: {reading.error}"
+
+    def read_owed(self, audit: Audit, *, is_late: bool) -> Owed:
+        """See Workload. Each pass reads all acknowledged writes through every node."""
+        readers = self.keys.path.readers
+        self.layout.left_down = tuple(node for node in readers if node in audit.down)
+        self.layout.last_audit = next_event()
+        nodes = [node for node in readers if node not in audit.down]
+        self.keys.read_through(nodes, TrialStage.RECOVERY)
+        shown_at = self.clock.now()
+
+        ledger = self._confirmed_ledger()
+        lag = self._describe_lag(ledger, audit)
+        may_drop = ledger.has_fewer_copies and not audit.down
+        # No later read can undo a change, but a missing write may still be on its way.
+        may_improve = audit.has_recovered and (bool(lag) or may_drop) and not ledger.changed
+        is_pending = (bool(ledger.lost) or may_improve) and not is_late
+        return Owed(lag=lag, is_pending=is_pending, shown_at=shown_at)
+
+    def _confirmed_ledger(self) -> LedgerFindings:
+        """Repeat the doubtful parts of a good audit, which may have met good replicas by luck."""
+        log = self.keys.so_far()
+        if (ledger := check_ledger(log)).has_wrong_data:
+            return ledger
+        nodes = [node for node, reading in log.audit.items() if not reading.error]
+        on_each(partial(self._confirm_through, log), nodes, self.clock)
+        confirmed = self.keys.so_far()
+        self._changes += confirmed.audit != log.audit
+        return check_ledger(confirmed)
+
+    def _confirm_through(self, log: StoreLog, node: str) -> None:
+        keys = list(dict.fromkeys([*self._missed_by(log, node), *self._exposed]))
+        for _ in range(confirming_reads(self._changes) if keys else 0):
+            if not self.keys.read(node, TrialStage.RECOVERY, keys):
+                return
+
+    def _missed_by(self, log: StoreLog, node: str) -> list[str]:
+        """Return keys that a replica has lacked; if reads are costly, only the first and last."""
+        if node not in self.layout.replicas:
+            return []
+        lacked = {key for read in log.reads if read.node == node for key in read.missing}
+        keys = [key for key in self.keys.all() if key in lacked]
+        return [*keys[:1], *keys[-1:]] if self.keys.path.reads_singly else keys
+
+    def _describe_lag(self, ledger: LedgerFindings, audit: Audit) -> list[str]:
+        """New writes may always lag."""
+        lines = []
+        if any(write.ended < audit.since for write in ledger.lost):
+            lines.append(f"{', '.join(ledger.lost_on) or self.layout.name} had not caught up")
+        for node, error in ledger.unreadable.items():
+            if node in self.layout.readers and node not in audit.down:
+                lines.append(f"{node} cannot be read: {error}")
+        return lines
+
+    # -- outside a trial ---------------------------------------------------------------------------
+
+    def find_new_harm(self) -> list[str]:
+        """See Workload."""
+        holdings = self.keys.read_everywhere(TrialStage.INTERLUDE)
+        unreadable = check_ledger(self.keys.so_far()).unreadable
+        failed = [one for one in holdings.values() if one.error and one.node not in unreadable]
+        readers = self.layout.readers
+        lines = [f"{one.node} cannot be read: {one.error}" for one in failed if one.node in readers]
+        return [*lines, *self.describe_new_losses(holdings)]
+
+    def describe_new_losses(self, holdings: Mapping[str, Reading]) -> Iterator[str]:
+        """Describe the writes that these readings lack or have wrong, unless an audit has, too."""
+        ledger = check_ledger(self.keys.so_far())
+        known = {write.key for write in (*ledger.lost, *ledger.changed)}
+        for node, reading in holdings.items():
+            if set(reading.changed) - known:
+                yield f"an acknowledged write is changed on {node}"
+
+        missing = {
+            node: set(keys) for node, keys in find_owed(self.keys.so_far(), holdings).items()
+        }
+        if holdings:
+            by_node = (set(reading.missing) for reading in holdings.values())
+            missing["every node"] = set.intersection(*by_node)
+        for place, keys in missing.items():
+            if lost := keys - known:
+                share = f"{len(lost)} of {ledger.acknowledged} acknowledged writes"
+                yield f"{share} are missing on {place}"
+
+    def later_probes(self, fault_at: float) -> Sequence[Callable[[], Sequence[str]]]:
+        """See Workload. Only new keys count, since a test may erase data."""
+        if not self.is_probe or self.layout.why_stopped:
+            return ()
+        earlier = self.keys.so_far()
+        readers = check_ledger(earlier).read_through
+        keys = UniqueKeys(self.store, self.keys.path, self.clock)
+        duty = self._duty(keys.write_through, required_writers(earlier, fault_at))
+
+        def read() -> list[str]:
+            holdings = keys.read_everywhere(TrialStage.BASELINE)
+            failed = [one for one in holdings.values() if one.error and one.node in readers]
+            lines = [f"{one.node} cannot be read: {one.error}" for one in failed]
+            return [*lines, *filter(None, [why_unseen(keys.so_far(), holdings)])]
+
+        return [partial(find_unmet, [duty], self.clock), read]
+
+    # -- in a storm --------------------------------------------------------------------------------
+
+    def stored(self) -> list[Operation]:
+        """See Workload."""
+        return [write for write in self.keys.so_far().writes if write.is_ok]
+
+    def adopt(self, data: Sequence[Operation], first: Self) -> None:
+        """See Workload."""
+        self.keys.adopt(data)
+        self.layout.readers = first.layout.readers
+        self.layout.has_no_followers = all(write.is_ok for write in first.keys.so_far().writes)
+
+    @property
+    def reads_all_anyway(self) -> bool:
+        """See Workload."""
+        return self.layout.reads_own_copies
+
+
+def unique_keys(workloads: WorkloadSet) -> list[UniqueKeys]:
+    """Return the keys of each store, for a fault that aims at them."""
+    return [workload.keys for workload in workloads.of_type(WriteOnce)]

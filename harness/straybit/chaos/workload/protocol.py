@@ -1,0 +1,244 @@
+"""What trials, audits and storms ask of a workload. `catalog.py` lists the ones that exist."""
+
+from __future__ import annotations
+
+import random
+from abc import ABC, abstractmethod
+from collections.abc import Callable, Collection, Iterable, Sequence
+from contextlib import closing
+from dataclasses import dataclass, field
+from functools import partial
+from typing import ClassVar, Generic, Self, TypeVar
+
+from straybit.chaos.history.operations import Operation, StoreLayout
+from straybit.chaos.history.records import TrialHistory
+from straybit.chaos.workload.kind_probe import Duty, find_unmet
+from straybit.chaos.workload.pacer import Pacer, WorkloadClock
+from straybit.chaos.workload.stores.store import Store
+
+T = TypeVar("T")
+U = TypeVar("U")
+Stored = TypeVar("Stored")
+
+MAX_WRITES = 100_000
+"""By default, the workload of one trial stops writing to a store after this many attempts."""
+MAX_FAILURES_IN_A_ROW = 3
+"""After this many keys that cannot be read, a reading gives up on its node."""
+
+
+class NotReadyError(Exception):
+    """A store does not keep the first data of a workload. `is_loss` means that it has lost some."""
+
+    def __init__(self, problem: str, *, is_loss: bool = False) -> None:
+        super().__init__(problem)
+        self.is_loss = is_loss
+
+
+@dataclass(frozen=True, kw_only=True)
+class Opening:
+    """The state in which a workload finds its store."""
+
+    clock: WorkloadClock
+    timeout_s: float
+    """How long the store may take to accept the first data, and again to copy it."""
+    cut_off: Collection[str] = ()
+    dice: random.Random = field(default_factory=random.Random)
+    layouts: Sequence[StoreLayout] = ()
+    """What the other workloads of the trial have seen of this store."""
+
+
+@dataclass(frozen=True, kw_only=True)
+class Conditions:
+    """What the steady traffic must respect."""
+
+    must_wait: Callable[[], bool] = lambda: False
+    """Returns whether a request could take a fault that is meant for another one."""
+    has_fault: Callable[[], bool] = lambda: False
+    is_resting: Callable[[], bool] = lambda: False
+    """Returns whether more work would only slow down the probes of a recovery."""
+    max_writes: int = MAX_WRITES
+    slow_motion: int = 1
+    lightness: int = 1
+    """How much slower to write data that is costly to read back."""
+    store_count: int = 1
+    """On how many stores this kind of workload runs."""
+
+
+@dataclass(frozen=True, kw_only=True)
+class Audit:
+    """The reading of all data after the recovery that began at `since`."""
+
+    since: float
+    down: Collection[str] = ()
+    """The nodes that the test has left down."""
+    has_recovered: bool = True
+
+
+@dataclass(frozen=True, kw_only=True)
+class Owed:
+    """What is left after one pass of an audit."""
+
+    lag: Sequence[str] = ()
+    """A line for each sign that the system has not recovered yet."""
+    is_pending: bool = False
+    """Whether another pass could change the verdict."""
+    needs_time: bool = True
+    """Whether that takes a pause, and not just more reads."""
+    shown_at: float | None = None
+    """When the data had been shown, if the pass went on to confirm it."""
+
+
+class Workload(ABC, Generic[Stored]):
+    """One model of data, on one store, during one trial.
+
+    It chooses requests and logs them. Its checker, a `WorkloadFindings`, judges that log.
+    `Stored` is a piece of data that a later round of a storm can read again.
+    """
+
+    name: ClassVar[str | None] = None
+    """The argument `workload` that adds it to a trial; None if every trial has it."""
+    noun: ClassVar[str] = "the workload"
+    needs: ClassVar[str] = ""
+    """What a description must have for it."""
+    sample_size: ClassVar[int]
+    """How many pieces of earlier data each round of a storm reads."""
+
+    def __init__(self, store: Store, layout: StoreLayout, clock: WorkloadClock) -> None:
+        self.store = store
+        self.layout = layout
+        self.clock = clock
+        self._times_full = store.quota.times_full
+
+    # -- before the faults -------------------------------------------------------------------------
+
+    @classmethod
+    @abstractmethod
+    def suits(cls, store: Store) -> bool:
+        """Return whether a store has the kinds of operation that this workload needs."""
+
+    @classmethod
+    def is_doubtful(cls, store: Store) -> bool:
+        """Return whether only an attempt can tell if it suits a store that seems to."""
+        return False
+
+    @classmethod
+    @abstractmethod
+    def open(cls, store: Store, opening: Opening) -> Sequence[Self]:
+        """Store the first data. Raises NotReadyError, and TargetError for a wrong description."""
+
+    def resumed(self) -> Self | None:
+        """Return a workload that takes over the intact data, on a system that is broken already."""
+        return None
+
+    @abstractmethod
+    def join(self, history: TrialHistory) -> None:
+        """Put the layout where the checker looks for it."""
+
+    @abstractmethod
+    def operations(self) -> list[Operation]:
+        """Return the log so far."""
+
+    # -- during the faults -------------------------------------------------------------------------
+
+    @abstractmethod
+    def start(self, pacer: Pacer, conditions: Conditions) -> None:
+        """Send steady traffic until `pacer` is closed."""
+
+    def write_now(self) -> None:
+        """Write once through each node and wait for that, if the latest writes are easy to lose."""
+
+    def is_within_limits(self, write_count: int, max_writes: int) -> bool:
+        """Return whether the steady writes may go on. If not, the layout says why."""
+        layout = self.layout
+        is_full = self.store.quota.times_full > self._times_full
+        if not layout.why_stopped and (is_full or write_count >= max_writes):
+            limit = "the store's quota" if is_full else f"its limit of {max_writes:,} writes"
+            layout.stopped_at = self.clock.now()
+            layout.why_stopped = f"{self.noun} stopped at {limit}"
+        return not layout.why_stopped
+
+    @property
+    def is_probe(self) -> bool:
+        """Whether its steady traffic shows what the system's own probes do not."""
+        return False
+
+    def find_symptoms(self, fault_at: float, *, since: float) -> Iterable[str]:
+        """Describe the nodes that worked before `fault_at`, and have failed or lagged `since`."""
+        return ()
+
+    # -- after them --------------------------------------------------------------------------------
+
+    def steady_duties(self, fault_at: float, *, is_whole: bool) -> Sequence[Duty]:
+        """Return what each round of probes looks for in the steady traffic.
+
+        Unless the cluster `is_whole`, a node may lack its peers, so any one node is enough.
+        """
+        return ()
+
+    def last_duties(self) -> Sequence[Duty]:
+        """Return the other kinds that have worked. They are tried once the traffic has stopped."""
+        return ()
+
+    def find_lag(self, fault_at: float, *, since: float) -> Iterable[str]:
+        """Read during the traffic. Describe each node that lacks a write from before `since`."""
+        return ()
+
+    def begin_audit(self, audit: Audit) -> None:
+        """Prepare for `read_owed`. No write may be in progress."""
+
+    @abstractmethod
+    def read_owed(self, audit: Audit, *, is_late: bool) -> Owed:
+        """Read what the audit has yet to see. `is_late` means that the budget is used up."""
+
+    def find_new_harm(self) -> Iterable[str]:
+        """Read outside a trial, and describe the harm that no audit has found."""
+        return ()
+
+    def later_probes(self, fault_at: float) -> Sequence[Callable[[], Sequence[str]]]:
+        """Return probes for after the trial, each of which must pass at some time, in order."""
+        return [partial(find_unmet, self.last_duties(), self.clock)]
+
+    # -- in a storm --------------------------------------------------------------------------------
+
+    @abstractmethod
+    def stored(self) -> Sequence[Stored]:
+        """Return what this workload has stored itself. It must have stopped."""
+
+    @abstractmethod
+    def adopt(self, data: Sequence[Stored], first: Self) -> None:
+        """Also expect this data of earlier rounds, and all that worked in the `first` one.
+
+        Otherwise, nothing would be asked of a node that broke between two rounds.
+        """
+
+    @property
+    def reads_all_anyway(self) -> bool:
+        """Whether reading more data costs nothing."""
+        return False
+
+
+def on_each(
+    work: Callable[[T], U], items: Sequence[T], clock: WorkloadClock, *, in_turn: bool = False
+) -> list[U]:
+    """Work on all items at once, or `in_turn` if requests could upset a rotation of servers."""
+    if in_turn or len(items) <= 1:
+        return list(map(work, items))
+    with closing(clock.workers(len(items), "straybit-workload")) as workers:
+        return workers.each(work, items)
+
+
+def read_each(keys: Iterable[str], read: Callable[[str], object]) -> None:
+    """Read keys one by one, until too many fail in a row. Then raise the last error, if any."""
+    last_error = None
+    failures = 0
+    for key in keys:
+        try:
+            read(key)
+            failures = 0
+        except Exception as error:
+            last_error = error
+            failures += 1
+        if failures == MAX_FAILURES_IN_A_ROW:
+            break
+    if last_error is not None:
+        raise last_error

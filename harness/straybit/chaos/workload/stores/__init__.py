@@ -1,0 +1,1 @@
+"""The stores of a system, and the connections through which workloads reach their nodes."""

@@ -1,0 +1,160 @@
+"""The client that a user writes in Python, and its adapter."""
+
+from __future__ import annotations
+
+import threading
+from collections import Counter
+from collections.abc import Callable, Collection, Iterable, Mapping
+from functools import partial
+from queue import Empty, SimpleQueue
+from typing import Any, Protocol, TypeVar
+
+from straybit.chaos.workload.stores.connection import (
+    Connection,
+    CountedValues,
+    Kind,
+    RefusedError,
+    UnmetError,
+)
+from straybit.chaos.workload.tap import not_the_tests_own
+
+T = TypeVar("T")
+_Value = bytes | bytearray | memoryview | str | None
+_Result = tuple[Any, BaseException | None]
+
+
+class Client(Protocol):
+    """One way to store data in the system, through one node. It must not retry.
+
+    A method raises RefusedError if its request certainly had no effect, and any other exception
+    if that is not known. Several threads call it, and each of them stays for the whole test,
+    so a client can keep a connection for each in a `threading.local`.
+
+    For the mixed workload, `write` must also replace a value. A client may then have `delete(key)`,
+    and `write_if(key, value, expected)`, which returns whether the key had the `expected` value.
+    There, None stands for an absent key.
+    With the attribute `replaces_commands = True`, it takes the place of its node's commands.
+    """
+
+    def write(self, key: str, value: bytes) -> None:
+        """Store a value under a new key. Return only once the system has acknowledged it."""
+
+    def read(self, keys: Collection[str]) -> Mapping[str, bytes]:
+        """Return the value of each key that the node has. Other keys may be included."""
+
+
+def kinds_of(client: Client) -> set[Kind]:
+    """Return the kinds of operation for which a client has methods."""
+    kinds = {Kind.ADD, Kind.GET_MANY, Kind.PUT, Kind.GET}
+    if hasattr(client, "delete"):
+        kinds.add(Kind.DELETE)
+    if hasattr(client, "write_if"):
+        kinds |= {Kind.IF_MATCH, Kind.IF_NONE_MATCH}
+    return kinds
+
+
+class ClientConnection(Connection):
+    """Calls a client, and accepts text and None as its values.
+
+    With a `timeout_s`, all calls run on one thread of their own, until one of them hangs.
+    """
+
+    def __init__(self, client: Client, timeout_s: float | None) -> None:
+        self._client: Any = client
+        self._timeout_s = timeout_s
+        self._thread: _CallThread | None = None
+
+    def put(self, key: str, value: bytes) -> None:
+        """See Connection."""
+        self._call("write", partial(self._client.write, key, value))
+
+    def read(self, keys: Collection[str]) -> dict[str, bytes]:
+        """See Connection."""
+        return self._call("read", lambda: _as_values(self._client.read(keys)))
+
+    def get(self, key: str) -> bytes | None:
+        """See Connection."""
+        return self.read([key]).get(key)
+
+    def delete(self, key: str) -> None:
+        """See Connection."""
+        self._call("delete", partial(self._client.delete, key))
+
+    def put_if(self, key: str, value: bytes, expected: bytes | None) -> None:
+        """See Connection."""
+        if not self._call("write_if", partial(self._client.write_if, key, value, expected)):
+            raise UnmetError("write_if did not return True")
+
+    def close(self) -> None:
+        """See Connection."""
+        if self._thread is not None:
+            self._thread.end()
+            self._thread = None
+
+    def _call(self, method: str, call: Callable[[], T]) -> T:
+        call = not_the_tests_own()(call)
+        if self._timeout_s is None:
+            return call()
+        name = f"{type(self._client).__name__}.{method}"
+        self._thread = self._thread or _CallThread()
+        try:
+            value, error = self._thread.submit(call).get(timeout=self._timeout_s)
+        except Empty:
+            self.close()
+            raise TimeoutError(
+                f"{name} did not return within {self._timeout_s:g} s; "
+                "put a timeout on what it waits for"
+            ) from None
+        if error is not None:
+            raise _with_origin(name, error) from error
+        result: T = value
+        return result
+
+
+class _CallThread:
+    """A thread that makes one call after the other. One that hangs does not keep Python alive."""
+
+    def __init__(self) -> None:
+        self._calls: SimpleQueue[Callable[[], None] | None] = SimpleQueue()
+        threading.Thread(target=self._serve, name="straybit-own-client", daemon=True).start()
+
+    def submit(self, call: Callable[[], object]) -> SimpleQueue[_Result]:
+        """Return a queue that will get the result of the call, or its error."""
+        result: SimpleQueue[_Result] = SimpleQueue()
+
+        def run() -> None:
+            try:
+                result.put((call(), None))
+            except BaseException as error:
+                result.put((None, error))
+
+        self._calls.put(run)
+        return result
+
+    def end(self) -> None:
+        """Let the thread end after its current call."""
+        self._calls.put(None)
+
+    def _serve(self) -> None:
+        for run in iter(self._calls.get, None):
+            run()
+
+
+def _with_origin(method: str, error: BaseException) -> OSError:
+    """Return an error of the same meaning, whose message names the method that raised it."""
+    message = f"{method} raised {type(error).__name__}: {error}"
+    if isinstance(error, RefusedError):
+        return RefusedError(message)
+    return TimeoutError(message) if isinstance(error, TimeoutError) else OSError(message)
+
+
+def _as_values(result: Mapping[str, _Value] | Iterable[tuple[str, _Value]]) -> dict[str, bytes]:
+    """Convert what a client has read. Only pairs can show a key twice."""
+    pairs = result.items() if isinstance(result, Mapping) else result
+    values = {}
+    counts: Counter[str] = Counter()
+    for key, value in pairs:
+        if value is not None:
+            values[key] = value.encode() if isinstance(value, str) else bytes(value)
+            counts[key] += 1
+    return values if isinstance(result, Mapping) else CountedValues(values, counts)

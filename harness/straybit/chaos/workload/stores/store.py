@@ -1,0 +1,130 @@
+"""One store of a system: its nodes, the way to each, and what is known about its data."""
+
+from __future__ import annotations
+
+import secrets
+from collections.abc import Callable, Collection, Mapping
+from contextlib import AbstractContextManager
+from dataclasses import KW_ONLY, dataclass, field, replace
+
+from straybit.chaos.history.operations import Operation
+from straybit.chaos.workload.stores.connection import Connection, Kind
+from straybit.chaos.workload.stores.pool import Connect, ConnectionPool
+from straybit.chaos.workload.stores.quota import Quota
+
+OPERATION_TIMEOUT_S = 10.0
+"""Time limit for one write or read by a user's command or client."""
+
+
+@dataclass(eq=False)
+class KeyPath:
+    """One way to write keys and read them back, and what a survey has found out about it."""
+
+    write: Kind
+    read: Kind
+    writers: tuple[str, ...]
+    readers: tuple[str, ...]
+    _: KW_ONLY
+    is_surveyed: bool = False
+    replicas: set[str] = field(default_factory=set)
+    """The nodes that are known to show every write."""
+    shards: set[str] = field(default_factory=set)
+    """The nodes that are known to show only some writes."""
+    holders: dict[str, tuple[str, ...]] = field(default_factory=dict)
+    """For a writer, the nodes that are known to show every write through it."""
+    oldest_writes: list[Operation] = field(default_factory=list)
+    """Some writes from before the current trial, which may have reached other files by now."""
+    early_loss: str = ""
+    """How it has lost acknowledged writes without any fault."""
+
+    @property
+    def is_usable(self) -> bool:
+        """Whether some node can be written, and some node can be read."""
+        return bool(self.writers and self.readers)
+
+    @property
+    def reads_singly(self) -> bool:
+        """Whether each key takes a request, which can fail by itself."""
+        return self.read is Kind.GET
+
+
+@dataclass(eq=False)
+class Store:
+    """A store, which trials judge apart from all others. Close it after its last use.
+
+    `nodes` has the kinds of operation that each node takes.
+    """
+
+    name: str
+    nodes: Mapping[str, Collection[Kind]]
+    connect: Connect
+    _: KW_ONLY
+    timeout_s: float = OPERATION_TIMEOUT_S
+    """The usual time limit for an operation."""
+    server_count: int = 1
+    """How many requests in a row meet every server behind a node."""
+    keeps_data_s: float | None = None
+    """The age at which data may expire."""
+    stores_objects: bool = False
+    """Whether values may be large, and need not be text."""
+    probed_kinds: Collection[Kind] = ()
+    """The kinds that the system's own probes of health send through every node."""
+    doubtful_kinds: Collection[Kind] = ()
+    """The kinds that its clients may lack, although they have the method."""
+    connect_with_checksum: Callable[[str, str], Connection] | None = None
+    """Returns a connection to a node that sends the checksum of a name, if there is a choice."""
+    quota: Quota = field(default_factory=Quota)
+    advice: Mapping[Kind, str] = field(default_factory=dict)
+    """What the user must check if a path does not work, by its kind of read."""
+    new_run: Callable[[], int] = lambda: secrets.randbits(32)
+    """Returns a number that no earlier key of this store has."""
+
+    def __post_init__(self) -> None:
+        self._pool = ConnectionPool(self.connect)
+        self.working_kinds: dict[str, set[Kind]] = {}
+        """The kinds that have ever worked, by the name of a workload's layout."""
+        read = next(filter(self.nodes_with, (Kind.SCAN, Kind.GET_MANY)), Kind.GET)
+        write = Kind.ADD if self.nodes_with(Kind.ADD) else Kind.PUT
+        self.path = self._new_path(write, read)
+        """The quickest way to read many keys back."""
+        self.application_path = self.path
+        """The way that an application takes."""
+        if read is Kind.SCAN:
+            self.application_path = self._new_path(Kind.PUT, Kind.GET)
+
+    def _new_path(self, write: Kind, read: Kind) -> KeyPath:
+        return KeyPath(write, read, self.nodes_with(write), self.nodes_with(read))
+
+    def nodes_with(self, kind: Kind) -> tuple[str, ...]:
+        """Return the nodes that take a kind of operation."""
+        return tuple(node for node, kinds in self.nodes.items() if kind in kinds)
+
+    def part(self, name: str, nodes: Collection[str]) -> Store:
+        """Return some of the nodes as a store of their own."""
+        kinds = {node: kinds for node, kinds in self.nodes.items() if node in nodes}
+        return replace(self, name=name, nodes=kinds)
+
+    @property
+    def has_rotation(self) -> bool:
+        """Whether requests in a row must meet servers that take turns, so none may overlap."""
+        return self.server_count > 1
+
+    def connection(
+        self, node: str, timeout_s: float | None = None
+    ) -> AbstractContextManager[Connection]:
+        """Return a context manager that lends a connection to a node."""
+        return self._pool.lend(node, timeout_s or self.timeout_s)
+
+    def explain(self, path: KeyPath, problem: str, *, advice: str = "") -> str:
+        """Return the message for a path that does not work before any fault."""
+        message = f"{self.name}: without any fault, {problem}"
+        return ". ".join(filter(None, [message, advice or self.advice.get(path.read)]))
+
+    @property
+    def is_closed(self) -> bool:
+        """Whether it must no longer be used. A test's own clients end with that test."""
+        return self._pool.is_closed
+
+    def close(self) -> None:
+        """Close all connections."""
+        self._pool.close()

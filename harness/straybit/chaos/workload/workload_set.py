@@ -1,0 +1,82 @@
+"""All workloads of one trial, on all its stores."""
+
+from __future__ import annotations
+
+import itertools
+import math
+from collections import Counter
+from collections.abc import Callable, Iterator, Sequence
+from dataclasses import replace
+from typing import Any, TypeVar
+
+from straybit.chaos.workload.pacer import Pacer, WorkloadClock
+from straybit.chaos.workload.protocol import Conditions, Workload, on_each
+
+T = TypeVar("T")
+W = TypeVar("W", bound=Workload[Any])
+
+
+class WorkloadSet:
+    """Starts and stops the steady traffic of some workloads together."""
+
+    def __init__(
+        self, workloads: Sequence[Workload[Any]], clock: WorkloadClock, conditions: Conditions
+    ) -> None:
+        self._workloads = workloads
+        self._clock = clock
+        self._conditions = replace(conditions, is_resting=lambda: clock.now() >= self.rests_from)
+        self._pacer: Pacer | None = None
+        self.must_wait = conditions.must_wait
+        self.rests_from = math.inf
+        """When stores with probes of their own get no more steady work, until the next `start`."""
+
+    def __iter__(self) -> Iterator[Workload[Any]]:
+        return iter(self._workloads)
+
+    def of_type(self, workload_type: type[W]) -> list[W]:
+        """Return one kind of workload, for a fault that aims at its data."""
+        return [workload for workload in self if isinstance(workload, workload_type)]
+
+    def by_type(self) -> list[list[Workload[Any]]]:
+        """Return the workloads of each kind."""
+        return [list(workloads) for _, workloads in itertools.groupby(self, type)]
+
+    @property
+    def is_running(self) -> bool:
+        """Whether they work in the background."""
+        return self._pacer is not None
+
+    def start(self) -> None:
+        """Begin to work in the background; safe to call twice."""
+        if self._pacer is not None:
+            return
+        self.rests_from = math.inf
+        self._pacer = Pacer(self._clock)
+        counts = Counter(map(type, self))
+        for workload in self:
+            conditions = replace(self._conditions, store_count=counts[type(workload)])
+            workload.start(self._pacer, conditions)
+
+    def stop(self) -> None:
+        """Begin no more operations, and wait for those in progress; safe to call twice."""
+        pacer, self._pacer = self._pacer, None
+        if pacer is not None:
+            pacer.close()
+
+    def write_now(self) -> None:
+        """Write once through each node, and wait for the results."""
+        for workloads in self.by_type():
+            on_each_store(lambda workload: workload.write_now(), workloads)
+
+    def write_unless_waiting(self) -> None:
+        """Call `write_now`, unless that could take a fault."""
+        if not self.must_wait():
+            self.write_now()
+
+
+def on_each_store(work: Callable[[W], T], workloads: Sequence[W]) -> list[T]:
+    """Work on all stores at once, unless one's requests could upset another's rotation."""
+    if not workloads:
+        return []
+    in_turn = any(workload.store.has_rotation for workload in workloads)
+    return on_each(work, workloads, workloads[0].clock, in_turn=in_turn)
