@@ -1,12 +1,12 @@
 """Each harm and each promise of the mixed workload has a planted defect, and a correct twin."""
 
 import random
-from contextlib import contextmanager
+from contextlib import contextmanager, nullcontext
 
 import msgspec
 import pytest
 
-from straybit import InvalidTrial, Kill, Restart, TrialFailed
+from straybit import InvalidTrial, Kill, RefusedError, Restart, TrialFailed
 from straybit.chaos.checkers.data.catalog import describe_data
 from straybit.chaos.checkers.keys.promises import check_promises
 from straybit.chaos.checkers.record import judge_history
@@ -131,6 +131,21 @@ class TestHarm:
         wrong = [b"junk"]
         with pytest.raises(TrialFailed, match="found 'junk', which nobody had written"), mixed():
             nodes[1].load = lambda key: wrong.pop() if wrong else nodes[1].data.get(key)
+
+    @pytest.mark.parametrize("error", [RefusedError, OSError])
+    def test_a_refused_write_must_have_no_effect(self, mixed, nodes, error):
+        """After any other error, it may."""
+
+        def store_and_fail(key, value):
+            nodes[0].commit(key, value)
+            raise error
+
+        is_harm = error is RefusedError
+        with pytest.raises(TrialFailed, match="nobody wrote") if is_harm else nullcontext():
+            with mixed() as trial:
+                nodes[0].write = store_and_fail
+                trial.watch(2)
+                del nodes[0].write
 
     def test_a_lost_overwrite_fails(self, mixed, nodes):
         """Only one node keeps the first value of each key."""

@@ -312,7 +312,7 @@ class Cluster:
         `store` is the name of a group. The default is the first store that has such a command.
         This waits for an election, and ignores the nodes that a fault has taken away.
         """
-        among = self._site.nodes() if store is None else self._site.single_nodes(store)
+        among = None if store is None else self._site.single_nodes(store)
         return self._site.leader(among, cut_off=self._fault_log.cut_off())
 
     def exec(

@@ -105,18 +105,21 @@ class Site:
             nodes += self.groups.get(name) or self.members(name)
         return sorted(set(nodes))
 
-    def store_with_leader(self, among: Collection[str]) -> Store:
-        """Return the first store that one of these nodes may lead. Raises UnsupportedError."""
+    def store_with_leader(self, among: Collection[str] | None = None) -> Store:
+        """Return the first store that has a leader, or that one of these nodes may lead.
+
+        Raises UnsupportedError.
+        """
         for store in self.stores():
-            if set(store.nodes_with(Kind.LEADER)).intersection(among):
+            if any(among is None or node in among for node in store.nodes_with(Kind.LEADER)):
                 return store
         raise UnsupportedError(self.commands.leader_advice)
 
-    def leader(self, among: Collection[str], *, cut_off: Collection[str] = ()) -> str:
+    def leader(self, among: Collection[str] | None = None, *, cut_off: Collection[str] = ()) -> str:
         """Return the leader of that store. Raises InvalidTrial if there is none in time."""
         store = self.store_with_leader(among)
-        skip = [node for node in store.nodes if node in cut_off or node not in among]
-        return find_leader(store, self.clock, skip=skip)
+        others = set() if among is None else store.nodes.keys() - set(among)
+        return find_leader(store, self.clock, skip=others.union(cut_off))
 
 
 FaultSite = Site  # its name in version 0.6

@@ -10,6 +10,7 @@ from straybit import Compose, Kill, TrialFailed
 from straybit.chaos.cluster import with_workload
 from straybit.chaos.errors import TargetError
 from straybit.chaos.trial.trials import Trials
+from straybit.chaos.workload.once import survey
 from straybit.targets.cluster import Overrides, cluster_of
 from straybit.targets.compose.target import start_compose
 
@@ -131,3 +132,34 @@ def test_a_get_that_mishandles_an_absent_key_is_an_error(start, get):
     cluster = start(scale=1, **KEY_COMMANDS | {"get": get})
     with pytest.raises(TargetError, match=r"reading an absent key .* without any output"):
         cluster.trial(workload="mixed").play()
+
+
+def test_two_groups_with_their_own_data_are_two_stores(docker_engine, tmp_path, monkeypatch):
+    """Each has its replicas and its leader."""
+    monkeypatch.setattr(survey, "SURVEY_TIMEOUT_S", 3)
+    groups = {"etcd": ["etcd-1", "etcd-2"], "postgres": ["postgres-1", "postgres-2"]}
+    node = {"image": "python:3.12-slim", "command": "sleep infinity", "init": True}
+    model = {
+        "name": f"straybit-data-{os.getpid()}",
+        "services": {
+            name: node | {"hostname": name, "volumes": [f"{group}:/data"]}
+            for group, names in groups.items()
+            for name in names
+        },
+        "volumes": {group: {} for group in groups},
+        "networks": {"default": {"internal": True}},
+        "x-straybit": {
+            "groups": groups,
+            "write": dict.fromkeys(groups, "echo $$ID >>/data/ids"),
+            "read": dict.fromkeys(groups, "cat /data/ids"),
+            "leader": dict.fromkeys(groups, "grep -q 2 /etc/hostname"),
+        },
+    }
+    (tmp_path / "compose.yaml").write_text(json.dumps(model))
+    with start_compose(Compose(tmp_path / "compose.yaml"), 0) as system:
+        system.trials = Trials(system)
+        cluster = cluster_of(system, Overrides())
+        assert [cluster.leader(), cluster.leader("postgres")] == ["etcd-2", "postgres-2"]
+        with with_workload(cluster), cluster.trial() as trial:
+            pass
+    assert {store.name: list(store.replicas) for store in trial.history.stores} == groups

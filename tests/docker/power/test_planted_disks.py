@@ -1,9 +1,12 @@
 """Each way in which a fault of a whole disk could pass falsely."""
 
+from contextlib import nullcontext
+
 import pytest
 
 from straybit import BitRot, EmptyDisk, FullDisk, InvalidTrial, PowerLoss, TrialFailed
 from straybit.chaos.errors import UnsupportedError
+from straybit.targets.compose.disks import restart_check
 
 pytestmark = [pytest.mark.docker, pytest.mark.timeout(600)]
 
@@ -99,6 +102,31 @@ def test_an_emptied_replica_must_get_its_data_again(start, compose_file):
         cluster.trial(EmptyDisk("replica")),
     ):
         cluster.exec("replica", "echo -h primary >/tmp/options")
+
+
+@pytest.mark.parametrize(
+    ("file", "on_stop", "error", "message"),
+    [
+        ("/data/ids", ": >/data/ids", TrialFailed, "a lost data when straybit restarted"),
+        ("/data/ids", "true", None, ""),
+        ("/dev/shm/ids", "true", None, "it keeps them only in memory"),
+    ],
+    ids=["empties its file", "keeps its file", "cache"],
+)
+def test_the_move_to_private_disks_loses_nothing_unnoticed(
+    start, compose_file, caplog, monkeypatch, file, on_stop, error, message
+):
+    """A store may only lose what it does not write to a volume, and that is announced."""
+    monkeypatch.setattr(restart_check, "SEED_TIMEOUT_S", 3)
+    script = f"trap '{on_stop}; exit' TERM; touch {file}; sleep infinity & wait"
+    node = NODE | {"command": ["sh", "-c", script]}
+    commands = {"write": {"a": f"echo $$ID >>{file}"}, "read": {"a": f"cat {file}"}}
+    cluster = start(compose_file({"a": node}, **commands))
+    (fault,) = PowerLoss("a").bind(cluster._site)
+    with pytest.raises(error, match=message) if error else nullcontext():
+        fault.prepare()
+    is_announced = any("lost data" in line and message in line for line in caplog.messages)
+    assert is_announced == (file == "/dev/shm/ids")
 
 
 def test_a_shared_volume_needs_all_its_users(start, compose_file):

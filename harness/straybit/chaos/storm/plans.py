@@ -131,7 +131,7 @@ class DrawnPlans:
     def _name_of_leaders_store(self) -> str | None:
         """Return the argument with which `cluster.leader` finds the same leader."""
         store = self._site.store_with_leader(self.nodes)
-        return None if store is self._site.store_with_leader(self._site.nodes()) else store.name
+        return None if store is self._site.store_with_leader() else store.name
 
     def _on_possible_nodes(self, step: DrawnStep, order: Sequence[str]) -> DrawnStep:
         possible = [order.index(node) for node in self.victims[step.kind]]

@@ -128,6 +128,15 @@ def workload_data(written: Sequence[UniqueKeys]) -> StoredData:
     return data
 
 
+def why_unreadable(written: Sequence[UniqueKeys], node: str) -> str:
+    """Return the error of a node that could not be read before the fault, if it was asked."""
+    for unique in written:
+        reading = unique.so_far().holdings(0, TrialStage.BASELINE).get(node)
+        if reading is not None and reading.error:
+            return reading.error
+    return ""
+
+
 def _compare_writes(
     unique: UniqueKeys, node: str, keys: Sequence[str], rotten: bytes
 ) -> ReadResult:

@@ -105,7 +105,7 @@ class VolumeRot(FileDamage):
         with DeferredSignals(), self._explaining_refusals(), self._naming_holders(data), halted:
             self._file = self._disks.damage(request)
             self._had_rotten_bytes = set(self.find_copies())
-            self.history = self._begin_history(data)
+            self.history = self._begin_history(data, written)
         # The ledger reads all other objects later.
         self._readers = [
             reader
@@ -182,7 +182,7 @@ class VolumeRot(FileDamage):
             data.readers += [reader for body, reader in downloads if value in body]
         return data
 
-    def _begin_history(self, data: StoredData) -> RotHistory:
+    def _begin_history(self, data: StoredData, written: Sequence[UniqueKeys]) -> RotHistory:
         file = self._file
         hints = self._services.hints
         changes = [
@@ -198,20 +198,26 @@ class VolumeRot(FileDamage):
             checks=(*hints.checks, *hints.notices),
             rotten_text=file.rotten.decode(errors="replace") if is_traced else "",
             other_paths=file.other_paths,
-            why_unchecked=self._why_unchecked({reader.node for reader in data.readers}),
+            why_unchecked=self._why_unchecked({reader.node for reader in data.readers}, written),
         )
 
-    def _why_unchecked(self, readers: set[str]) -> str:
+    def _why_unchecked(self, readers: set[str], written: Sequence[UniqueKeys]) -> str:
         """Return why these nodes would not show the damage. A gateway reads from all nodes."""
         names = {self.node, self._host.node_of(self.node)}
         has_gateway = bool(readers - self._mounts.keys() or readers & self._routes.keys())
         if has_gateway or readers & names:
             return ""
-        command = "`read`" if self._rot.value is None else "a `state` that prints the value"
-        return (
-            f"nothing reads the damaged data through {self.node}, so a wrong value would not "
-            f"show. Give that node {command} in x-straybit"
+        problem = (
+            f"nothing reads the damaged data through {self.node}, so a wrong value would not show"
         )
+        if self._rot.value is not None:
+            return f"{problem}. Give that node a `state` that prints the value in x-straybit"
+        if error := stored_data.why_unreadable(written, self._host.node_of(self.node)):
+            return (
+                f"{problem}. Its reads failed before the fault: {error}. If only the leader "
+                "answers them, aim at that, with BitRot(cluster.leader())"
+            )
+        return f"{problem}. Give that node `read` in x-straybit"
 
     # -- its effects -------------------------------------------------------------------------------
 

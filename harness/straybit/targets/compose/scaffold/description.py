@@ -110,8 +110,7 @@ class DescriptionDraft:
             services = [service for service in cluster.services if service in commands]
             if key == "traffic":
                 services = services[:1]
-            # `cluster.leader()` cannot choose between stores, so the largest one gets it.
-            if key == "leader" and (self._entries[key] or len(seen.nodes_of(services)) == 1):
+            if key == "leader" and len(seen.nodes_of(services)) == 1:
                 continue
             for service in services:
                 command = commands[service]

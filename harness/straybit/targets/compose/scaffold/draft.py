@@ -185,6 +185,19 @@ class SuiteDraft:
     def _with_command(self, key: str, cluster: SeenCluster) -> list[str]:
         return sorted(self._description.services_with(key).intersection(cluster.services))
 
+    def _leader_source(self, cluster: SeenCluster) -> str:
+        """Return the call that finds the leader of a cluster, or an empty string."""
+        description = self._description
+        if not self._with_command("leader", cluster):
+            return ""
+        others = description.services_with("leader").difference(cluster.services)
+        if not others:
+            return "cluster.leader()"
+        group = description.group_of(cluster.services)
+        if group is None or others.intersection(description.groups[group]):
+            return ""
+        return f'cluster.leader("{group}")'
+
     def _expectation(self, check: str) -> str:
         if check in self._description.checks:
             return f'trial.expect_detected(by="{check}")'
@@ -209,9 +222,9 @@ class SuiteDraft:
     def _add_outages(self, cluster: SeenCluster, *, has_peers: bool = True) -> None:
         seen = self._seen
         victim = seen.nodes_of(_with_data(cluster))[-1]
-        leaders = self._with_command("leader", cluster)
-        node = _node_source(victim, takes_leader=bool(leaders))
-        victims = leaders or [service_of(victim)]
+        leader = self._leader_source(cluster)
+        node = _node_source(victim, leader)
+        victims = self._with_command("leader", cluster) if leader else [service_of(victim)]
 
         outage = None
         if refusals := [seen.unkillable[name] for name in victims if name in seen.unkillable]:
@@ -296,7 +309,9 @@ class SuiteDraft:
         # A follower may replace the damage with its leader's copy, without ever checking it.
         leaders = self._seen.nodes_of(self._with_command("leader", cluster))
         has_leader = bool(leaders) and set(leaders) <= set(holders)
-        node = _node_source(holders[-1], takes_leader=has_leader and not flush)
+        node = _node_source(
+            holders[-1], self._leader_source(cluster) if has_leader and not flush else ""
+        )
 
         role = cluster.roles.get(service)
         for files in role.files if role and role.files else [DataFiles()]:
@@ -371,8 +386,8 @@ class SuiteDraft:
             self._add(_WRITE_TEST, cluster, group=group, expectation=self._expectation(check))
 
 
-def _node_source(node: str, *, takes_leader: bool) -> str:
-    return f'cluster.leader()  # or any node, such as "{node}"' if takes_leader else f'"{node}"'
+def _node_source(node: str, leader: str) -> str:
+    return f'{leader}  # or any node, such as "{node}"' if leader else f'"{node}"'
 
 
 def _with_data(cluster: SeenCluster) -> Collection[str]:

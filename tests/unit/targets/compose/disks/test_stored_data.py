@@ -1,5 +1,7 @@
 """Which of the workload's objects bit rot aims at."""
 
+from unittest.mock import Mock
+
 import pytest
 
 from straybit.backends.clock import LIVE
@@ -10,6 +12,7 @@ from straybit.chaos.workload.stores.store import Store
 from straybit.targets.compose.disks.stored_data import (
     await_every_size,
     await_write_on_shard,
+    why_unreadable,
     workload_data,
 )
 
@@ -63,3 +66,13 @@ def test_a_shard_that_missed_the_first_writes_gets_one():
     assert not shards["b"].read(keys.acknowledged)
     await_write_on_shard(keys, "b")
     assert shards["b"].read(keys.acknowledged)
+
+
+def test_the_error_of_a_node_that_cannot_be_read_is_kept():
+    """The advice must not ask for a `read` that it has."""
+    leader, follower = MemoryClient(), MemoryClient()
+    follower.values = leader.values
+    follower.read = Mock(side_effect=OSError("MOVED a"))
+    keys = keys_in({"a": leader, "b": follower})
+    seed(keys, 5)
+    assert [why_unreadable([keys], node) for node in "abc"] == ["", "MOVED a", ""]

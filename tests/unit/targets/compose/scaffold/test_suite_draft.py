@@ -117,6 +117,16 @@ def test_the_budget_allows_for_the_timers_of_the_store(program, budget_s):
     assert Drafts({}, programs={"a": "postgres", "b": program}).budget_s == budget_s
 
 
+def test_each_store_gets_its_own_leader():
+    """The tests name the group when there are several."""
+    programs = {"a": "postgres", "b": "postgres", "c": "etcd", "edge": "etcd"}
+    commands = {"leader": {name: TriedCommand(program) for name, program in programs.items()}}
+    drafts = Drafts({"b:a": "turns", "edge:c": "turns"}, programs=programs, commands=commands)
+    for group in ("postgres", "etcd"):
+        assert f"    {group}: |-\n      {group}\n" in drafts.description
+        assert f'cluster.leader("{group}")' in drafts.tests
+
+
 def test_servers_that_do_not_talk_are_not_replicas():
     """Each gets its own test, under its own name."""
     drafts = Drafts({}, programs={"a": "postgres", "b": "postgres"})

@@ -1,0 +1,83 @@
+"""A loss before the first fault fails the test. A mistake in the clients stays an error."""
+
+import itertools
+
+import pytest
+
+from straybit import InvalidTrial, Kill, Storm, TrialFailed
+from straybit.chaos.cluster import with_workload
+from straybit.chaos.errors import TargetError
+
+from .memory import NODES, as_workload, replicas
+
+
+def drop_write(nodes, number):
+    """Let the store acknowledge one write, counted from now, without keeping it."""
+    numbers = itertools.count(1)
+    for node in nodes:
+        node.write = lambda *pair, write=node.write: next(numbers) == number or write(*pair)
+
+
+def as_clients(cluster, nodes, **options):
+    return with_workload(cluster, dict(zip(NODES, nodes, strict=True)), **options)
+
+
+def test_a_write_that_is_lost_before_the_first_test_fails_it(simulated):
+    """The message counts the writes, and no fault is applied."""
+    nodes = replicas(simulated.clock)
+    drop_write(nodes, 10)
+    message = "lost data without any fault: 1 of 42 acknowledged writes is missing on every node"
+    with as_clients(simulated, nodes), pytest.raises(TrialFailed, match=message):
+        with simulated.trial(Kill("gossip-1")):
+            pytest.fail("the trial has begun")
+
+
+def test_a_write_that_is_lost_just_before_a_fault_fails_the_trial(simulated):
+    """The store has worked until then."""
+    nodes = replicas(simulated.clock)
+    with as_workload(simulated, nodes):
+        simulated.trial(Kill("gossip-1")).play()
+        drop_write(nodes, 2)
+        with pytest.raises(TrialFailed, match="without any fault: 1 of 6 acknowledged writes"):
+            simulated.trial(Kill("gossip-1")).play()
+
+
+def test_a_storm_does_not_try_again_after_such_a_loss(simulated):
+    """The next attempt at the round would pass."""
+    nodes = replicas(simulated.clock)
+
+    def plan():
+        drop_write(nodes, 2)
+        return [Kill("gossip-1")]
+
+    with as_workload(simulated, nodes), pytest.raises(TrialFailed, match="without any fault"):
+        with simulated.trial(Storm(plan=plan, rounds=1)):
+            pass
+
+
+def test_a_search_gets_no_verdict_instead(simulated):
+    """It would otherwise blame its flip."""
+    nodes = replicas(simulated.clock)
+    drop_write(nodes, 10)
+    with as_clients(simulated, nodes, is_test=False), pytest.raises(InvalidTrial, match="1 of 42"):
+        simulated.trial(Kill("gossip-1")).play()
+
+
+def test_a_node_that_never_stores_what_it_acknowledges_is_an_error(simulated):
+    """A follower's command may succeed although the server refuses."""
+    nodes = replicas(simulated.clock)
+    nodes[2].write = lambda *_: None
+    message = "no read shows 14 of 42 acknowledged writes, written through gossip-3. A write must"
+    with pytest.raises(TargetError, match=message), as_clients(simulated, nodes):
+        pass
+
+
+def test_a_shard_that_cannot_be_read_has_lost_nothing(simulated):
+    """It may have the writes that the others lack."""
+    nodes = replicas(simulated.clock)
+    for node in nodes:
+        node.followers = []
+    nodes[2].read = lambda _: 1 / 0
+    with pytest.raises(TargetError, match="no read shows 14 of 42 .* division by zero"):
+        with as_clients(simulated, nodes):
+            pass
