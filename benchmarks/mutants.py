@@ -43,7 +43,7 @@ STRAYBIT = Project(
         *(f"harness/straybit/chaos/{name}.py" for name in ("errors", "slow_motion", "steady")),
         *(f"harness/straybit/chaos/faults/{name}.py" for name in ("fault", "*flip*", "link_fault")),
         *("harness/straybit/chaos/checkers/*.py", "harness/straybit/chaos/unjudged.py"),
-        *("harness/straybit/chaos/workload/*.py", "harness/straybit/search/campaign/*.py"),
+        *("harness/straybit/chaos/workload/**/*.py", "harness/straybit/search/campaign/*.py"),
         "harness/straybit/search/ledger*.py",
         *("harness/straybit/search/scenarios/*.py", "harness/straybit/search/scenarios/*/*.py"),
         *(
