@@ -86,7 +86,7 @@ LAYERS = (
     ("chaos.history.file", "compat.histories"),
     ("chaos.faults", "chaos.site", "chaos.network", "chaos.network_toxics"),
     ("chaos.trial",),
-    ("chaos", "compat.hosts", "compat.systems"),
+    ("chaos", "compat.hosts"),
     ("engine", "engine.state"),
     ("report",),
     ("engine.capture",),

@@ -10,7 +10,6 @@ from contextlib import suppress
 from typing import Self
 
 from straybit.backends.processor_time import MIN_IDLE_SHARE, measure_time
-from straybit.compat.clusters import WatchAttributes
 from straybit.lost_time import MAX_LOST_SHARE, OVERLOAD_SHARE, LostTime
 from straybit_faults.client import ProxyError, ProxyServer
 
@@ -39,7 +38,7 @@ def describe_stall(seconds: float) -> str:
     return f"the machine stalled for {seconds:.2f} s, long enough to cause a timeout"
 
 
-class HostWatch(WatchAttributes):
+class HostWatch:
     """Measures how late a thread wakes up, and how much processor time other programs take.
 
     `late_s` is the longest stall of this machine. `excuse` reports it if it exceeds `stall_s`.
@@ -91,6 +90,11 @@ class HostWatch(WatchAttributes):
         self._thread.join()
         if self._proxy is not None:
             self._pinger.join(MAX_PING_S)
+
+    @property
+    def stalled(self) -> bool:
+        """Whether the machine stalled for too long."""
+        return self.late_s > self.stall_s
 
     @property
     def excuse(self) -> str:

@@ -30,7 +30,6 @@ from straybit.cli._options import (
     read_share,
     time_option,
 )
-from straybit.compat.commands import rebuild_option
 from straybit.engine.experiment.baseline_file import (
     refuse_to_overwrite,
 )
@@ -110,7 +109,8 @@ from straybit.targets.start import find_target
     metavar="MAP",
     help="Fail only for dangerous bits that this map.json does not list.",
 )
-@rebuild_option
+# Version 0.1 documented this. It writes the map and the database again, and runs no trial.
+@click.option("--rebuild", type=click.Path(path_type=Path), hidden=True)
 @out_option
 @json_option
 def command(

@@ -31,7 +31,6 @@ from straybit.cli._flips import (
 from straybit.cli._options import bad_parameter, is_given, option, refuse_options
 from straybit.cli._screen import Screen
 from straybit.cli._settings import as_settings, defences_option, run_options, size_options
-from straybit.compat.commands import own_target, scenario_option
 from straybit.search.campaign.spec import Setup
 from straybit.targets.reference.settings import Settings
 from straybit_faults.flip import Flip
@@ -55,11 +54,12 @@ _RUN_OPTIONS = (*_CLUSTER_OPTIONS, "seed", "backend", "budgets")
 @option(
     "--target",
     metavar="FILE|MODULE:ATTR",
-    callback=own_target,
+    callback=lambda _, __, name: None if name == "reference" else name,  # the default's name in 0.1
     help="Your compose file or system [default: the reference cluster].",
 )
 @provoke_option
-@scenario_option
+# Version 0.1 had this option, with only this value.
+@click.option("--scenario", type=click.Choice(["single"]), hidden=True, expose_value=False)
 @option(
     "--stepped",
     is_flag=True,

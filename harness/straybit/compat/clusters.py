@@ -9,55 +9,7 @@ from typing import TYPE_CHECKING, Any, TypeVar
 
 from straybit.target import System
 
-T = TypeVar("T")
-
 F = TypeVar("F", bound=Callable[..., None])
-
-
-class ClusterMethods:
-    """0.1: `cluster.driver` and `cluster.originated()`."""
-
-    @property
-    def driver(self: Any) -> Any:
-        """Return the cluster's clock."""
-        return self.clock
-
-    def originated(self: Any, *, fresh: bool = True) -> dict[str, Any]:
-        """Return the state that each member last announced about itself.
-
-        If `fresh` is true, query the members first.
-        """
-        if fresh:
-            self.views()
-        return dict(self.said)
-
-
-def compares_versions(method: Callable[..., T]) -> Callable[..., T]:
-    """0.1: `disagreements(versions=True)`. Versions are always compared now."""
-
-    @wraps(method)
-    def call(*args: Any, versions: bool = True, **options: Any) -> T:
-        return method(*args, **options)
-
-    return call
-
-
-class RunAttributes:
-    """0.1: `run.pace`, the factor by which a scenario scaled its own timeouts."""
-
-    @property
-    def pace(self: Any) -> float:
-        """Return the factor by which the run is slowed down."""
-        return float(self.slowed(1.0))
-
-
-class WatchAttributes:
-    """0.1: `run.watch_host().stalled`."""
-
-    @property
-    def stalled(self: Any) -> bool:
-        """Return whether the machine stalled for too long."""
-        return bool(self.late_s > self.stall_s)
 
 
 def _system_of(cluster: Any, traffic: Any, steady: Any) -> Any:
@@ -121,11 +73,3 @@ class HistoryAttributes:
             if name not in ("data", "operations"):
                 raise AttributeError(f"{type(self).__name__!r} object has no attribute {name!r}")
             return getattr(import_module("straybit.compat.histories").as_released(self), name)
-
-
-class MachineMethods:
-    """0.6: `site.machines.stop(name)`."""
-
-    def stop(self: Any, name: str) -> None:
-        """Ask a service to exit if it is running, and wait until it has."""
-        self.terminate(name)

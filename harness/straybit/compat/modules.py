@@ -22,7 +22,6 @@ MOVED = {
     "straybit.control": "targets.reference.control",
     "straybit.faults": "chaos.faults.flips",
     "straybit.host": "compat.hosts chaos.faults.host_faults",
-    "straybit.journal": "journal.file",
     "straybit.ledger": "search.ledger",
     "straybit.ledger_client": "search.ledger_client",
     "straybit.load": "search.scenarios.load",

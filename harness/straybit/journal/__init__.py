@@ -1,5 +1,12 @@
 """The journal of a run, and the result that is computed from it."""
 
-from straybit.compat.modules import finder_of
+from straybit.journal.file import (
+    Journal,
+    JournalDamaged,
+    JournalError,
+    JournalRefused,
+    read_journal,
+)
 
-__getattr__ = finder_of(__name__)
+# Programs for version 0.1 import these names from here.
+__all__ = ["Journal", "JournalDamaged", "JournalError", "JournalRefused", "read_journal"]

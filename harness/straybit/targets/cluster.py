@@ -15,10 +15,10 @@ from straybit.chaos.site import Site
 from straybit.chaos.trial.target_view import TargetView
 from straybit.chaos.workload.discovery import find_object_store
 from straybit.chaos.workload.traffic import Traffic
-from straybit.compat.systems import ClusterAsSystem
 from straybit.compat.traffic import today
 from straybit.target import System
 from straybit.targets.announce import announce
+from straybit.targets.cluster_as_system import ClusterAsSystem
 from straybit.targets.compose.cluster import compose_site
 from straybit.targets.compose.system import ComposeSystem
 

@@ -22,7 +22,6 @@ from straybit.backends.readiness import await_call, await_proxy
 from straybit.backends.services import PROXY
 from straybit.backends.stalls import HostWatch
 from straybit.chaos.workload.endpoints import S3Endpoint, S3Endpoints
-from straybit.compat.clusters import MachineMethods
 from straybit.environment import ERRORS
 from straybit.target import Address
 from straybit_faults.client import NewProxy
@@ -36,7 +35,7 @@ STALL_S = 0.3
 """The longest stall of the machine that is assumed not to affect a service."""
 
 
-class ProcessHost(Processes, MachineMethods):
+class ProcessHost(Processes):
     """The backend on which a target's services run.
 
     `wires` are the target's own protocols, as MODULE:ATTR.
@@ -213,6 +212,10 @@ class ProcessHost(Processes, MachineMethods):
     def _signal(self, name: str, number: Signals) -> None:
         self.error_log.mute()
         super()._signal(name, number)
+
+    def stop(self, name: str) -> None:
+        """Do the same as `terminate`, under its name in version 0.6."""
+        self.terminate(name)
 
     def restart(self, service: str) -> None:
         """See Host."""

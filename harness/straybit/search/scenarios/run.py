@@ -17,7 +17,6 @@ from typing import TypeVar
 from straybit.backends.stalls import HostWatch
 from straybit.chaos.trial.trial import Trial
 from straybit.chaos.workload.s3_clients import MODES, Reply
-from straybit.compat.clusters import RunAttributes
 from straybit.journal import records
 from straybit.journal.file import Journal
 from straybit.outcome import DANGEROUS
@@ -45,7 +44,7 @@ Errors are retried, because an error does not tell whether the object is intact.
 """
 
 
-class Run(RunAttributes):
+class Run:
     """The interface with which a scenario controls the cluster and reports what happens.
 
     `seed` determines all random choices. All times are in seconds since the start of the run.
@@ -86,6 +85,11 @@ class Run(RunAttributes):
     def now(self) -> float:
         """Return the seconds since the start of the run."""
         return self._journal.now()
+
+    @property
+    def pace(self) -> float:
+        """Return the factor by which the run is slowed down."""
+        return self._pace
 
     def slowed(self, seconds: float) -> float:
         """Return `seconds`, extended if the run is in slow motion."""

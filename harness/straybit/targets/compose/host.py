@@ -16,7 +16,6 @@ from straybit.backends.processes.host import STALL_S
 from straybit.backends.stalls import HostWatch
 from straybit.chaos.errors import InvalidTrial
 from straybit.chaos.workload.endpoints import S3Endpoints
-from straybit.compat.clusters import MachineMethods
 from straybit.engine.capture.messages import CapturedMessage, TrafficReader
 from straybit.quoting.complaints import names_a_check
 from straybit.target import Exit
@@ -41,7 +40,7 @@ START_UP_S = 30.0
 """This much of the beginning of a log shows what a node logs at every start."""
 
 
-class ComposeHost(MachineMethods):
+class ComposeHost:
     """See `Backend` and `Machines`. A fault of a service affects all of its containers."""
 
     name = "docker"
@@ -190,6 +189,10 @@ class ComposeHost(MachineMethods):
     def terminate(self, name: str) -> None:
         """See Machines."""
         self.services.stop_together(self.containers_of(name))
+
+    def stop(self, name: str) -> None:
+        """Do the same as `terminate`, under its name in version 0.6."""
+        self.terminate(name)
 
     def start(self, name: str, *, wait: bool = False) -> None:
         """See Machines."""

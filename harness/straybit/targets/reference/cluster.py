@@ -29,7 +29,6 @@ from straybit.chaos.workload.recorder import OperationLog
 from straybit.chaos.workload.s3_clients import CHECKSUMS, MODES, S3, Mode, S3Route
 from straybit.chaos.workload.stores.s3 import object_store
 from straybit.chaos.workload.stores.store import Store
-from straybit.compat.clusters import ClusterMethods, compares_versions
 from straybit.target import Exit
 from straybit.targets.reference.beliefs import (
     Announcement,
@@ -100,7 +99,7 @@ class OperatedSystem(InstrumentedSystem, ABC):
         """See `ReferenceCluster.restore`."""
 
 
-class ReferenceCluster(Cluster, ClusterMethods):
+class ReferenceCluster(Cluster):
     """The model of S3. Every link passes through `proxy`, and every service has a control port.
 
     A cluster is thread-safe. Close it, or use it as a context manager.
@@ -196,6 +195,11 @@ class ReferenceCluster(Cluster, ClusterMethods):
     @system.setter
     def system(self, system: OperatedSystem) -> None:
         self._site.system = self._system = system
+
+    @property
+    def driver(self) -> Clock:
+        """The `clock`, under its name in version 0.1."""
+        return self.clock
 
     def __enter__(self) -> Self:
         return self
@@ -396,6 +400,12 @@ class ReferenceCluster(Cluster, ClusterMethods):
         """What each member has announced about itself, now and earlier."""
         return self._inspector.announced
 
+    def originated(self, *, fresh: bool = True) -> dict[str, Announcement]:
+        """Return a copy of `said`. If `fresh` is true, query the members first."""
+        if fresh:
+            self.views()
+        return dict(self.said)
+
     def wrong(
         self, seen: Mapping[str, View | ControlError] | None = None
     ) -> tuple[WrongValue, ...]:
@@ -406,19 +416,20 @@ class ReferenceCluster(Cluster, ClusterMethods):
         """
         return self._inspector.find_wrong_values(self.views() if seen is None else seen)
 
-    @compares_versions
     def disagreements(
         self,
         names: Collection[str] | None = None,
         *,
         tolerate_away: bool = False,
         seen: Mapping[str, View | ControlError] | None = None,
+        versions: bool = True,
     ) -> tuple[str, ...]:
         """Return a line for each unresponsive service, and for each wrong or outdated value.
 
         `names` are the services to check and to expect in views (default: all).
         If `tolerate_away` is true, the services that `away()` lists are ignored.
         `seen` is as in `wrong`.
+        `versions` is an option of 0.1, and is ignored: versions are always compared.
         """
         views = self.views(names) if seen is None else seen
         return self._inspector.find_disagreements(views, names, tolerate_away=tolerate_away)

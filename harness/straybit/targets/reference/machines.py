@@ -5,14 +5,13 @@ from __future__ import annotations
 from dataclasses import dataclass
 
 from straybit.backends.services import Services
-from straybit.compat.clusters import MachineMethods
 from straybit.targets.reference.inspector import ViewInspector
 from straybit.targets.reference.service_names import service_names
 from straybit_nodes.topology import Topology
 
 
 @dataclass(frozen=True)
-class ReferenceMachines(MachineMethods):
+class ReferenceMachines:
     """See `Machines`. The inspector keeps the last view of a service before it falls silent."""
 
     topology: Topology
@@ -33,6 +32,10 @@ class ReferenceMachines(MachineMethods):
         """See Machines."""
         self.inspector.before_stop(name)
         self.services.terminate(name)
+
+    def stop(self, name: str) -> None:
+        """Do the same as `terminate`, under its name in version 0.6."""
+        self.terminate(name)
 
     def start(self, name: str, *, wait: bool = False) -> None:
         """See Machines. It always waits, since a node's control port tells at once when it runs."""

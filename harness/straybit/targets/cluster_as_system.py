@@ -1,4 +1,4 @@
-"""Until 0.4, the fixture `cluster` returned a user's `System` itself."""
+"""The fixture `cluster` of a user's `System`, which also has all attributes of that system."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ class ClusterAsSystem(Cluster):
     A system may have its own `restart` or `s3`, and its tests must still get that one.
     """
 
-    def __getattribute__(self, name: str) -> Any:
+    def __getattribute__(self, name: str) -> Any:  # noqa: ANN401 - any attribute of the system
         system = _get(self, "__dict__").get("_target_system")
         if system is None:
             return _get(self, name)
@@ -30,7 +30,7 @@ class ClusterAsSystem(Cluster):
             return getattr(system, name)
         return _get(self, name)
 
-    def __getattr__(self, name: str) -> Any:
+    def __getattr__(self, name: str) -> Any:  # noqa: ANN401 - as above
         return getattr(_get(self, "_target_system"), name)
 
     def __setattr__(self, name: str, value: object) -> None:
