@@ -49,7 +49,7 @@ MOVED = {
     "straybit.trial.history_file": "compat.histories chaos.history.file",
     "straybit.trial.record": "compat.histories chaos.checkers.record",
     "straybit.trial.checkers.findings": "compat.histories",
-    "straybit.workload.operations": "compat.store_records",
+    "straybit.workload.operations": "old_files.store_records",
     "straybit.workload.object_client": "chaos.workload.stores.s3_errors",
     # 0.7
     "straybit.chaos.workload.object_client": "chaos.workload.stores.s3_errors",

@@ -8,7 +8,6 @@ from typing import TypeVar
 
 import msgspec
 
-from straybit.compat.verdicts import as_judged
 from straybit.journal import suite
 from straybit.journal.records import (
     SCHEMA,
@@ -32,6 +31,7 @@ from straybit.journal.records import (
     TrialKind,
     Verdict,
 )
+from straybit.old_files.runs import as_judged
 from straybit.outcome import Outcome
 
 R = TypeVar("R")

@@ -8,12 +8,11 @@ from pathlib import Path
 import msgspec
 
 from straybit.apps.scan.values import JudgedValue, Protection
-from straybit.compat.verdicts import Kept as StoredFlip
-from straybit.compat.verdicts import read_flips
 from straybit.disk import replace_file
 from straybit.engine.capture.candidates import Candidate, ValueKey, value_at
 from straybit.engine.capture.message_names import FORMERLY_UNKNOWN_WIRES, UNKNOWN_NAME
 from straybit.inputs.files import read_json_bytes
+from straybit.old_files.baselines import StoredFlip, read_flips
 from straybit.quoting.gate import mask_data
 from straybit_faults.values import plausible_bits
 from straybit_faults.wire import Direction

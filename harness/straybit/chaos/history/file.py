@@ -9,8 +9,8 @@ from typing import Any
 import msgspec
 
 from straybit.chaos.history.records import SCHEMA, TrialHistory
-from straybit.compat import histories as format_1
 from straybit.journal.file import encode_json
+from straybit.old_files import histories as format_1
 
 HISTORIES = "histories.ndjson"
 """The name of the file, beside the report of a pytest run."""

@@ -12,11 +12,11 @@ from pathlib import Path
 import google_crc32c
 import msgspec
 
-from straybit.compat.campaigns import records_of
 from straybit.disk import DiskFull
 from straybit.journal.file import intact_records
 from straybit.journal.head import describe_run
 from straybit.journal.records import Campaign, Detail, JournalRecord, RunStarted, Trial, TrialKind
+from straybit.old_files.campaigns import records_of
 from straybit.outcome import Outcome
 from straybit.search.campaign.map import Map
 from straybit.search.campaign.space import Plan, flipped_bit

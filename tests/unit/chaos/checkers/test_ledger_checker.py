@@ -16,9 +16,9 @@ from straybit.chaos.workload.values import (
     value_of,
     without_workload,
 )
-from straybit.compat.histories import TrialHistory, upgraded
-from straybit.compat.store_records import DataRead, DataWrite, StoreHistory, WriteResult
 from straybit.journal.records import Trial
+from straybit.old_files.histories import TrialHistory, upgraded
+from straybit.old_files.store_records import DataRead, DataWrite, StoreHistory, WriteResult
 from straybit.report.suite.lanes import WriteCounts
 
 MISSING = {"missing": ("k0",)}

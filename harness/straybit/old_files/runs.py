@@ -1,4 +1,4 @@
-"""Verdicts that earlier versions stored: those of runs (0.1), and baselines of checks (0.2)."""
+"""The journals of runs in version 0.1, which had fewer rules for a verdict."""
 
 from __future__ import annotations
 
@@ -7,7 +7,6 @@ from typing import Any, TypeVar
 import msgspec
 
 from straybit.journal.records import RunStarted, Verdict
-from straybit_faults.wire import Direction
 
 R = TypeVar("R", bound=msgspec.Struct)
 
@@ -46,39 +45,3 @@ def as_judged(result: R, started: RunStarted, damage: str) -> R:
     return msgspec.structs.replace(
         result, verdict=verdict, expectations=expectations, reasons=reasons
     )
-
-
-class _FlipPosition(msgspec.Struct, frozen=True):
-    """Where a bit was flipped."""
-
-    kind: str
-    direction: Direction
-    field: str
-    bit: int
-
-
-class Kept(msgspec.Struct, frozen=True):
-    """A flip stored in a baseline file, and the check that detected it."""
-
-    shot: _FlipPosition  # the key in the stored file
-    noticed_by: str
-
-
-class _Baseline(msgspec.Struct, frozen=True):
-    flips: tuple[Kept, ...]
-    schema: int = 1
-
-
-_BASELINE = msgspec.json.Decoder(_Baseline)
-
-
-def read_flips(data: bytes) -> tuple[Kept, ...]:
-    """Return the flips in a baseline file of 0.2, or an empty tuple for any other data.
-
-    In 0.2, a baseline stored the detected flips. Later versions store values.
-    """
-    try:
-        baseline = _BASELINE.decode(data)
-    except msgspec.MsgspecError:
-        return ()
-    return baseline.flips if baseline.schema == 1 else ()
