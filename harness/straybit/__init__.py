@@ -87,4 +87,8 @@ def __getattr__(name: str) -> object:
 
     if name not in MODULE_OF:
         raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
+
+    from straybit.compat.classes import attach  # noqa: PLC0415 - see the docstring
+
+    attach()
     return getattr(import_module(MODULE_OF[name]), name)

@@ -5,7 +5,8 @@ or look into the cluster.
 import pytest
 from straybit.workload.s3_clients import Reply
 
-from straybit.compat.traffic import Answer, today
+from straybit.compat.own_traffic import today
+from straybit.compat.traffic import Answer
 
 
 def test_earlier_calls_and_fixtures_work(play):

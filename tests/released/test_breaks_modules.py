@@ -18,6 +18,7 @@ NAMES = {
     "straybit.campaign.public": "stepped",
     "straybit.campaign.record": "NeverCameError",
     "straybit.campaign.store": "StoreError",
+    "straybit.chaos.workload.object_client": "require_success",
     "straybit.clients": "MODES PARSE Mode Reply S3 S3Like",
     "straybit.cluster": "Cluster Spec",
     "straybit.control": "Control ControlError ExchangeResult Frame Frames Health Mended "
@@ -50,7 +51,7 @@ NAMES = {
     "straybit.standing.card": "NoClusterError read_card write_card",
     "straybit.steady": "NotSteadyError Steady probe_steady wait_steady",
     "straybit.systems.clients": "HOST RespClient",
-    "straybit.targets.reference.traffic": "GossipTraffic S3Traffic traffic_for",
+    "straybit.targets.reference.traffic": "Traffic",
     "straybit.testing": "Clusters Trials",
     "straybit.traffic": "Answer GossipTraffic S3Traffic Traffic traffic_for",
     "straybit.trial": "InvalidTrial Trial TrialFailed",

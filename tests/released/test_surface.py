@@ -28,6 +28,7 @@ ADAPTED = {
     "0.2": (
         "straybit_faults.wires.framed.inf ",
     ),  # math's; it can still be imported, but is not in `__all__`
+    "0.7": ("straybit.Trial takes is_mixed=",),
 }
 """Beginnings of facts that can't be seen from outside, since an adapter accepts the form.
 

@@ -39,7 +39,6 @@ from straybit.chaos.workload.s3_clients import (
 )
 from straybit.chaos.workload.stores.client import Client
 from straybit.chaos.workload.tap import ClientTap
-from straybit.compat.clusters import accepts_parts
 from straybit_faults.client import Stream
 from straybit_faults.flip import Flip
 
@@ -62,7 +61,6 @@ class Cluster:
     last_reply: Reply | None = None
     """The reply to the latest request of any client that `s3` has returned."""
 
-    @accepts_parts
     def __init__(self, site: Site) -> None:
         self._site = site
         self._fault_log = FaultLog(site.clock, self._before_change)

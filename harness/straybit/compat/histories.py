@@ -14,11 +14,7 @@ from straybit.chaos.checkers.objects import all_answers
 from straybit.chaos.checkers.readings import Reading, StoreLog
 from straybit.chaos.history import records
 from straybit.chaos.history.file import read_as_stored
-from straybit.chaos.history.operations import (
-    Operation,
-    Origin,
-    Status,
-)
+from straybit.chaos.history.operations import Operation, Origin, Status
 from straybit.old_files.histories import TrialHistory, shared_members, upgraded
 from straybit.old_files.store_records import DataRead, DataWrite, StoreHistory, WriteResult
 

@@ -1,4 +1,4 @@
-"""The model's traffic until version 0.6, which judged its own answers."""
+"""Traffic on the model that judges its own answers, as `straybit.traffic` of 0.1 needs it."""
 
 from __future__ import annotations
 

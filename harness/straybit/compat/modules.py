@@ -1,4 +1,7 @@
-"""Keep the import paths of earlier versions working."""
+"""Keep the import paths of earlier versions working.
+
+Every pytest run imports this module, so it loads the core only when an old name is used.
+"""
 
 from __future__ import annotations
 
@@ -43,7 +46,6 @@ MOVED = {
     "straybit.traffic": "compat.traffic",
     "straybit.trial": "chaos.trial.trial chaos.errors",
     # 0.6
-    "straybit.targets.reference.traffic": "compat.model_traffic",
     "straybit.trial.fault": "chaos.faults.fault",
     "straybit.trial.history": "compat.histories chaos.history.records",
     "straybit.trial.history_file": "compat.histories chaos.history.file",
@@ -131,6 +133,9 @@ def finder_of(module: str) -> Callable[[str], object]:
         current_name = RENAMED.get(f"{module}.{name}", name)
         # Skip dunder names such as `__path__`, which must not come from another module.
         if not name.startswith("__"):
+            from straybit.compat.classes import attach  # noqa: PLC0415 - it imports the core
+
+            attach()
             for path in _current_paths(module):
                 current_module = import_module(path)
                 if hasattr(current_module, current_name):

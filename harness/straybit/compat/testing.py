@@ -3,16 +3,17 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
-from importlib import import_module
 from typing import Any, Self
+
+from straybit.compat.own_traffic import today
+from straybit.targets.reference import clusters
 
 
 class Clusters:
     """Keeps one reference cluster running."""
 
     def __init__(self) -> None:
-        self._module = import_module("straybit.targets.reference.clusters")
-        self._clusters = self._module.Clusters()
+        self._clusters = clusters.Clusters()
         self._cluster: Any = None
 
     def __enter__(self) -> Self:
@@ -27,7 +28,7 @@ class Clusters:
         Otherwise, start a new one.
         """
         self._cluster = self._clusters.cluster(
-            self._module.cluster_config(backend, topology, defences, seed)
+            clusters.cluster_config(backend, topology, defences, seed)
         )
         return self._cluster
 
@@ -46,7 +47,7 @@ def Trials(  # noqa: N802 - it was a class
     on_trial: Callable[[str], None] = lambda _: None,
 ) -> Any:
     """Return a factory of trials on this cluster."""
-    system = type(cluster.system)(cluster, traffic=traffic, steady=steady)
+    system = type(cluster.system)(cluster, traffic=today(traffic), steady=steady)
     trials = type(system.trials)(system, id=id, budgets=budgets, on_trial=on_trial)
     system.trials = trials
     return trials

@@ -6,15 +6,13 @@ In that version, a traffic object stored its answers, and `reread` was called `s
 from __future__ import annotations
 
 from collections.abc import Iterable
-from importlib import import_module
 from typing import Any, Protocol
 
 import msgspec
 
 from straybit import target
-from straybit.chaos.checkers.objects import WRONG
-
-_TRAFFIC_MODULE = "straybit.targets.reference.traffic"
+from straybit.compat import model_traffic
+from straybit.targets.reference import traffic as reference_traffic
 
 
 class Answer(msgspec.Struct, frozen=True):
@@ -41,44 +39,6 @@ class Traffic(Protocol):
         """Close connections."""
 
 
-class _FromOldInterface:
-    """Adapts a traffic object written for 0.1 to the current interface."""
-
-    def __init__(self, traffic: Any) -> None:
-        self._traffic = traffic
-        self._reported_count = 0
-
-    def step(self) -> Iterable[target.Answer]:
-        self._traffic.step()
-        answers = list(self._traffic.answers()) if hasattr(self._traffic, "answers") else []
-        new_answers = answers[self._reported_count :]
-        self._reported_count = len(answers)
-        return map(_convert_answer, new_answers)
-
-    def reread(self) -> Iterable[target.Answer]:
-        if not hasattr(self._traffic, "scan"):
-            return ()
-        return map(_convert_answer, self._traffic.scan() or ())
-
-
-def today(traffic: Any) -> Any:
-    """Return `traffic` with the current interface. None is returned unchanged."""
-    if traffic is None or hasattr(traffic, "reread"):
-        return traffic
-    return _FromOldInterface(traffic)
-
-
-def _convert_answer(answer: Any) -> target.Answer:
-    if isinstance(answer, target.Answer):
-        return answer
-    return target.Answer(
-        request=answer.identity,
-        wrong=WRONG.get(answer.verdict, ""),
-        noticed_by=answer.reply.noticed_by,
-        lost=not (answer.reply.status or answer.reply.noticed_by),
-    )
-
-
 class _ToOldInterface:
     """Adapts a current traffic object to the interface of 0.1."""
 
@@ -103,14 +63,14 @@ class _ToOldInterface:
 
 def GossipTraffic(cluster: Any, link: Any) -> _ToOldInterface:  # noqa: N802 - it was a class
     """Return gossip exchanges over `link`."""
-    return _ToOldInterface(import_module(_TRAFFIC_MODULE).GossipTraffic(cluster, link))
+    return _ToOldInterface(reference_traffic.GossipTraffic(cluster, link))
 
 
 def S3Traffic(cluster: Any, balancers: Iterable[str], *, name: str) -> _ToOldInterface:  # noqa: N802 - it was a class
     """Return writes and reads through these balancers."""
-    return _ToOldInterface(import_module(_TRAFFIC_MODULE).S3Traffic(cluster, balancers, name=name))
+    return _ToOldInterface(model_traffic.S3Traffic(cluster, balancers, name=name))
 
 
 def traffic_for(cluster: Any, link: Any, *, name: str) -> _ToOldInterface:
     """Return traffic that sends messages over `link`."""
-    return _ToOldInterface(import_module(_TRAFFIC_MODULE).traffic_for(cluster, link, name=name))
+    return _ToOldInterface(model_traffic.traffic_for(cluster, link, name=name))

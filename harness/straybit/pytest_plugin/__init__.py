@@ -447,7 +447,9 @@ def cluster(
             straybit_seed,
             tries,
         )
-        system = ClusterSystem(running, traffic=straybit_workload, steady=straybit_steady)
+        system = ClusterSystem(
+            running, traffic=starting.adapt_traffic(straybit_workload), steady=straybit_steady
+        )
         running.use_system(system)
         test.folder = running.folder
         test.about = {
@@ -466,7 +468,10 @@ def cluster(
             changed["slow-motion"] = str(straybit_slow_motion)
         starting.check_model_settings(request.config, changed, is_named=is_named)
         system = starting.get_system(straybit_systems, straybit_target, name, straybit_seed)
-        running = cluster_of(system, Overrides(workload=straybit_workload, steady=straybit_steady))
+        running = cluster_of(
+            system,
+            Overrides(workload=starting.adapt_traffic(straybit_workload), steady=straybit_steady),
+        )
         if not is_named:
             starting.forget_faults_with_test(request, straybit_target, straybit_systems)
         has_overrides = straybit_workload is not None or straybit_steady is not None

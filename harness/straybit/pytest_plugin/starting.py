@@ -22,6 +22,9 @@ from straybit.chaos.cluster import Clients, Cluster, restore_volumes, with_workl
 from straybit.chaos.errors import InvalidTrial, Retry, TargetError
 from straybit.chaos.trial.late_harm import LateHarmWatch
 from straybit.chaos.trial.starvation import StarvationWatch
+from straybit.chaos.workload.traffic import Traffic
+from straybit.compat.classes import attach
+from straybit.compat.own_traffic import today
 from straybit.inputs.advice import for_pytest
 from straybit.pytest_plugin.attempts import Attempts
 from straybit.target import System, Target
@@ -36,6 +39,14 @@ from straybit.targets.start import start_reusable
 _ANNOUNCED: pytest.StashKey[set[str]] = pytest.StashKey()
 _MISTAKES: WeakKeyDictionary[Clusters, dict[str, str]] = WeakKeyDictionary()
 """Why a named target could not be used in a run."""
+
+attach()  # a test can get a trial from the fixture without importing any name from `straybit`
+
+
+def adapt_traffic(traffic: object) -> Traffic | None:
+    """Return the value of the fixture `straybit_workload` with today's interface."""
+    adapted: Traffic | None = today(traffic)
+    return adapted
 
 
 def advise_pytest_options(request: pytest.FixtureRequest) -> None:

@@ -15,7 +15,6 @@ from straybit.chaos.site import Site
 from straybit.chaos.trial.target_view import TargetView
 from straybit.chaos.workload.discovery import find_object_store
 from straybit.chaos.workload.traffic import Traffic
-from straybit.compat.traffic import today
 from straybit.target import System
 from straybit.targets.announce import announce
 from straybit.targets.cluster_as_system import ClusterAsSystem
@@ -40,9 +39,7 @@ def cluster_of(system: System, overrides: Overrides | None = None) -> Cluster:
     site = compose_site(system) if isinstance(system, ComposeSystem) else _written_site(system)
     cluster = ClusterAsSystem(site)
     steady = overrides.steady and partial(overrides.steady, cluster)
-    site.system = TargetView(
-        system, workload=today(overrides.workload), steady=steady, announce=announce
-    )
+    site.system = TargetView(system, workload=overrides.workload, steady=steady, announce=announce)
     cluster._unjudged.first_state = site.system.golden()
     if isinstance(system, ComposeSystem):
         cluster._workloads.is_replayable = True

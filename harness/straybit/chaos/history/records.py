@@ -11,7 +11,6 @@ import msgspec
 
 from straybit.chaos.history.operations import Operation, StoreLayout, TrialStage
 from straybit.chaos.history.rot import RotHistory
-from straybit.compat.clusters import HistoryAttributes
 from straybit.lost_time import LostTime
 from straybit.target import Answer, Exit, Notice, Step
 from straybit_faults.receipt import Receipt
@@ -224,7 +223,7 @@ class SystemTraits(msgspec.Struct, frozen=True, kw_only=True):
     """Whether a stall alone can change its state, for example by an election."""
 
 
-class TrialHistory(msgspec.Struct, HistoryAttributes, kw_only=True):
+class TrialHistory(msgspec.Struct, kw_only=True):
     """The history of one trial, or of one `expect_recovery`."""
 
     schema: int = SCHEMA

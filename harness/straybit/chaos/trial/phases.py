@@ -37,7 +37,6 @@ from straybit.chaos.trial.states import silent_services
 from straybit.chaos.trial.steps import TrialSteps
 from straybit.chaos.trial.subject import Subject
 from straybit.chaos.trial.workloads import Workloads, WorkloadStart
-from straybit.compat.clusters import accepts_cluster
 from straybit.journal import records
 from straybit.target import System
 from straybit_faults.client import ProxyError
@@ -61,7 +60,6 @@ class Phases:
     `Trial` adds the `with` block and the expectations.
     """
 
-    @accepts_cluster
     def __init__(
         self,
         system: System,

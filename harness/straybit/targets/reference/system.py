@@ -24,7 +24,6 @@ from straybit.chaos.workload.s3_clients import (
 )
 from straybit.chaos.workload.tap import not_the_tests_own
 from straybit.chaos.workload.traffic import GeneratedTraffic, Traffic
-from straybit.compat.traffic import today
 from straybit.outcome import LUCK
 from straybit.target import Answer, Notice, State, Step
 from straybit.targets.reference.alarms import BadDigestMonitor
@@ -83,7 +82,7 @@ class ClusterSystem(OperatedSystem):
         self.probe_log = cluster.probe_log
         self._cluster = cluster
         self._wires = cluster.topology.wires()
-        self._custom_traffic = today(traffic)
+        self._custom_traffic = traffic
         self._custom_probe = steady
         self.has_tests_own_probe = steady is not None
         self._key_prefix = keys

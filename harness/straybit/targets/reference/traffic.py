@@ -15,7 +15,7 @@ from straybit.chaos.workload.generators import (
 )
 from straybit.chaos.workload.s3_clients import CHECKSUMS, DEFAULT_CHECKSUM
 from straybit.chaos.workload.traffic import GeneratedTraffic
-from straybit.compat.modules import finder_of
+from straybit.chaos.workload.traffic import Traffic as Traffic  # noqa: PLC0414 - users import it from here
 from straybit.target import Answer
 from straybit.targets.reference.cluster import ReferenceCluster
 from straybit.targets.reference.service_names import names_of_kind
@@ -140,6 +140,3 @@ def balancers_for(cluster: ReferenceCluster, link: Link) -> list[str]:
     if callee.kind is ServiceKind.BALANCER:
         return [callee.name]
     return names_of_kind(cluster.topology, ServiceKind.BALANCER, callee.region)
-
-
-__getattr__ = finder_of(__name__)

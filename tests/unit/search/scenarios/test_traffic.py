@@ -3,7 +3,8 @@
 import pytest
 
 from straybit.chaos.workload.s3_clients import Reply
-from straybit.targets.reference.traffic import GossipTraffic, S3Traffic, traffic_for
+from straybit.compat.model_traffic import S3Traffic, traffic_for
+from straybit.targets.reference.traffic import GossipTraffic
 from straybit_faults.flip import Link
 
 
