@@ -11,7 +11,9 @@ from typing import Any, Protocol
 import msgspec
 
 from straybit import target
+from straybit.chaos.checkers.objects import WRONG  # noqa: F401 - this module had it in 0.7
 from straybit.compat import model_traffic
+from straybit.compat.own_traffic import today  # noqa: F401 - as above
 from straybit.targets.reference import traffic as reference_traffic
 
 
