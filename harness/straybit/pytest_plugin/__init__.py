@@ -407,7 +407,6 @@ def cluster(
     from straybit.pytest_plugin.evidence import watch_test  # noqa: PLC0415 - as above
     from straybit.pytest_plugin.speed import find_speed  # noqa: PLC0415 - as above
     from straybit.report.facts import OWN_DEFENCES  # noqa: PLC0415 - as above
-    from straybit.targets.cluster import Overrides, cluster_of  # noqa: PLC0415 - as above
     from straybit.targets.reference import Topology  # noqa: PLC0415 - as above
     from straybit.targets.reference.settings import describe_cluster  # noqa: PLC0415 - as above
     from straybit.targets.reference.system import ClusterSystem  # noqa: PLC0415 - as above
@@ -457,6 +456,8 @@ def cluster(
             "backend": running.backend,
         }
     else:
+        from straybit.targets.cluster import Overrides, cluster_of  # noqa: PLC0415 - slow, and only for other targets
+
         is_named = straybit_target is request.config.stash.get(NAMED_TARGET, None)
         name = (
             starting.locate_target(request.config, setting(request.config, "target"))

@@ -4,12 +4,16 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from pathlib import Path
+from typing import TYPE_CHECKING
 
 from straybit.journal.service_lines import ServiceLine
 from straybit.report.pytest_run import format_log, read_logs
 from straybit.report.suite.logs import LogFiles
 from straybit.target import Backend
-from straybit.targets.compose.host import ComposeHost
+from straybit.targets.reference.cluster import ReferenceCluster
+
+if TYPE_CHECKING:
+    from straybit.targets.compose.host import ComposeHost
 
 
 class LogReader:
@@ -24,13 +28,22 @@ class LogReader:
         """Return the lines so far, on the system's clock. An error becomes the last line."""
         lines: list[ServiceLine] = []
         try:
-            if isinstance(self._backend, ComposeHost):
-                lines += _container_lines(self._backend, self._began)
+            if (host := _compose_host(self._backend)) is not None:
+                lines += _container_lines(host, self._began)
             elif self._files is not None:
                 lines += self._files.new_lines()
         except Exception as error:  # a report must not change the result of its test
             lines.append(ServiceLine(at_s=None, service="straybit", text=f"no more logs: {error}"))
         return lines
+
+
+def _compose_host(backend: Backend | None) -> ComposeHost | None:
+    """Return the backend if it runs a compose file."""
+    if isinstance(backend, ReferenceCluster):
+        return None
+    from straybit.targets.compose.host import ComposeHost  # noqa: PLC0415 - slow, and the reference cluster does not need it
+
+    return backend if isinstance(backend, ComposeHost) else None
 
 
 def _container_lines(host: ComposeHost, since: float) -> Iterator[ServiceLine]:
@@ -45,10 +58,10 @@ def ends_of_logs(
     backend: Backend | None, home: Path | None, *, max_bytes: int
 ) -> Iterator[tuple[str, bytes]]:
     """Yield a file name and the last lines for each log of a cluster. Raises OSError."""
-    if isinstance(backend, ComposeHost):
-        for name in backend.services.names:
+    if (host := _compose_host(backend)) is not None:
+        for name in host.services.names:
             try:
-                data = format_log(backend.services.log(name), max_bytes)
+                data = format_log(host.services.log(name), max_bytes)
             except Exception as error:  # the other containers may still have theirs
                 data = f"straybit could not read this log: {error}\n".encode(errors="replace")
             yield f"{name}.log", data

@@ -12,6 +12,7 @@ from collections.abc import Iterator, Mapping
 from contextlib import ExitStack, contextmanager
 from importlib.machinery import PathFinder
 from pathlib import Path
+from typing import TYPE_CHECKING
 from weakref import WeakKeyDictionary
 
 import pytest
@@ -29,12 +30,13 @@ from straybit.inputs.advice import for_pytest
 from straybit.pytest_plugin.attempts import Attempts
 from straybit.target import System, Target
 from straybit.targets.announce import announce
-from straybit.targets.compose.target import Compose
 from straybit.targets.reference import Topology
 from straybit.targets.reference.cluster import ReferenceCluster
 from straybit.targets.reference.clusters import Clusters, cluster_config
 from straybit.targets.reference.control import NodeSilentError
-from straybit.targets.start import start_reusable
+
+if TYPE_CHECKING:
+    from straybit.targets.compose.target import Compose
 
 _ANNOUNCED: pytest.StashKey[set[str]] = pytest.StashKey()
 _MISTAKES: WeakKeyDictionary[Clusters, dict[str, str]] = WeakKeyDictionary()
@@ -104,6 +106,9 @@ def get_system(
     If it cannot start, fail the test with a one-line message.
     If its description is to blame, later tests fail in the same way without another attempt.
     """
+    from straybit.targets.compose.target import Compose  # noqa: PLC0415 - slow, and the reference cluster does not need it
+    from straybit.targets.start import start_reusable  # noqa: PLC0415 - as above
+
     resolved = Compose(target) if isinstance(target, str | Path) else target
     # A target exists for as long as its system runs, so its id cannot be reused in the meantime.
     key = resolved if isinstance(resolved, Compose) else id(resolved)
