@@ -31,15 +31,15 @@ class Checks:
         `crc` is the checksum of its frame, for the log.
         """
         if self._seals is not None:
-            checked = [(entry, self._seals.check(entry)) for entry in entries]
-            self._out.refused(
-                "entry-digest",
-                sender,
-                "state",
-                crc,
-                [f"{e.owner}: {why}" for e, why in checked if why],
-            )
-            entries = [entry for entry, why in checked if not why]
+            intact = []
+            reasons = []
+            for entry in entries:
+                if why := self._seals.check(entry):
+                    reasons.append(f"{entry.owner}: {why}")
+                else:
+                    intact.append(entry)
+            self._out.refused("entry-digest", sender, "state", crc, reasons)
+            entries = intact
         return self.filter_values(entries, sender, "state", now, crc)
 
     def filter_values(

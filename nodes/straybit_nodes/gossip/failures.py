@@ -76,11 +76,11 @@ class FailureAlarm:
         elif peer not in self._reached:
             return None
         self._last.append(None if ok else peer)
-        failed = Counter(each for each in self._last if each is not None)
-        total = failed.total()
+        total = len(self._last) - self._last.count(None)
         self.raised = self.raised and total >= OVER * WINDOW
         if self.raised or len(self._last) < WINDOW or total < SHARE * WINDOW:
             return None
         self.raised = True
+        failed = Counter(each for each in self._last if each is not None)
         culprit = max(sorted(failed), key=failed.__getitem__)
         return {"culprit": culprit, "failed": total, "window": WINDOW}

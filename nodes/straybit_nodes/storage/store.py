@@ -102,7 +102,7 @@ class ObjectStore:
 
     def is_sound(self, bucket: str, key: str) -> bool:
         """Return whether the key's record is readable and its file is not in quarantine."""
-        return self._path(bucket, key) not in self._damaged
+        return not self._damaged or self._path(bucket, key) not in self._damaged
 
     def damaged(self) -> tuple[tuple[str, str], ...]:
         """Return (bucket, key) of every file in quarantine whose record is readable."""
