@@ -501,7 +501,10 @@ def test_the_printed_test_imports_a_fault_that_is_not_exported():
 def test_the_printed_test_follows_the_leader(simulated, nodes, monkeypatch):
     """After a failover, the same name would be a follower."""
     leader = ["gossip-2"]
-    monkeypatch.setattr(simulated._site.commands, "leader", lambda cut_off: leader[0])
+    site = simulated._site
+    store = SimpleNamespace(nodes=nodes)
+    monkeypatch.setattr(site, "store_with_leader", lambda among=None: store)
+    monkeypatch.setattr(site, "leader", lambda among=None, cut_off=(): leader[0])
     trial = play(simulated, Storm(rounds=1, faults=[Kill], hold_s=[1]))
     assert trial.record.rounds[1].faults[0].nodes == ("gossip-2",)
     with pytest.raises(TrialFailed):
