@@ -87,6 +87,43 @@ def test_one_node_that_refuses_deletes_is_enough(simulated, nodes):
         during(simulated, lambda: nodes[1].refuse(Kind.DELETE))
 
 
+def test_a_store_that_refuses_only_overwrites_has_not_recovered(simulated, nodes):
+    """It still takes new keys."""
+
+    def refuse_overwrites():
+        for node in nodes:
+
+            def put(key, value, node=node, put=node.put):
+                if key in node.data:
+                    node.clock.pause(0.02)
+                    raise RefusedError("it exists")
+                put(key, value)
+
+            node.put = put
+
+    with pytest.raises(TrialFailed, match="an overwrite no longer works: it exists"):
+        during(simulated, refuse_overwrites)
+
+
+def test_a_store_that_finds_no_condition_met_has_not_recovered(simulated, nodes):
+    """No lag explains that for a key that nobody has written."""
+
+    def put_if(*_):
+        simulated.clock.pause(0.02)
+        raise UnmetError("no")
+
+    with pytest.raises(TrialFailed, match="gossip-2 no longer takes If-None-Match: no"):
+        during(simulated, lambda: setattr(nodes[1], "put_if", put_if))
+
+
+def test_a_follower_must_list_again(simulated, nodes):
+    """It refused only writes before."""
+    for follower in nodes[1:]:
+        follower.refuse(*WRITES)
+    with pytest.raises(TrialFailed, match="gossip-3 no longer takes LIST: not now"):
+        during(simulated, lambda: nodes[2].refuse(*WRITES, Kind.LIST))
+
+
 def test_the_return_of_a_kind_is_part_of_the_recovery(simulated, nodes):
     """Within the budget, it passes."""
     trial = during(simulated, lambda: nodes[1].refuse(Kind.DELETE, for_s=4))

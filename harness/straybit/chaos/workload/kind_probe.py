@@ -39,6 +39,8 @@ class Duty:
     required: Sequence[str] = ()
     max_failures: int = 1
     """How many failures of a node chance cannot explain."""
+    noun: str = ""
+    """What messages call the operation, if its kind does not say enough."""
 
 
 class KindProbe:
@@ -58,7 +60,7 @@ class KindProbe:
     @property
     def problems(self) -> list[str]:
         """A line for each way in which the duty is not met."""
-        kind = self._duty.kind
+        kind = self._duty.noun or self._duty.kind
         is_write = kind in (Kind.ADD, Kind.PUT)
         if not self._duty.nodes:
             return ["all nodes are down"]

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Collection, Iterator, Sequence
-from contextlib import suppress
 
 from straybit.chaos.checkers.confirmation import confirming_reads
 from straybit.chaos.history.operations import StoreLayout, TrialStage
@@ -14,18 +13,20 @@ from straybit.chaos.workload.protocol import on_each
 from straybit.chaos.workload.recorder import describe_error
 from straybit.chaos.workload.stores.connection import Kind, UnmetError
 
-_NEEDS_VALUE = (Kind.DELETE, Kind.IF_MATCH)
+_NEEDS_VALUE = (Kind.PUT, Kind.DELETE, Kind.IF_MATCH)
 
 
 class KindSender:
     """Sends one kind of operation, with keys that are never judged. See `Send`.
 
     An attempt has to meet every server behind its node, so it is several operations in a row.
+    With `is_fresh`, each key has no value yet, so a put overwrites nothing.
     """
 
-    def __init__(self, keys: LoggedKeys, kind: Kind) -> None:
+    def __init__(self, keys: LoggedKeys, kind: Kind, *, is_fresh: bool = False) -> None:
         self._keys = keys
         self._kind = kind
+        self._needs_value = kind in _NEEDS_VALUE and not is_fresh
         self._failures: Counter[str] = Counter()
 
     def __call__(self, nodes: Sequence[str]) -> list[Attempt]:
@@ -48,19 +49,27 @@ class KindSender:
 
     def _send_in_a_row(self, requests: KeyRequests, count: int) -> None:
         keys = [self._keys.pool.new_key() for _ in range(count)]
-        if self._kind in _NEEDS_VALUE:
+        if self._needs_value:
             for key in keys:
                 requests.write(Kind.PUT, key)
         for key in keys:
             if self._kind is Kind.LIST:
                 requests.list([key])
                 continue
-            with suppress(UnmetError):  # that is an answer, and the node may only be behind
+            try:
                 requests.write(self._kind, key, expected=key.last_value)
+            except UnmetError:
+                if not self._needs_value:  # otherwise, the node may only be behind
+                    raise
 
 
 def find_duties(
-    keys: LoggedKeys, layout: StoreLayout, kinds: Collection[Kind], *, has_followers: bool
+    keys: LoggedKeys,
+    layout: StoreLayout,
+    kinds: Collection[Kind],
+    *,
+    has_followers: bool,
+    cut_off: Collection[str],
 ) -> Iterator[Duty]:
     """Yield what must work after a fault. The audit itself shows whether reads do.
 
@@ -70,9 +79,10 @@ def find_duties(
         if kind is Kind.GET:
             continue
         nodes = layout.readers if kind is Kind.LIST else layout.writers
-        works_everywhere = not has_followers
-        if works_everywhere and kind is not Kind.PUT and len(nodes) > 1:
+        works_everywhere = {*nodes}.isdisjoint(cut_off) if kind is Kind.LIST else not has_followers
+        if works_everywhere and len(nodes) > 1:
             probe = KindProbe(Duty(kind, nodes, KindSender(keys, kind)), keys.clock)
             works_everywhere = len(probe.accepting) == len(nodes)
         required = nodes if works_everywhere else ()
-        yield Duty(kind, nodes, KindSender(keys, kind), required=required)
+        noun = "an overwrite" if kind is Kind.PUT else ""
+        yield Duty(kind, nodes, KindSender(keys, kind), required=required, noun=noun)

@@ -67,7 +67,9 @@ class HotKeys(Workload[_WrittenKey]):
         tryout = self._tryout = try_each_kind(unjudged, layout, cut_off)
         layout.left_out.update(tryout.left_out)
         self._duties = list(
-            find_duties(unjudged, layout, tryout.kinds, has_followers=tryout.has_followers)
+            find_duties(
+                unjudged, layout, tryout.kinds, has_followers=tryout.has_followers, cut_off=cut_off
+            )
         )
         self._keys = LoggedKeys(store, layout.name, clock)
         self._dice = random.Random(0)
