@@ -32,6 +32,22 @@ def test_a_write_that_is_lost_before_the_first_test_fails_it(simulated):
             pytest.fail("the trial has begun")
 
 
+def test_a_replica_that_loses_one_write_is_not_taken_for_a_shard(simulated):
+    """As a shard, it could miss all writes during a fault."""
+    nodes = replicas(simulated.clock)
+    numbers = itertools.count(1)
+
+    def write(key, value, write=nodes[0].write):
+        write(key, value)
+        if next(numbers) == 4:
+            del nodes[2].data[key]
+
+    nodes[0].write = write
+    message = r"without any fault: 1 of \d+ acknowledged writes is missing on gossip-3"
+    with as_clients(simulated, nodes), pytest.raises(TrialFailed, match=message):
+        simulated.trial(Kill("gossip-1")).play()
+
+
 def test_a_write_that_is_lost_just_before_a_fault_fails_the_trial(simulated):
     """The store has worked until then."""
     nodes = replicas(simulated.clock)

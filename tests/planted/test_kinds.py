@@ -106,14 +106,35 @@ def test_a_store_that_refuses_only_overwrites_has_not_recovered(simulated, nodes
 
 
 def test_a_store_that_finds_no_condition_met_has_not_recovered(simulated, nodes):
-    """No lag explains that for a key that nobody has written."""
+    """No lag explains that once the node has shown the value."""
 
     def put_if(*_):
         simulated.clock.pause(0.02)
         raise UnmetError("no")
 
-    with pytest.raises(TrialFailed, match="gossip-2 no longer takes If-None-Match: no"):
+    with pytest.raises(TrialFailed, match="gossip-2 no longer takes If-Match: no"):
         during(simulated, lambda: setattr(nodes[1], "put_if", put_if))
+
+
+def test_a_delete_must_have_its_effect(simulated, nodes):
+    """The trial is too short for the steady clients to delete a key."""
+
+    def ignore_deletes():
+        nodes[1].delete = lambda key: simulated.clock.pause(0.02)
+
+    with pytest.raises(TrialFailed, match="gossip-2 no longer takes DELETE: .* has no effect"):
+        during(simulated, ignore_deletes)
+
+
+def test_a_read_of_an_absent_key_must_work_again(simulated, nodes):
+    """The node still shows every value that it has."""
+
+    def get(key):
+        simulated.clock.pause(0.02)
+        return nodes[1].data[key]
+
+    with pytest.raises(TrialFailed, match="gossip-2"):
+        during(simulated, lambda: setattr(nodes[1], "get", get))
 
 
 def test_a_follower_must_list_again(simulated, nodes):

@@ -3,15 +3,21 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from contextlib import suppress
 
 from straybit.chaos.checkers.confirmation import confirming_reads
 from straybit.chaos.history.operations import StoreLayout, TrialStage
 from straybit.chaos.workload.kind_probe import Attempt, Duty, KindProbe
+from straybit.chaos.workload.mixed.keys import HotKey
 from straybit.chaos.workload.mixed.requests import KeyRequests, LoggedKeys
 from straybit.chaos.workload.protocol import on_each
 from straybit.chaos.workload.recorder import describe_error
 from straybit.chaos.workload.stores.connection import Kind, UnmetError
+
+EFFECT_TIMEOUT_S = 5.0
+"""How long the effect of one operation may take to show."""
+POLL_INTERVAL_S = 0.1
 
 _NEEDS_VALUE = (Kind.PUT, Kind.DELETE, Kind.IF_MATCH)
 
@@ -49,18 +55,35 @@ class KindSender:
 
     def _send_in_a_row(self, requests: KeyRequests, count: int) -> None:
         keys = [self._keys.pool.new_key() for _ in range(count)]
-        if self._needs_value:
+        if self._kind is Kind.LIST:
             for key in keys:
-                requests.write(Kind.PUT, key)
-        for key in keys:
-            if self._kind is Kind.LIST:
                 requests.list([key])
-                continue
+            return
+        is_shown = False
+        if self._needs_value:
+            first_values = {key: requests.write(Kind.PUT, key) for key in keys}
+            with suppress(Exception):  # the audit judges reads, and knows their excuses
+                is_shown = self._are_shown(requests, first_values)
+
+        values = {}
+        for key in keys:
             try:
-                requests.write(self._kind, key, expected=key.last_value)
+                values[key] = requests.write(self._kind, key, expected=key.last_value)
             except UnmetError:
-                if not self._needs_value:  # otherwise, the node may only be behind
+                if is_shown or not self._needs_value:  # otherwise, the node may only be behind
                     raise
+        if is_shown and not self._are_shown(requests, values):
+            raise OSError("it is acknowledged, but has no effect")
+
+    def _are_shown(self, requests: KeyRequests, values: Mapping[HotKey, str | None]) -> bool:
+        """Wait until the node that has taken these writes shows them."""
+        if Kind.GET not in self._keys.store.nodes[requests.recorder.node]:
+            return False
+        return self._keys.clock.wait_until(
+            lambda: all(requests.get(key) == value for key, value in values.items()),
+            EFFECT_TIMEOUT_S,
+            every_s=POLL_INTERVAL_S,
+        )
 
 
 def find_duties(

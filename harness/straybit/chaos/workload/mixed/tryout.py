@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from straybit.chaos.errors import TargetError
 from straybit.chaos.history.operations import Get, StoreLayout, TrialStage
 from straybit.chaos.workload.kind_probe import Duty, KindProbe
-from straybit.chaos.workload.mixed.duties import KindSender
+from straybit.chaos.workload.mixed.duties import EFFECT_TIMEOUT_S, POLL_INTERVAL_S, KindSender
 from straybit.chaos.workload.mixed.keys import HotKey
 from straybit.chaos.workload.mixed.requests import KeyRequests, LoggedKeys
 from straybit.chaos.workload.recorder import describe_error
@@ -23,9 +23,6 @@ KINDS = (
 """All that the mixed workload can send."""
 ATTEMPTS = 3
 """A kind that works in one of these stays in, however it has failed in the others."""
-EFFECT_TIMEOUT_S = 5.0
-"""How long the effect of one operation may take to show."""
-POLL_INTERVAL_S = 0.1
 RETRY_INTERVAL_S = 1.0
 
 

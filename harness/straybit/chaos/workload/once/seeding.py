@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 
 from straybit.chaos.checkers.readings import Reading, StoreLog, count_copies, find_owed
 from straybit.chaos.history.operations import Operation, TrialStage
@@ -90,10 +90,16 @@ def describe_early_loss(log: StoreLog, holdings: Mapping[str, Reading]) -> str:
     never_stored = [write for write in lost if write.node not in storing]
     if not storing or len(never_stored) >= TELLING_LOSSES:
         return ""
+    return describe_loss(log, [write.key for write in lost], place="every node")
+
+
+def describe_loss(log: StoreLog, keys: Sequence[str], *, place: str) -> str:
+    """Return the line for writes that are missing in some place, without a fault."""
+    lost = [log.promised[key] for key in keys]
     verb = "is" if len(lost) == 1 else "are"
     return (
         f"{log.layout.name} has lost data without any fault: {_describe_share(lost, log)} {verb} "
-        f"missing on every node, written through {_nodes(lost)}; "
+        f"missing on {place}, written through {_nodes(lost)}; "
         f"the first is {value_of(lost[0].key).decode()}"
     )
 

@@ -10,7 +10,7 @@ from functools import partial
 from straybit.chaos.checkers.readings import Reading, StoreLog
 from straybit.chaos.errors import TargetError
 from straybit.chaos.workload.once.keys import UniqueKeys
-from straybit.chaos.workload.once.seeding import describe_early_loss, why_unseen
+from straybit.chaos.workload.once.seeding import describe_early_loss, describe_loss, why_unseen
 from straybit.chaos.workload.pacer import WorkloadClock
 from straybit.chaos.workload.stores.store import KeyPath, Store
 
@@ -19,6 +19,8 @@ SURVEY_WRITES = 40
 
 A node that holds three quarters of all data shows all of them once in 100,000 times.
 """
+MAX_LOST_SHARE = 0.125
+"""A node that lacks more of them is taken for a shard."""
 SURVEY_TIMEOUT_S = 15.0
 """How long a store may take to accept those writes, and again to copy them."""
 _PARTLY_SHOWN = (
@@ -46,11 +48,38 @@ class Survey:
         self.early_loss = describe_early_loss(keys.so_far(), self._holdings)
         if not self.early_loss:
             self._require_shown()
+            self.early_loss = self._find_loss_on_replica()
 
     def _require_shown(self) -> None:
         if problem := why_unseen(self._keys.so_far(), self._holdings):
             advice = _PARTLY_SHOWN if self.reach() else ""
             raise TargetError(self._store.explain(self._path, problem, advice=advice))
+
+    def _find_loss_on_replica(self) -> str:
+        """A node that lacks a few writes is no shard if it gets all further ones."""
+        keys = self._keys
+        first = set(keys.acknowledged)
+        suspects = [
+            node
+            for node, reading in self._holdings.items()
+            if 0 < len(reading.missing) <= MAX_LOST_SHARE * len(first)
+        ]
+        if not suspects:
+            return ""
+
+        def has_enough() -> bool:
+            return len(keys.acknowledged) >= len(first) + SURVEY_WRITES
+
+        def replicas(holdings: Mapping[str, Reading]) -> list[str]:
+            answers = [holdings[node] for node in suspects if not holdings[node].unread]
+            return [reading.node for reading in answers if first.issuperset(reading.missing)]
+
+        keys.write_until(has_enough, self._patience_s)
+        self._holdings = keys.read_until(lambda now: replicas(now) == suspects, self._patience_s)
+        for node in replicas(self._holdings) if has_enough() else ():
+            if lost := self._holdings[node].missing:
+                return describe_loss(keys.so_far(), lost, place=node)
+        return ""
 
     def reach(self) -> dict[str, set[str]]:
         """Return, for each node that has taken writes, the nodes that show any of them."""
