@@ -62,7 +62,8 @@ class KindSender:
         is_shown = False
         if self._needs_value:
             first_values = {key: requests.write(Kind.PUT, key) for key in keys}
-            with suppress(Exception):  # the audit judges reads, and knows their excuses
+            # The audit judges reads and times a lag, so this neither fails nor waits.
+            with suppress(Exception):
                 is_shown = self._are_shown(requests, first_values)
 
         values = {}
@@ -72,18 +73,15 @@ class KindSender:
             except UnmetError:
                 if is_shown or not self._needs_value:  # otherwise, the node may only be behind
                     raise
-        if is_shown and not self._are_shown(requests, values):
+        if is_shown and not self._keys.clock.wait_until(
+            lambda: self._are_shown(requests, values), EFFECT_TIMEOUT_S, every_s=POLL_INTERVAL_S
+        ):
             raise OSError("it is acknowledged, but has no effect")
 
     def _are_shown(self, requests: KeyRequests, values: Mapping[HotKey, str | None]) -> bool:
-        """Wait until the node that has taken these writes shows them."""
-        if Kind.GET not in self._keys.store.nodes[requests.recorder.node]:
-            return False
-        return self._keys.clock.wait_until(
-            lambda: all(requests.get(key) == value for key, value in values.items()),
-            EFFECT_TIMEOUT_S,
-            every_s=POLL_INTERVAL_S,
-        )
+        """Return whether the node that has taken these writes shows them."""
+        takes_reads = Kind.GET in self._keys.store.nodes[requests.recorder.node]
+        return takes_reads and all(requests.get(key) == value for key, value in values.items())
 
 
 def find_duties(
