@@ -1,0 +1,27 @@
+"""The drivers, by the `kind` of a store."""
+
+from __future__ import annotations
+
+from importlib import import_module
+from typing import Any
+
+from straybit.targets.stores.driver import Driver
+
+_MODULES = {
+    "consul": "consul",
+    "etcd": "etcd",
+    "mariadb": "mysql",
+    "mongodb": "mongodb",
+    "mysql": "mysql",
+    "postgres": "postgres",
+    "postgresql": "postgres",
+    "redis": "redis",
+    "valkey": "redis",
+}
+KINDS = tuple(_MODULES)
+
+
+def driver_for(kind: str) -> type[Driver[Any, Any]]:
+    """Return the driver for one of `KINDS`."""
+    driver: type[Driver[Any, Any]] = import_module(f"{__package__}.{_MODULES[kind]}").DRIVER
+    return driver

@@ -1,0 +1,124 @@
+"""PostgreSQL, alone or with standbys."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from contextlib import suppress
+from typing import ClassVar, Literal
+
+import pg8000.native
+from pg8000.exceptions import DatabaseError
+
+from straybit.chaos.workload.stores.connection import RefusedError, UnmetError
+from straybit.targets.stores.driver import FollowerError, LoginError
+from straybit.targets.stores.settings import DEFAULT, StoreSettings
+from straybit.targets.stores.sql import NoTableError, SqlDriver, SqlResult
+
+_REFUSALS: dict[str, type[RefusedError]] = {
+    "23505": UnmetError,  # a duplicate key
+    "25006": FollowerError,  # a read-only transaction
+    "28": LoginError,
+    "3D000": LoginError,  # no such database
+    "40001": RefusedError,  # a serialization failure
+    "40P01": RefusedError,  # a deadlock
+    "42501": LoginError,  # no permission
+    "42P01": NoTableError,
+    "42": RefusedError,  # the statement was not accepted
+}
+"""By SQLSTATE or its class. Any other error may have come after the commit."""
+
+# A link counts as streaming for a minute after it was cut, so look at the time of the last reply.
+_IS_STREAMING = """
+SELECT status = 'streaming' FROM pg_stat_wal_receiver
+UNION SELECT bool_and(state = 'streaming' AND
+    now() - reply_time < current_setting('wal_receiver_status_interval')::interval + '3 s')
+FROM pg_stat_replication WHERE NOT pg_is_in_recovery()
+"""
+
+
+class PostgresSettings(StoreSettings, frozen=True, kw_only=True):
+    """`synchronous_commit` is set for each session."""
+
+    user: str = "postgres"
+    password: str = ""
+    database: str = "postgres"
+    synchronous_commit: (
+        Literal["default", "on", "off", "local", "remote_write", "remote_apply"] | bool
+    ) = "default"
+
+    default_port = 5432
+    login_names = ("user", "password", "database")
+    durability: ClassVar[Mapping[str, str]] = {
+        "synchronous_commit": "or off, local, on, remote_write, remote_apply"
+    }
+
+
+class PostgresDriver(SqlDriver[PostgresSettings, pg8000.native.Connection]):
+    """A standby answers reads, and refuses writes."""
+
+    settings_type = PostgresSettings
+    on_conflict = "ON CONFLICT (name) DO UPDATE SET value = excluded.value"
+
+    def _open(self) -> pg8000.native.Connection:
+        settings = self.settings
+        connection = pg8000.native.Connection(
+            settings.user,
+            password=settings.password,
+            database=settings.database,
+            sock=self._open_socket(starts_tls_later=True),
+            ssl_context=settings.tls and self.node.tls_context,
+            application_name="straybit",
+        )
+        self._cleanup.callback(connection.close)
+        if settings.synchronous_commit != DEFAULT:
+            connection.run(f"SET synchronous_commit = '{settings.synchronous_commit}'")
+        return connection
+
+    def _as_refusal(self, error: Exception) -> RefusedError | None:
+        state = _field_of(error, "C")
+        refusal = _REFUSALS.get(state) or _REFUSALS.get(state[:2])
+        return refusal(self._explain(error)) if refusal else None
+
+    def _explain(self, error: Exception) -> str:
+        return _field_of(error, "M") or super()._explain(error)
+
+    def ask(self, sql: str) -> SqlResult:
+        """See SqlDriver."""
+        with self._request() as connection:
+            rows = connection.run(sql)
+            return SqlResult(rows or (), connection.row_count)
+
+    @property
+    def _table(self) -> str:
+        return self.run.name
+
+    def _bytes(self, value: bytes) -> str:
+        return f"decode('{value.hex()}', 'hex')"
+
+    def _create_table(self) -> None:
+        columns = 'name text COLLATE "C" PRIMARY KEY, value bytea'
+        with suppress(UnmetError):  # another client is creating it, too
+            self.ask(f"CREATE TABLE IF NOT EXISTS {self._table} ({columns})")
+
+    def require_leader(self) -> None:
+        """See Connection."""
+        if self.ask("SELECT pg_is_in_recovery()").rows[0][0]:
+            raise FollowerError
+
+    def require_health(self) -> None:
+        """See Driver."""
+        rows, _ = self.ask(_IS_STREAMING if len(self.run.nodes) > 1 else "SELECT true")
+        if not any(is_streaming for (is_streaming,) in rows):
+            raise OSError("its replication is not streaming")
+
+    def remove_data(self) -> None:
+        """See Driver."""
+        self.ask(f"DROP TABLE IF EXISTS {self._table}")
+
+
+def _field_of(error: Exception, name: str) -> str:
+    fields = error.args[0] if isinstance(error, DatabaseError) and error.args else None
+    return str(fields.get(name, "")) if isinstance(fields, dict) else ""
+
+
+DRIVER = PostgresDriver

@@ -1,0 +1,74 @@
+"""What an entry of `stores` in x-straybit says. Each driver adds its own settings."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from string import Template
+from typing import Annotated, ClassVar, Literal, Self
+
+import msgspec
+
+from straybit.chaos.workload.stores.load import MAX_MEGABYTES
+
+DEFAULT = "default"
+"""The value of a setting that the driver leaves to the server."""
+SECRETS = ("password", "token")
+TEXTS = (*SECRETS, "user", "database", "auth_source", "certificate", "key")
+"""The settings that may name variables of a node's container, such as `$PASSWORD`."""
+
+Count = Annotated[int, msgspec.Meta(ge=0)]
+Port = Annotated[int, msgspec.Meta(ge=1, le=65_535)]
+
+
+class StoreSettings(msgspec.Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
+    """A store of the description. `nodes` are the services that keep its data.
+
+    `port` is inside the containers, and may differ by service.
+    With `host: localhost`, the driver connects from within each node's own network.
+    With `tls`, it verifies no certificate. `certificate` and `key` are the paths of its own
+    PEM files in the container.
+    `rate` fixes the writes a second, and `max_megabytes` limits their data in one run.
+    """
+
+    kind: str
+    nodes: tuple[str, ...] = ()
+    port: Port | dict[str, Port] | None = None
+    host: Literal["", "localhost"] = ""
+    tls: bool = False
+    certificate: str = ""
+    key: str = ""
+    rate: Count | None = None
+    max_megabytes: Annotated[float, msgspec.Meta(gt=0)] = MAX_MEGABYTES
+
+    default_port: ClassVar[int]
+    login_names: ClassVar[tuple[str, ...]] = ("user", "password")
+    """The settings to check if a node rejects the login."""
+    durability: ClassVar[Mapping[str, str]] = {}
+    """The settings that decide what an answer promises, each with its other values."""
+
+    def __repr__(self) -> str:
+        return f"{type(self).__name__}(nodes={self.nodes})"  # a traceback must show no password
+
+    def port_of(self, service: str) -> int:
+        """Return the port on which a service listens."""
+        port = self.port.get(service) if isinstance(self.port, dict) else self.port
+        return port or self.default_port
+
+    def texts(self) -> dict[str, str]:
+        """Return the settings that may name variables, by name."""
+        return {name: getattr(self, name) for name in TEXTS if name in self.__struct_fields__}
+
+    def missing_variables(self, environment: Mapping[str, str]) -> dict[str, str]:
+        """Return, by the name of a setting, a variable of it that `environment` lacks."""
+        return {
+            name: variable
+            for name, text in self.texts().items()
+            for variable in Template(text).get_identifiers()
+            if variable not in environment
+        }
+
+    def with_variables(self, environment: Mapping[str, str]) -> Self:
+        """Return a copy in which the variables are replaced."""
+        texts = self.texts().items()
+        values = {name: Template(text).safe_substitute(environment) for name, text in texts}
+        return msgspec.structs.replace(self, **values)
