@@ -92,6 +92,7 @@ LAYERS = (
     ("report",),
     ("engine.capture",),
     ("engine.experiment",),
+    ("targets.stores",),
     ("targets.compose.description", "targets.announce"),
     ("targets",),
     ("search", "apps", "apps.application"),

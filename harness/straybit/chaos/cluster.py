@@ -305,13 +305,22 @@ class Cluster:
         return self._site.disks.missing_permission()
 
     def leader(self, store: str | None = None) -> str:
-        """Return the node in which the command `leader` of x-straybit succeeds.
+        """Return the node that leads, as its driver or the command `leader` of x-straybit says.
 
-        `store` is the name of a group. The default is the first store that has such a command.
+        `store` is the name of a store or a group. The default is the first store with a leader.
         This waits for an election, and ignores the nodes that a fault has taken away.
         """
         among = None if store is None else self._site.single_nodes(store)
         return self._site.leader(among, cut_off=self._fault_log.cut_off())
+
+    def address(self, node: str, port: int) -> tuple[str, int]:
+        """Return a host and a port on this machine that lead to a TCP port of a container.
+
+        That port need not be published. The address holds for the whole run, across restarts.
+        """
+        if not isinstance(port, int) or not 0 < port < 2**16:
+            raise ValueError(f"{port!r} is no number of a port")
+        return self._site.commands.address(node, port)
 
     def exec(
         self, node: str, command: str | Sequence[str], *, within_s: float | str = EXEC_TIMEOUT_S
@@ -403,6 +412,11 @@ def faults_of(cluster: Cluster) -> list[FaultPeriod]:
     This is not a method, because an attribute of a user's system would hide it.
     """
     return list(cluster._fault_log.periods)
+
+
+def keep_data(cluster: Cluster) -> None:
+    """Let the drivers leave their data in the stores at the end of the run."""
+    cluster._site.keep_data()
 
 
 def restore_volumes(cluster: Cluster) -> None:

@@ -46,6 +46,10 @@ class NodeCommands:
         """Run a command in a node, and return its output. Raises BackendError."""
         raise UnsupportedError("cluster.exec is for the containers of a compose file")
 
+    def address(self, node: str, port: int) -> tuple[str, int]:
+        """Return an address that leads to a node's port."""
+        raise UnsupportedError("cluster.address is for the containers of a compose file")
+
 
 @dataclass(eq=False)
 class Site:
@@ -73,6 +77,8 @@ class Site:
     """Returns the stores of the target."""
     admit: Callable[[Store], None] = lambda _: None
     """Raises TargetError if the workload cannot use a store of the user's."""
+    keep_data: Callable[[], None] = lambda: None
+    """Leaves what the drivers have written in the stores at the end, as evidence of a failure."""
 
     instance_of: Callable[[str], str] = lambda _: ""
     """Returns a text that changes when the test replaces a service, as for an upgrade."""

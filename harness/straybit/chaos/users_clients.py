@@ -10,7 +10,7 @@ from straybit.chaos.errors import TargetError
 from straybit.chaos.site import Site
 from straybit.chaos.workload.discovery import find_stores
 from straybit.chaos.workload.once.survey import Survey
-from straybit.chaos.workload.stores.client import Client, ClientConnection, kinds_of
+from straybit.chaos.workload.stores.client import Client, ClientConnection, kinds_of, load_of
 from straybit.chaos.workload.stores.connection import Connection, Kind
 from straybit.chaos.workload.stores.store import Store
 
@@ -39,7 +39,13 @@ class UsersStores:
                 unused = {node: client for node, client in unused.items() if node not in nodes}
         if unused:
             kinds = {node: kinds_of(client) for node, client in unused.items()}
-            together = Store(FIXTURE, kinds, self._connect, doubtful_kinds=(Kind.PUT,))
+            together = Store(
+                FIXTURE,
+                kinds,
+                self._connect,
+                doubtful_kinds=(Kind.PUT,),
+                load=load_of(unused.values()),
+            )
             self._added = find_stores(together, site.groups, site.clock, rename=_name_of_part)
         for store in self._own():
             site.admit(store)
@@ -76,11 +82,18 @@ class UsersStores:
         def connect(node: str, timeout_s: float) -> Connection:
             return (self._connect if node in nodes else store.connect)(node, timeout_s)
 
+        store = replace(store, load=load_of(self._clients[node] for node in nodes))
         kinds = {node: {*kinds} - _NO_DATA for node, kinds in store.nodes.items()}
         if all(node in nodes for node in kinds if kinds[node]):
             kinds = {node: kinds_of(self._clients[node]) for node in nodes}
             return replace(
-                store, nodes=kinds, connect=connect, advice={}, doubtful_kinds=(Kind.PUT,)
+                store,
+                nodes=kinds,
+                connect=connect,
+                advice={},
+                doubtful_kinds=(Kind.PUT,),
+                takes_long_values=False,
+                replicates_one_log=False,
             )
         offered = set[Kind]().union(*kinds.values())
         for node in nodes:

@@ -67,8 +67,8 @@ def command(folder: Path, file: Path | None) -> None:
 
     The suite has tests of MD5, CRC and recovery budgets, and a short storm.
     With --file, straybit attaches to the containers to see who talks to whom, and describes them
-    in FOLDER/straybit.yaml. For a store that it knows, it fills in the commands, and tries them,
-    which stores a few ids and keys.
+    in FOLDER/straybit.yaml. For a store that it knows, it finds the settings of a driver, and tries
+    them, which stores a few keys for a moment.
     If FOLDER has that description and no tests, it only drafts the tests.
     If another of the suite's files exists already, nothing is written, and the exit code is 2.
     """

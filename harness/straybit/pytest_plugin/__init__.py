@@ -483,7 +483,7 @@ def cluster(
     tries.trials = _begin_trials(test, system, request, straybit_budgets, pool=straybit_systems)
     tries.watch = starting.watch_for_starvation(system, running)
     with (
-        starting.restoring(running),
+        starting.restoring(running, test),
         watch_test(request.node, test, running) as storms,
         starting.workload(running, straybit_clients, max_writes),
     ):

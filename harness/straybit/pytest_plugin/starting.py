@@ -19,7 +19,7 @@ import pytest
 
 from straybit.apps.scan.pytest.options import dest
 from straybit.backends import BackendError
-from straybit.chaos.cluster import Clients, Cluster, restore_volumes, with_workload
+from straybit.chaos.cluster import Clients, Cluster, keep_data, restore_volumes, with_workload
 from straybit.chaos.errors import InvalidTrial, Retry, TargetError
 from straybit.chaos.trial.late_harm import LateHarmWatch
 from straybit.chaos.trial.starvation import StarvationWatch
@@ -28,6 +28,7 @@ from straybit.compat.classes import attach
 from straybit.compat.own_traffic import today
 from straybit.inputs.advice import for_pytest
 from straybit.pytest_plugin.attempts import Attempts
+from straybit.pytest_plugin.reports import ClusterTest
 from straybit.target import System, Target
 from straybit.targets.announce import announce
 from straybit.targets.reference import Topology
@@ -189,11 +190,16 @@ def workload(cluster: Cluster, clients: Clients | None, max_writes: int) -> Iter
 
 
 @contextmanager
-def restoring(cluster: Cluster) -> Iterator[None]:
-    """Put back the volumes that a test has damaged. If that fails, run no further test on them."""
+def restoring(cluster: Cluster, test: ClusterTest) -> Iterator[None]:
+    """Put back the volumes that a test has damaged. If that fails, run no further test on them.
+
+    What the drivers have written stays, if the test has failed.
+    """
     try:
         yield
     finally:
+        if test.has_failed:
+            keep_data(cluster)
         try:
             restore_volumes(cluster)
         except BackendError as error:

@@ -3,23 +3,19 @@
 from __future__ import annotations
 
 import os
-import tarfile
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, nullcontext, suppress
 from functools import partial
-from io import BytesIO
-from pathlib import Path, PurePosixPath
+from pathlib import Path
 from typing import Protocol
-
-from docker import APIClient
 
 from straybit.apps.application.commands import run_here
 from straybit.apps.application.servers import ThroughServer
 from straybit.backends import BackendError
 from straybit.backends.containers.containers import service_of
 from straybit.backends.containers.engine import EngineError
+from straybit.backends.containers.files import MAX_FILE_BYTES, TOO_LARGE, CopyError, read_file
 from straybit.backends.containers.route import HOST
-from straybit.backends.containers.tunnel import PortTunnel, open_tunnel
 from straybit.chaos.errors import TargetError
 from straybit.engine.state.rows import StoreError
 from straybit.engine.state.stores.access import StoreAccess
@@ -27,13 +23,6 @@ from straybit.engine.state.stores.logins import ServiceSettings, StoreLogin, log
 from straybit.engine.state.stores.sqlite_image import UnsettledError
 from straybit.target import Address
 from straybit.targets.compose.containers.services import ComposeServices
-from straybit.targets.compose.network.image import proxy_image
-
-MAX_FILE_BYTES = 256 * 1024 * 1024
-MAX_LINKS = 8
-"""Number of symbolic links that are followed to a file in a container."""
-
-_TOO_LARGE = f"it has more than {MAX_FILE_BYTES >> 20} MB"
 
 
 class StorePlaces(Protocol):
@@ -85,7 +74,7 @@ class LocalPlaces:
         with suppress(FileNotFoundError), Path(path).open("rb") as file:
             size = os.fstat(file.fileno()).st_size
             if size > MAX_FILE_BYTES:
-                raise OSError(_TOO_LARGE)
+                raise OSError(TOO_LARGE)
             content = bytearray(size)
             del content[file.readinto(content) :]
             return content
@@ -109,8 +98,6 @@ class ContainerPlaces:
     def __init__(self, services: ComposeServices) -> None:
         self._services = services
         self._engine = services.application.engine
-        self._tunnels: dict[str, PortTunnel] = {}
-        self._started_at: dict[str, str] = {}
 
     def access(self, name: str, port: int) -> StoreAccess:
         """See StorePlaces."""
@@ -157,9 +144,7 @@ class ContainerPlaces:
         return path
 
     def close(self) -> None:
-        """See StorePlaces."""
-        while self._tunnels:
-            self._tunnels.popitem()[1].close()
+        """See StorePlaces. The tunnels end with the services' routes."""
 
     def _settings(self, name: str) -> ServiceSettings:
         config = self._services.inspect(name).config
@@ -168,72 +153,26 @@ class ContainerPlaces:
     def _fetch(self, name: str, path: str) -> tuple[str, bytearray]:
         """Return the real path of a file, and its content."""
         try:
-            details = self._services.inspect(name)
-            path = str(PurePosixPath(details.config.working_dir or "/", path))
-            for _ in range(MAX_LINKS):
-                download = partial(_download, details.id, path)
-                archive = self._engine.ask(download, "it cannot be copied")
-                if len(archive) > MAX_FILE_BYTES:
-                    raise OSError(_TOO_LARGE)
-                member = _first_member(archive)
-                if member.isfile():
-                    del archive[member.offset_data + member.size :]
-                    del archive[: member.offset_data]
-                    return path, archive
-                if not member.issym():
-                    break
-                path = str(PurePosixPath(path).parent / member.linkname)
-        except (EngineError, tarfile.TarError) as error:
+            return read_file(self._engine, self._services.inspect(name), path)
+        except (EngineError, CopyError) as error:
             if isinstance(error, EngineError) and error.reason == "not found":
                 return path, bytearray()
-            raise UnsettledError(str(error)) from None  # it may have shrunk or vanished meanwhile
-        raise OSError("it is not a file")
+            raise UnsettledError(str(error)) from None
 
     @contextmanager
     def _reach(self, name: str, port: int) -> Iterator[Address]:
         """Listen only while a reader connects, since a server may need no password."""
         try:
-            tunnel = self._tunnel_to(name)
-            local_port = tunnel.open(HOST, port)
+            networks = self._services.inspect(name).network_settings.networks.values()
+            address = next(filter(None, (network.ipv4_address for network in networks)), HOST)
+            tunnel = self._services.routes.tunnel_into(name)
+            local_port = tunnel.open_to(address, port)
         except EngineError as error:
             raise ConnectionError(str(error)) from None
         try:
             yield HOST, local_port
         finally:
-            tunnel.shut(HOST, port)
-
-    def _tunnel_to(self, name: str) -> PortTunnel:
-        details = self._services.inspect(name)
-        started_at = details.state.started_at  # each start has a new network namespace
-        tunnel = self._tunnels.get(name)
-        if tunnel is not None and (tunnel.failure or self._started_at[name] != started_at):
-            self._tunnels.pop(name).close()
-        if name not in self._tunnels:
-            image = proxy_image(self._engine, lambda _: None)
-            networks = details.network_settings.networks.values()
-            address = next(filter(None, (network.ipv4_address for network in networks)), "")
-            self._tunnels[name] = open_tunnel(image, container=details.id, far_host=address)
-            self._started_at[name] = started_at
-        return self._tunnels[name]
-
-
-def _download(container: str, path: str, api: APIClient) -> bytearray:
-    """Return the archive of a file, or its start if it is too large."""
-    chunks, _ = api.get_archive(container, path)
-    archive = bytearray()
-    for chunk in chunks:
-        archive += chunk
-        if len(archive) > MAX_FILE_BYTES:
-            break
-    return archive
-
-
-def _first_member(archive: bytearray) -> tarfile.TarInfo:
-    with tarfile.open(fileobj=BytesIO(archive[: tarfile.RECORDSIZE]), mode="r|") as members:
-        member = members.next()
-    if member is None:
-        raise tarfile.ReadError("the engine has sent an empty archive")
-    return member
+            tunnel.shut(address, port)
 
 
 def _read_text(places: StorePlaces, name: str, path: str) -> str:

@@ -1,4 +1,4 @@
-"""A TCP port on loopback that stands in for a published port which has moved."""
+"""A TCP port on loopback that stands in for a port which moves."""
 
 from __future__ import annotations
 
@@ -7,6 +7,7 @@ import socket
 import struct
 import sys
 import threading
+from collections.abc import Callable
 from contextlib import suppress
 
 CHUNK_BYTES = 256 * 1024
@@ -52,11 +53,21 @@ class PortForwarder:
         self._lock = threading.Lock()
         self.target: int | None = None
 
+    @property
+    def port(self) -> int:
+        """The port that is reserved."""
+        return int(self._listener.getsockname()[1])
+
     def forward(self, target: int) -> None:
         """Pass all connections on to another port of the same address. Call this only once."""
+        self.target = target
+        self.forward_to(lambda: (self._host, target))
+
+    def forward_to(self, find_target: Callable[[], tuple[str, int]]) -> None:
+        """Like `forward`, but ask where each connection goes. An OSError ends that one."""
+        self._find_target = find_target
         self._listener.listen(socket.SOMAXCONN)
         self._listener.setblocking(False)
-        self.target = target
         self._acceptor = threading.Thread(target=self._accept, name="straybit-port", daemon=True)
         self._acceptor.start()
 
@@ -98,7 +109,7 @@ class PortForwarder:
 
     def _relay(self, client: socket.socket, server: socket.socket) -> None:
         server.settimeout(CONNECT_TIMEOUT_S)
-        server.connect((self._host, self.target))
+        server.connect(self._find_target())
         for end in (client, server):
             end.settimeout(None)
             end.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)

@@ -43,7 +43,7 @@ def open_route(engine: Engine, image: str) -> PortRoute:
 
     `image` is any image with Python 3.11 or newer.
     """
-    if engine.shares_loopback or _has_bridge_here(engine):
+    if engine.shares_loopback or has_bridge_here(engine):
         return PortRoute()
     if engine.shares_loopback is None:
         return _probe(engine, image)
@@ -56,8 +56,8 @@ def check_reach(engine: Engine, image: str) -> str:
         return f"reached on {HOST}" if route.is_direct else "reached through a tunnel"
 
 
-def _has_bridge_here(engine: Engine) -> bool:
-    """Return whether this process is in the engine's network namespace, which saves the probe.
+def has_bridge_here(engine: Engine) -> bool:
+    """Return whether this process is in the engine's network namespace.
 
     The engine names a bridge after the random id of its network.
     """

@@ -24,7 +24,7 @@ from straybit.backends.containers.engine import EngineError, client_environment,
 from straybit.backends.containers.forwarder import CAN_RESERVE, reserve_port
 from straybit.backends.containers.multiplexer import Multiplexer, reset
 from straybit.backends.containers.owner import OWNER, RUN, this_owner
-from straybit.backends.containers.route import PortRoute
+from straybit.backends.containers.route import HOST, PortRoute
 
 START_TIMEOUT_S = 60.0
 EXIT_TIMEOUT_S = 10.0
@@ -39,7 +39,7 @@ MAX_CONNECTIONS = 1000
 T = TypeVar("T")
 
 
-def open_tunnel(image: str, *, container: str = "", far_host: str = "") -> PortTunnel:
+def open_tunnel(image: str, *, container: str = "") -> PortTunnel:
     """Start a tunnel in any image that has Python 3.11 or newer. Raises EngineError.
 
     With `container`, its far end is in that container's network instead of the engine's.
@@ -57,23 +57,19 @@ def open_tunnel(image: str, *, container: str = "", far_host: str = "") -> PortT
         *("--user=65534", "--read-only", "--cap-drop=ALL", "--security-opt=no-new-privileges"),
         *("--workdir=/", "--entrypoint=python3", image),
     ]
-    return PortTunnel(python, client_environment(), far_host=far_host)
+    return PortTunnel(python, client_environment())
 
 
 class PortTunnel(PortRoute):
     """A tunnel whose far end runs in the interpreter that `python` starts. Thread-safe.
 
     A port has the same number here as there, unless that is taken.
-    With `far_host`, connections lead to that numeric address instead of the loopback.
     """
 
     is_direct = False
 
-    def __init__(
-        self, python: Sequence[str], env: Mapping[str, str] | None = None, *, far_host: str = ""
-    ) -> None:
+    def __init__(self, python: Sequence[str], env: Mapping[str, str] | None = None) -> None:
         super().__init__()
-        self._far_host = far_host
         self._sockets: dict[tuple[str, int], socket.socket] = {}  # by the engine's address
         self._reserved: dict[tuple[str, int], int] = {}  # the ports here that must not change
         self._silent_pings = 0
@@ -106,6 +102,19 @@ class PortTunnel(PortRoute):
             raise EngineError(
                 f"straybit cannot listen on {host} for the engine's port {port}: {error.strerror}"
             ) from None
+
+    def open_to(self, address: str, port: int) -> int:
+        """Return a port on the loopback that leads to any numeric address at the far end."""
+
+        def listen() -> int:
+            if (address, port) not in self._sockets:
+                self._sockets[address, port] = reserve_port(HOST, 0)
+            return self._listen(address, port)
+
+        try:
+            return self._call(listen)
+        except OSError as error:
+            raise EngineError(f"straybit cannot listen on {HOST}: {error.strerror}") from None
 
     def shut(self, host: str, port: int, *, reserve: bool = False) -> None:
         """See PortRoute."""
@@ -245,4 +254,4 @@ class PortTunnel(PortRoute):
         if self.failure:
             reset(client)
         else:
-            self._near_end.carry(client, self._far_host or host, port)
+            self._near_end.carry(client, host, port)

@@ -13,6 +13,7 @@ from collections.abc import Collection, Iterable
 
 import msgspec
 
+from straybit.chaos.checkers.agreement import find_split_writes
 from straybit.chaos.checkers.readings import Reading, StoreLog, count_copies, find_owed
 from straybit.chaos.durations import format_duration
 from straybit.chaos.history.operations import Operation, StoreLayout, TrialStage
@@ -36,6 +37,10 @@ class LedgerFindings(msgspec.Struct, frozen=True, kw_only=True):
     """The replicas that lack a write."""
     changed_on: tuple[str, ...] = ()
     """The nodes that returned a changed one."""
+    split: tuple[Operation, ...] = ()
+    """The writes without an answer that only some replicas of one log have."""
+    split_on: tuple[str, ...] = ()
+    """The replicas that lack one of those."""
     unverified: tuple[Operation, ...] = ()
     """The writes that no node has shown, and that may be behind a read that failed."""
     out_of_reach: int = 0
@@ -53,12 +58,12 @@ class LedgerFindings(msgspec.Struct, frozen=True, kw_only=True):
     @property
     def wrong_nodes(self) -> list[str]:
         """The nodes on which a write is missing or changed."""
-        return sorted({*self.lost_on, *self.changed_on})
+        return sorted({*self.lost_on, *self.changed_on, *self.split_on})
 
     @property
     def has_wrong_data(self) -> bool:
         """Whether a write is missing or changed."""
-        return bool(self.lost or self.changed)
+        return bool(self.lost or self.changed or self.split)
 
 
 def store_logs(history: TrialHistory) -> list[StoreLog]:
@@ -94,6 +99,7 @@ def check_ledger(store: StoreLog) -> LedgerFindings:
     expired = {key for read in audit for key in read.expired} - lost - changed
     writes = [write for key, write in store.promised.items() if key not in expired]
     doubtful = lost | changed | shown_nowhere
+    split = find_split_writes(store)
     return LedgerFindings(
         store=store.layout.name,
         acknowledged=len(writes),
@@ -102,6 +108,8 @@ def check_ledger(store: StoreLog) -> LedgerFindings:
         changed=tuple(write for write in store.puts.values() if write.key in changed),
         lost_on=tuple(sorted(owed)),
         changed_on=tuple(sorted(changed_on)),
+        split=tuple(store.puts[key] for key in sorted(split)),
+        split_on=tuple(sorted(set[str]().union(*split.values()))),
         unverified=tuple(write for write in writes if write.key in unverified),
         out_of_reach=sum(write.key in out_of_reach for write in writes),
         expired=len(expired),
@@ -167,6 +175,13 @@ def describe_problems(
                 f"{len(writes)} of {ledger.acknowledged} acknowledged writes {verb} {fate}: "
                 f"{_describe_origin(writes, fault_at)}"
             )
+    if ledger.split:
+        count = len(ledger.split)
+        lines.append(
+            f"the replicas differ: {count} unanswered {'write is' if count == 1 else 'writes are'} "
+            f"missing on {', '.join(ledger.split_on)}, but stored on others: "
+            f"{_describe_origin(ledger.split, fault_at)}"
+        )
     if ledger.has_lost_oldest:
         lines.append(
             "The oldest writes vanished first. If this store lets data expire, "

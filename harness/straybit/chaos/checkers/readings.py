@@ -86,6 +86,11 @@ class StoreLog:
         keeps_s = self.layout.keeps_data_s
         return keeps_s is not None and at >= self.puts[key].began + keeps_s
 
+    def last_answers(self, node: str, keys: Collection[str]) -> dict[str, str | None]:
+        """Return what a node has last shown of each of these keys that it was asked for."""
+        reads = (read for reads in self._reads[node].values() for read in reads) if keys else ()
+        return {key: value for read in reads for key, value in _results_of(read) if key in keys}
+
     def count_vanishings(self, keys: Collection[str]) -> int:
         """Return the most readings of one node that lacked some of these keys for the first time.
 

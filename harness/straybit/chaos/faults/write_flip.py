@@ -57,8 +57,8 @@ class WriteFlip(LinkFault):
             return False
         if workloads is None:
             raise UnsupportedError(
-                "write=True needs a workload: add `s3`, or `write` and `read`, to x-straybit, "
-                "and do not set --straybit-max-writes to 0"
+                "write=True needs a workload: add `stores`, `s3`, or `write` and `read`, "
+                "to x-straybit, and do not set --straybit-max-writes to 0"
             )
         writers = workloads.of_type(WriteOnce)
         if not self._is_armed:

@@ -189,6 +189,10 @@ class StoreLayout(msgspec.Struct, kw_only=True):
     why_stopped: str = ""
     """Why the steady writes ended early, at the time `stopped_at`."""
     stopped_at: float = 0.0
+    why_light: str = ""
+    """Why only the steady writes went on, without the load."""
+    replicates_one_log: bool = False
+    """Whether its replicas must also agree on the writes that were never acknowledged."""
 
 
 def digest_of(value: bytes) -> str:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import itertools
 import math
+import sys
 import threading
 from collections import defaultdict
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
@@ -52,7 +53,7 @@ class OperationLog:
     def __init__(self, *, limit: float = math.inf) -> None:
         self._limit = limit
         self._operations: dict[int, Operation] = {}
-        self._listings: dict[tuple[Origin, str], dict[str, bytes | None]] = defaultdict(dict)
+        self._listings: dict[tuple[Origin, str], dict[str, str | None]] = defaultdict(dict)
         self._written: set[str] = set()
         self._most_repeats: dict[tuple[str, str], int] = {}
         self._lock = threading.RLock()
@@ -100,9 +101,9 @@ class OperationLog:
         previous = self._listings[listing.origin, listing.node]
         changes = {}
         for key, value in values.items():
-            if key not in previous or previous[key] != value:
-                previous[key] = value
-                changes[key] = None if value is None else digest_of(value)
+            digest = None if value is None else sys.intern(digest_of(value))  # nodes share it
+            if key not in previous or previous[key] != digest:
+                previous[key] = changes[key] = digest
         return changes
 
 
@@ -131,7 +132,7 @@ class Recorder:
     def write(self, key: str, value: bytes, write: Callable[[str, bytes], None]) -> None:
         """Call a client's `write`, and raise its errors."""
         self.log.count_repeats_of(key)
-        self.call(Put(key, digest_of(value)), partial(write, key, value))
+        self.call(Put(key, sys.intern(digest_of(value))), partial(write, key, value))
 
     def call(self, request: Request, send: Callable[[], object]) -> None:
         """Log the write that `send` sends, and raise its errors."""

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import base64
 import re
 from collections import Counter
 from collections.abc import Collection, Iterator
@@ -13,6 +14,8 @@ MARKER = "sbdata"
 VALUE_LENGTH = 20
 PADDING_BYTES = (44, 44, 8_000)
 """What follows the value in successive objects. Many stores keep small ones in their metadata."""
+TEXT_PADDING = ((128, 8_000), (16, 1_000), (2, 0), (1, 44))
+"""How many characters follow the value in every so many texts. The first rule that fits counts."""
 _KEY_MARKER = "sbkey"
 """Keys have their own marker, so that a fault can aim at values alone."""
 
@@ -65,6 +68,15 @@ def body_of(key: str) -> bytes:
     """Return the whole object of a key, for a store that takes more than a short text."""
     size = PADDING_BYTES[int(key[-4:], 16) % len(PADDING_BYTES)]
     return value_of(key) + payload(0, key, size)
+
+
+def text_of(key: str) -> bytes:
+    """Return the whole text of a key, on one line, for a store that takes long values."""
+    number = int(key[-4:], 16)
+    size = next(
+        size for step, (every, size) in enumerate(TEXT_PADDING) if number % every == step % every
+    )
+    return value_of(key) + base64.b64encode(payload(0, key, size * 3 // 4))
 
 
 def key_of(key_or_value: str) -> str:

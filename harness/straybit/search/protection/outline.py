@@ -37,7 +37,9 @@ def outline_of(system: ComposeSystem, roles: Roles, *, can_renew: bool) -> Clust
     if services.hints.s3:
         left_out.append("The rows of S3 requests hold for boto3's defaults, not for other clients.")
     if not system.data.stores:
-        left_out.append("There is no workload: add `s3`, or `write` and `read`, to x-straybit.")
+        left_out.append(
+            "There is no workload: add `stores`, `s3`, or `write` and `read`, to x-straybit."
+        )
 
     enclosed = [role for role in nodes if all(_is_enclosed(services, one) for one in nodes[role])]
     return ClusterOutline(
@@ -53,7 +55,7 @@ def outline_of(system: ComposeSystem, roles: Roles, *, can_renew: bool) -> Clust
 
 def _holds_data(services: ComposeServices, node: str) -> bool:
     hints = services.hints
-    return service_of(node) in {*hints.state, *hints.read, *hints.write}
+    return service_of(node) in {*hints.state, *hints.read, *hints.write, *hints.driven}
 
 
 def _choose_victim(services: ComposeServices, nodes: Sequence[str]) -> str:

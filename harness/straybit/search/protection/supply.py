@@ -135,7 +135,7 @@ class ClusterSupply:
         """Return the containers of `may_restore`, provided that they hold all known data."""
         hints = self._hints
         services = self.system.backend.services
-        covers_data = {*hints.state, *hints.read} <= set(hints.may_restore)
+        covers_data = {*hints.state, *hints.read, *hints.driven} <= set(hints.may_restore)
         if not covers_data or not all(map(services.may_restart, hints.may_restore)):
             return []
         try:

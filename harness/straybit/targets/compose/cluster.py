@@ -54,6 +54,7 @@ def compose_site(system: ComposeSystem) -> Site:
         balancer_links=lambda: by_forwarder(host.upload_links, host.names()),
         stores=lambda: system.data.stores,
         admit=system.data.admit,
+        keep_data=partial(_keep_data, host),
         check_replacements=ReplacementCheck(system),
         instance_of=host.instance_of,
         probe_node=lambda node: system.health.failure_of(container_of(node)),
@@ -63,11 +64,16 @@ def compose_site(system: ComposeSystem) -> Site:
 def _described_nodes(host: ComposeHost) -> list[str]:
     """Without groups, the services with commands may be mere clients, so all others count, too."""
     hints = host.services.hints
-    if not hints.groups:
+    if not (hints.groups or hints.stores):
         return []
     commands = (hints.read, hints.get, hints.state, hints.leader, hints.healthy)
-    services = set[str]().union(*hints.groups.values(), *commands)
+    services = set[str]().union(*hints.groups.values(), *commands, hints.driven)
     return [name for name in host.names() if name in services]
+
+
+def _keep_data(host: ComposeHost) -> None:
+    for store in host.driven:
+        store.is_kept = True
 
 
 def _first_addresses(host: ComposeHost, node: str) -> list[int]:
@@ -108,17 +114,28 @@ class _ContainerCommands(NodeCommands):
     host: ComposeHost
 
     leader_advice = (
-        "cluster.leader() needs `leader: {GROUP: COMMAND}` in x-straybit, "
+        "cluster.leader() needs an entry of `stores` in x-straybit whose nodes are not all equal, "
+        "or `leader: {GROUP: COMMAND}`, "
         "with a command that succeeds only in the leader"
     )
 
     def run(self, node: str, command: str | Sequence[str], timeout_s: float) -> str:
-        container, *replicas = self.host.containers_of(node)
-        if replicas:
-            raise FlipIdError(f"cluster.exec needs one container of {node}, such as {replicas[0]}")
+        container = self._only_container(node, "cluster.exec")
         text = command if isinstance(command, str) else list(map(str, command))
         gate.learn_shell_command(text if isinstance(text, str) else shlex.join(text))
         return self.host.services.shells.run(container, UserCommand("exec", text, timeout_s))
+
+    def address(self, node: str, port: int) -> tuple[str, int]:
+        container = self._only_container(node, "cluster.address")
+        store = self.host.services.hints.driven.get(service_of(container))
+        from_inside = store is not None and bool(store.host)
+        return self.host.services.routes.lasting(container, port, from_inside=from_inside)
+
+    def _only_container(self, node: str, user: str) -> str:
+        container, *replicas = self.host.containers_of(node)
+        if replicas:
+            raise FlipIdError(f"{user} needs one container of {node}, such as {replicas[0]}")
+        return container
 
 
 @dataclass(frozen=True)

@@ -24,6 +24,7 @@ from straybit.targets.compose.attach.cuts import cut_packets
 from straybit.targets.compose.containers.services import ComposeServices
 from straybit.targets.compose.errors import LostContainerError
 from straybit.targets.compose.evidence.check_advice import describe_new_lines
+from straybit.targets.compose.evidence.driven_store import DrivenStore
 from straybit.targets.compose.network.tracing import LinkTracer
 from straybit.targets.compose.network.traffic import TEST, link_ends, link_name, without_port
 from straybit.targets.compose.network.trial_links import ComposeLinks
@@ -57,6 +58,8 @@ class ComposeHost:
         self.s3_endpoints = S3Endpoints(
             "add `s3: {SERVICE: {access_key: KEY, secret_key: SECRET}}` to x-straybit"
         )
+        self.driven: list[DrivenStore] = []
+        """The `stores` of x-straybit."""
         self.upload_links: set[str] = set()
         """The links that carried an HTTP request with a body in the baseline runs."""
         self._exits: list[Exit] = []

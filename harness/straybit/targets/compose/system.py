@@ -21,6 +21,7 @@ import time
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from contextlib import nullcontext, suppress
 from dataclasses import dataclass, field
+from functools import partial
 
 from straybit.backends import BackendError
 from straybit.backends.clock import LIVE
@@ -108,7 +109,14 @@ class ComposeSystem(InstrumentedSystem):
         self.has_clients: Callable[[], bool] = lambda: False
         """Returns whether the current test brings clients or traffic of its own."""
         self._has_announced_blindness = False
-        self.health = ContainerHealth(host.services)
+        self.health = ContainerHealth(
+            host.services,
+            {
+                name: partial(one.why_unhealthy, name)
+                for one in host.driven
+                for name in one.containers
+            },
+        )
         self._log_notices = LogNotices(host.services)
         self._has_had_flips = False
         self._events: list[TrafficEvent] = []

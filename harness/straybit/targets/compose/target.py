@@ -13,7 +13,9 @@ from pathlib import Path
 import msgspec
 
 from straybit.backends import BackendError
+from straybit.backends.clock import LIVE
 from straybit.backends.containers.engine import find_engine
+from straybit.backends.signals import is_stopping
 from straybit.chaos.errors import TargetError
 from straybit.engine.experiment.command import CommandRunner
 from straybit.quoting import gate
@@ -23,6 +25,7 @@ from straybit.targets.compose.attach.reconnection import RunTest
 from straybit.targets.compose.containers.application import Application
 from straybit.targets.compose.containers.services import ComposeServices
 from straybit.targets.compose.description.hints import Hints
+from straybit.targets.compose.evidence.driven_store import DrivenStore
 from straybit.targets.compose.evidence.first_try import try_description
 from straybit.targets.compose.host import ComposeHost
 from straybit.targets.compose.network.s3_endpoints import find_endpoints, remove_bucket
@@ -33,6 +36,8 @@ from straybit_faults.client import ProxyError
 
 TRAFFIC_TIMEOUT_S = 15.0
 """Time limit for the command that sends the traffic. It is killed a few seconds later."""
+REMOVAL_TIMEOUT_S = 15.0
+"""How long a store may take to find a leader that removes straybit's data."""
 
 _DURATION = re.compile(r"\b\d[\d.]* ?(ms|s|seconds?)\b")
 """Matches durations, which are ignored in the output even if all baseline runs agree on them."""
@@ -87,8 +92,10 @@ def start_compose(
                 system.learn()
                 return system
 
-            with _own_bucket(host) as removal:
+            with _own_data(host) as removal:
                 try_description(host)
+                for store in host.driven:
+                    removal.callback(_remove_keys, host, store)
                 system = session.repeat_if_excused(learn)
                 if target.traffic is None:
                     system.found_as = os.path.relpath(file)
@@ -105,20 +112,43 @@ def start_compose(
 
 
 @contextmanager
-def _own_bucket(host: ComposeHost) -> Iterator[ExitStack]:
-    """Add the application's S3 endpoints to `host`. The stack removes straybit's bucket."""
-    with closing(host.s3_endpoints) as endpoints, ExitStack() as removal:
+def _own_data(host: ComposeHost) -> Iterator[ExitStack]:
+    """Add the application's S3 endpoints and stores to `host`. The stack removes our data."""
+    with ExitStack() as clients, ExitStack() as removal:
+        endpoints = clients.enter_context(closing(host.s3_endpoints))
         for endpoint in find_endpoints(host.services):
             endpoints.add(endpoint)
+        for name, settings in host.services.hints.stores.items():
+            store = DrivenStore(host.services, name, settings)
+            host.driven.append(clients.enter_context(closing(store)))
         removal.callback(_remove_bucket, host)
         yield removal
 
 
 def _remove_bucket(host: ComposeHost) -> None:
-    if host.s3_endpoints.by_service and host.away():  # the last test has left a service down
+    if host.s3_endpoints.by_service:
+        _revive(host)
+    remove_bucket(host.s3_endpoints, announce)
+
+
+def _remove_keys(host: ComposeHost, store: DrivenStore) -> None:
+    left = ""
+
+    def is_done() -> bool:
+        nonlocal left
+        left = store.remove_data()
+        return not left or store.is_kept or is_stopping()
+
+    if not store.is_kept:
+        _revive(host)
+    LIVE.wait_until(is_done, REMOVAL_TIMEOUT_S, every_s=1.0)
+    announce(left)
+
+
+def _revive(host: ComposeHost) -> None:
+    if host.away():  # the last test has left a service down
         with suppress(BackendError, ProxyError):
             host.services.revive()
-    remove_bucket(host.s3_endpoints, announce)
 
 
 def _as_test(target: Compose, hints: Hints, folder: Path) -> RunTest:

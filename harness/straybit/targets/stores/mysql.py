@@ -19,7 +19,7 @@ ROLE_LIFETIME_S = 0.1
 
 
 class _SyntaxError(RefusedError):
-    """This version does not know the statement."""
+    """The server's version does not know the statement."""
 
 
 _REFUSALS: dict[int, type[RefusedError]] = {
@@ -30,7 +30,7 @@ _REFUSALS: dict[int, type[RefusedError]] = {
     1062: UnmetError,  # a duplicate key
     1064: _SyntaxError,
 }
-"""By the error's number. Galera also reports a deadlock for a commit whose fate it does not know."""
+"""By the error's number. A deadlock is left out, since Galera may report one for a commit."""
 
 
 class MysqlSettings(StoreSettings, frozen=True, kw_only=True):
@@ -128,7 +128,7 @@ class MysqlDriver(SqlDriver[MysqlSettings, "pymysql.Connection[Any]"]):
     def require_health(self) -> None:
         """See Driver."""
         count = len(self.run.nodes)
-        galera = {name: value for name, value in self.ask("SHOW STATUS LIKE 'wsrep%'").rows}
+        galera = {row[0]: row[1] for row in self.ask("SHOW STATUS LIKE 'wsrep%'").rows}
         if int(galera.get("wsrep_cluster_size", 0)) or galera.get("wsrep_provider_name"):
             state = galera["wsrep_cluster_status"], galera["wsrep_local_state_comment"]
             if state != ("Primary", "Synced") or int(galera["wsrep_cluster_size"]) < count:

@@ -83,7 +83,7 @@ class RedisDriver(Driver[RedisSettings, redis.Connection]):
         if not isinstance(error, redis.ResponseError | redis.BusyLoadingError):
             return None
         if isinstance(error, MovedError) or text.startswith("MOVED "):  # as in redis-py 5.0
-            host = text.split()[-1].rpartition(":")[0]
+            host = text.rpartition(" ")[2].rpartition(":")[0]
             return FollowerError("the key belongs to another node", host=host or "?")
         return RefusedError(text)
 

@@ -132,6 +132,8 @@ class WriteOnceFindings(DataFindings):
         for layout in self.layouts:
             if layout.why_stopped:
                 yield layout.why_stopped
+            if layout.why_light:
+                yield layout.why_light
             if layout.deleted:
                 yield f"straybit deleted {len(layout.deleted):,} of its objects to make room"
         for ledger in ledgers:
@@ -146,6 +148,8 @@ class WriteOnceFindings(DataFindings):
                 gaps[f"{node} as a replica"] = "it did not show every write before the fault"
             if layout.why_stopped:
                 gaps["further writes"] = layout.why_stopped
+            if layout.why_light:
+                gaps["a full load"] = layout.why_light
             for node, error in ledger.unreadable.items():
                 gaps[f"reads through {node}"] = error
             if ledger.expired:

@@ -56,7 +56,7 @@ class HotKeys(Workload[_WrittenKey]):
 
     name = "mixed"
     noun = "the mixed workload"
-    needs = "`s3`, or `put` and `get`, in x-straybit, or the fixture straybit_clients"
+    needs = "`stores`, `s3`, or `put` and `get`, in x-straybit, or the fixture straybit_clients"
     sample_size = 4
 
     def __init__(

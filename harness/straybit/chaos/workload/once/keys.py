@@ -7,6 +7,7 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import AbstractContextManager, nullcontext, suppress
 from dataclasses import replace
 from functools import partial
+from operator import attrgetter
 
 import msgspec
 
@@ -23,9 +24,9 @@ from straybit.chaos.workload.kind_probe import Attempt, Duty, KindProbe
 from straybit.chaos.workload.pacer import WorkloadClock
 from straybit.chaos.workload.protocol import on_each, read_each
 from straybit.chaos.workload.recorder import OperationLog, Recorder, describe_error, next_event
-from straybit.chaos.workload.stores.connection import Connection, Kind
+from straybit.chaos.workload.stores.connection import Connection, Kind, RefusedError
 from straybit.chaos.workload.stores.store import KeyPath, Store
-from straybit.chaos.workload.values import body_of, make_key, value_of
+from straybit.chaos.workload.values import body_of, make_key, text_of, value_of
 
 RETRY_INTERVAL_S = 0.1
 
@@ -38,6 +39,8 @@ class UniqueKeys:
         self.path = path
         self.clock = clock
         self.log = OperationLog()
+        """Has all operations but those of the load, so that a probe need not go through these."""
+        self._load_log = OperationLog()
         self.layout = StoreLayout(
             name=store.name,
             writers=path.writers,
@@ -46,6 +49,7 @@ class UniqueKeys:
             keeps_data_s=store.keeps_data_s,
             reads_own_copies=path.read is Kind.SCAN,
             first_event=next_event(),
+            replicates_one_log=store.replicates_one_log,
         )
         self.readers = path.readers
         """The nodes whose data is awaited before the fault."""
@@ -53,9 +57,16 @@ class UniqueKeys:
         self.checksum: str | None = None
         """What further uploads carry, if the store has a choice."""
         self.acknowledged: list[str] = []
+        self.steady: list[str] = []
+        """The acknowledged keys that are not from the load."""
+        self.accepting: set[str] = set()
+        """The nodes whose last write was acknowledged."""
+        self._doubtful: list[str] = []
         self.older: list[str] = []
         """The keys of earlier trials that are read, too."""
         self.attempt_count = 0
+        self.load_count = 0
+        """How many of these attempts were the load's."""
         self._numbers = itertools.count()
         self._recorder = Recorder(self.log, clock.now, Origin.WORKLOAD, store=store.name)
 
@@ -66,12 +77,19 @@ class UniqueKeys:
     def operations(self) -> list[Operation]:
         """Return the log so far, and note in the layout what was deleted until now."""
         operations = self.log.operations()
-        self.layout.deleted = tuple(sorted(self.store.quota.deleted.intersection(self.all())))
+        if load := self._load_log.operations():
+            operations = sorted(operations + load, key=attrgetter("invoked"))
+        if deleted := self.store.quota.deleted:
+            self.layout.deleted = tuple(sorted(deleted.intersection(self.all())))
         return operations
 
     def so_far(self) -> StoreLog:
         """Return the log so far, as checkers read it."""
         return StoreLog(self.layout, self.operations())
+
+    def steady_so_far(self) -> StoreLog:
+        """Like `so_far`, without the load."""
+        return StoreLog(self.layout, self.log.operations()) if self.load_count else self.so_far()
 
     # -- writes ------------------------------------------------------------------------------------
 
@@ -81,22 +99,46 @@ class UniqueKeys:
         self.attempt_count = number + 1
         return make_key(self.run, number)
 
-    def write(self, node: str, stage: TrialStage = TrialStage.FAULT, key: str = "") -> Attempt:
+    def write(
+        self,
+        node: str,
+        stage: TrialStage = TrialStage.FAULT,
+        key: str = "",
+        *,
+        is_load: bool = False,
+    ) -> Attempt:
         """Write a new key through a node."""
         store = self.store
         key = key or self.new_key()
-        value = body_of(key) if store.stores_objects else value_of(key)
+        value = self._whole_value_of(key)
         recorder = replace(self._recorder, node=node, stage=stage)
+        if is_load:
+            assert store.load is not None
+            store.load.written_bytes += len(key) + len(value)
+            self.load_count += 1
+            self.log.count_repeats_of(key)
+            recorder = replace(recorder, log=self._load_log)
         try:
             with self._writing_connection(node) as connection:
                 send = connection.add if self.path.write is Kind.ADD else connection.put
                 store.quota.upload(partial(recorder.write, key, value, send), connection)
         except Exception as error:
+            self.accepting.discard(node)
+            if store.replicates_one_log and not isinstance(error, RefusedError):
+                self._doubtful.append(key)
             return Attempt(node, describe_error(error))
         if store.stores_objects:
             store.quota.add(key, value)
         self.acknowledged.append(key)
+        if not is_load:
+            self.steady.append(key)
+        self.accepting.add(node)
         return Attempt(node)
+
+    def _whole_value_of(self, key: str) -> bytes:
+        if self.store.stores_objects:
+            return body_of(key)
+        return text_of(key) if self.store.takes_long_values else value_of(key)
 
     def _writing_connection(self, node: str) -> AbstractContextManager[Connection]:
         if self.checksum is None or self.store.connect_with_checksum is None:
@@ -129,7 +171,8 @@ class UniqueKeys:
         """Read all acknowledged writes, or `only` some. Return whether all reads were answered."""
         recorder = replace(self._recorder, node=node, stage=stage).for_reading()
         with suppress(Exception):  # the log has it
-            self._send_reads(recorder, self.all() if only is None else only, is_all=only is None)
+            keys = [*self.all(), *self._doubtful] if only is None else only
+            self._send_reads(recorder, keys, is_all=only is None)
             return True
         return False
 

@@ -20,6 +20,8 @@ MAX_WRITES_IN_FLIGHT = 12
 """The limit for each node."""
 RECENT_KEYS = 2
 """How many of the latest keys a read asks for, if each takes a request."""
+RECENT_UNDER_LOAD = 10
+"""The same under a load, for the steady writes and again for all."""
 
 
 class SteadyKeys:
@@ -35,7 +37,7 @@ class SteadyKeys:
         self._keys = keys
         self._conditions = conditions
         self._may_write = may_write
-        promised = keys.so_far().promised.values()
+        promised = keys.steady_so_far().promised.values()
         quickest_s = min((write.ended - write.began for write in promised), default=0)
         self._slow_s = max(SLOW_WRITE_S, SLOW_WRITE_FACTOR * quickest_s)
         self._writers = {node: pacer.lane(MAX_WRITES_IN_FLIGHT) for node in keys.layout.writers}
@@ -69,5 +71,10 @@ class SteadyKeys:
 
     def _read_recent(self, node: str) -> None:
         keys = self._keys
-        only = keys.acknowledged[-RECENT_KEYS:] if keys.path.reads_singly else None
+        only = None
+        if keys.path.reads_singly:
+            only = keys.acknowledged[-RECENT_KEYS:]
+        elif keys.store.load is not None:
+            latest = [*keys.steady[-RECENT_UNDER_LOAD:], *keys.acknowledged[-RECENT_UNDER_LOAD:]]
+            only = list(dict.fromkeys(latest))
         keys.read(node, TrialStage.FAULT, only)

@@ -15,11 +15,13 @@ from straybit.chaos.checkers.readings import USUAL_LAG_S, Reading, StoreLog, fin
 from straybit.chaos.history.operations import Operation, TrialStage
 from straybit.chaos.history.records import TrialHistory
 from straybit.chaos.workload.kind_probe import Attempt, Duty, Send, find_unmet
+from straybit.chaos.workload.once.bursts import Bursts
 from straybit.chaos.workload.once.keys import UniqueKeys
 from straybit.chaos.workload.once.seeding import adopt_oldest_writes, seed, why_unseen
 from straybit.chaos.workload.once.traffic import SteadyKeys
 from straybit.chaos.workload.pacer import Pacer, WorkloadClock
 from straybit.chaos.workload.protocol import (
+    MAX_WRITES,
     Audit,
     Conditions,
     NotReadyError,
@@ -96,12 +98,17 @@ class WriteOnce(Workload[Operation]):
 
     def start(self, pacer: Pacer, conditions: Conditions) -> None:
         """See Workload."""
+        keys = self.keys
 
         def may_write() -> bool:
-            return self.is_within_limits(self.keys.attempt_count, conditions.max_writes)
+            # The load has a limit of its own, which takes the place of the default.
+            uncounted = keys.load_count if conditions.max_writes == MAX_WRITES else 0
+            return self.is_within_limits(keys.attempt_count - uncounted, conditions.max_writes)
 
         traffic = SteadyKeys(self.keys, pacer, conditions, may_write)
         pacer.every(traffic.interval_s, traffic.tick, after_s=traffic.interval_s)
+        if self.store.load is not None:
+            Bursts(keys, self.store.load, conditions).start(pacer)
 
     def write_now(self) -> None:
         """See Workload."""
@@ -124,7 +131,7 @@ class WriteOnce(Workload[Operation]):
 
     def find_symptoms(self, fault_at: float, *, since: float) -> Iterator[str]:
         """See Workload."""
-        return find_symptoms(self.keys.so_far(), fault_at, since=since)
+        return find_symptoms(self.keys.steady_so_far(), fault_at, since=since)
 
     # -- after them --------------------------------------------------------------------------------
 
@@ -140,7 +147,7 @@ class WriteOnce(Workload[Operation]):
             seen_until = max((one.completed for one in ended), default=seen_until)
             return [Attempt(one.node, one.error) for one in StoreLog(self.layout, ended).writes]
 
-        required = required_writers(self.keys.so_far(), fault_at) if is_whole else ()
+        required = required_writers(self.keys.steady_so_far(), fault_at) if is_whole else ()
         return [self._duty(new_writes, required)]
 
     def _duty(self, send: Send, required: Sequence[str]) -> Duty:
@@ -183,7 +190,7 @@ class WriteOnce(Workload[Operation]):
         may_drop = ledger.has_fewer_copies and not audit.down
         # No later read can undo a change, but a missing write may still be on its way.
         may_improve = audit.has_recovered and (bool(lag) or may_drop) and not ledger.changed
-        is_pending = (bool(ledger.lost) or may_improve) and not is_late
+        is_pending = (bool(ledger.lost or ledger.split) or may_improve) and not is_late
         return Owed(lag=lag, is_pending=is_pending, shown_at=shown_at)
 
     def _confirmed_ledger(self) -> LedgerFindings:
@@ -216,6 +223,8 @@ class WriteOnce(Workload[Operation]):
         lines = []
         if any(write.ended < audit.since for write in ledger.lost):
             lines.append(f"{', '.join(ledger.lost_on) or self.layout.name} had not caught up")
+        if any(write.ended < audit.since for write in ledger.split):
+            lines.append(f"{', '.join(ledger.split_on)} had not caught up")
         for node, error in ledger.unreadable.items():
             if node in self.layout.readers and node not in audit.down:
                 lines.append(f"{node} cannot be read: {error}")

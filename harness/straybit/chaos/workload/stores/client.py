@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import threading
 from collections import Counter
 from collections.abc import Callable, Collection, Iterable, Mapping
@@ -9,6 +10,7 @@ from functools import partial
 from queue import Empty, SimpleQueue
 from typing import Any, Protocol, TypeVar
 
+from straybit.chaos.errors import TargetError
 from straybit.chaos.workload.stores.connection import (
     Connection,
     CountedValues,
@@ -16,6 +18,7 @@ from straybit.chaos.workload.stores.connection import (
     RefusedError,
     UnmetError,
 )
+from straybit.chaos.workload.stores.load import Load
 from straybit.chaos.workload.tap import not_the_tests_own
 
 T = TypeVar("T")
@@ -34,6 +37,7 @@ class Client(Protocol):
     and `write_if(key, value, expected)`, which returns whether the key had the `expected` value.
     There, None stands for an absent key.
     With the attribute `replaces_commands = True`, it takes the place of its node's commands.
+    With the attribute `rate`, many threads together write that many keys a second.
     """
 
     def write(self, key: str, value: bytes) -> None:
@@ -51,6 +55,15 @@ def kinds_of(client: Client) -> set[Kind]:
     if hasattr(client, "write_if"):
         kinds |= {Kind.IF_MATCH, Kind.IF_NONE_MATCH}
     return kinds
+
+
+def load_of(clients: Iterable[Client]) -> Load | None:
+    """Return the load that these clients ask for. Raises TargetError."""
+    rates = [rate for client in clients if (rate := getattr(client, "rate", None)) is not None]
+    for rate in rates:
+        if not isinstance(rate, int | float) or not 0 <= rate < math.inf:
+            raise TargetError(f"a client's `rate` must be its writes a second, and not {rate!r}")
+    return Load(min(rates)) if rates else None
 
 
 class ClientConnection(Connection):

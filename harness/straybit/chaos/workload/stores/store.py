@@ -9,6 +9,7 @@ from dataclasses import KW_ONLY, dataclass, field, replace
 
 from straybit.chaos.history.operations import Operation
 from straybit.chaos.workload.stores.connection import Connection, Kind
+from straybit.chaos.workload.stores.load import Load
 from straybit.chaos.workload.stores.pool import Connect, ConnectionPool
 from straybit.chaos.workload.stores.quota import Quota
 
@@ -67,6 +68,12 @@ class Store:
     """The age at which data may expire."""
     stores_objects: bool = False
     """Whether values may be large, and need not be text."""
+    takes_long_values: bool = False
+    """Whether a value may be a text of several kilobytes, which reads return whole."""
+    replicates_one_log: bool = False
+    """Whether its replicas apply the same writes, even those that were never acknowledged."""
+    load: Load | None = None
+    """How hard it is written, beyond a few writes a second through each node."""
     probed_kinds: Collection[Kind] = ()
     """The kinds that the system's own probes of health send through every node."""
     doubtful_kinds: Collection[Kind] = ()

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Callable, Collection, Iterable, Mapping
 from contextlib import suppress
 from dataclasses import replace
@@ -51,6 +52,8 @@ class ComposeContainers(Containers):
         self.clock = clock
         self.details: dict[str, ContainerDetails] = {}
         """Each name's current container as it was first seen. Only its settings stay true."""
+        self.incarnations: Counter[str] = Counter()
+        """How often each container has exited or started."""
         self.limits = LimitWatch(application.engine, self, self.details)
         self.unread_logs = UnreadLogs(self)
         self._say = say
@@ -150,6 +153,8 @@ class ComposeContainers(Containers):
             self.limits.note_crash(name, t)
         elif kind == "oom":
             self.limits.note_oom_kill(name, t)
+        if kind in ("start", "die"):
+            self.incarnations[name] += 1
         super()._handle_event(kind, name, attributes, t)
         if kind in ("start", "die"):
             self._follow_ports(name)

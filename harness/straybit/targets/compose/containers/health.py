@@ -6,6 +6,7 @@ takes several failures to change. That is too slow to time a recovery, so the co
 
 from __future__ import annotations
 
+from collections.abc import Callable, Mapping
 from functools import partial
 
 from straybit.backends import BackendError
@@ -22,10 +23,19 @@ HEALTH_TIMEOUT_S = 10.0
 
 
 class ContainerHealth:
-    """Runs each container's `healthy` command, or else its `healthcheck`."""
+    """Runs each container's `healthy` command, or else asks its driver, or its `healthcheck`.
 
-    def __init__(self, services: ComposeServices) -> None:
+    `drivers` has a function for each container with a driver, which returns what is wrong.
+    """
+
+    def __init__(
+        self, services: ComposeServices, drivers: Mapping[str, Callable[[], str]] = {}
+    ) -> None:
         self._services = services
+        healthy = services.hints.healthy
+        self._drivers = {
+            name: ask for name, ask in drivers.items() if service_of(name) not in healthy
+        }
         # A node that is meant to be healthy counts even if it has exited before the first test.
         self._names = list(dict.fromkeys([*services.names, *services.hints.healthy]))
 
@@ -40,28 +50,31 @@ class ContainerHealth:
 
     def failures(self) -> list[str]:
         """Return a line for each command that fails or times out."""
-        calls = [partial(self.failure_of, name) for name in self._names if self._command_of(name)]
+        calls = [partial(self.failure_of, name) for name in self._names if self.has_command(name)]
         results = LIVE.together(calls, at_once=MAX_COMMANDS_AT_ONCE)
         return [failure for failure in results if failure]
 
     def has_command(self, name: str) -> bool:
-        """Return whether a container has a `healthy` or a `healthcheck`."""
-        return self._command_of(name) is not None
+        """Return whether a container has a `healthy`, a driver or a `healthcheck`."""
+        return name in self._drivers or self._command_of(name) is not None
 
     def failure_of(self, name: str) -> str:
         """Return how the command of one container fails; "" if it passes, or if there is none."""
         services = self._services
-        command = self._command_of(name)
-        if command is None:
-            return ""
         if name not in services.names and service_of(name) not in services.hints.healthy:
             return ""  # a job that has finished
+        if not (reason := self._drivers[name]() if name in self._drivers else self._run(name)):
+            return ""
+        return (
+            f"{name} is unhealthy: {reason}" if services.running(name) else f"{name} is not running"
+        )
+
+    def _run(self, name: str) -> str:
         try:
-            services.shells.run(name, command)
+            if command := self._command_of(name):
+                self._services.shells.run(name, command)
         except BackendError as error:
-            if not services.running(name):
-                return f"{name} is not running"
-            return f"{name} is unhealthy: {error}"
+            return str(error)
         return ""
 
     def _command_of(self, name: str) -> UserCommand | None:

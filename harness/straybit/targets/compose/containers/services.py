@@ -19,8 +19,10 @@ from straybit.target import Exit
 from straybit.targets.compose.containers.compose_containers import ComposeContainers
 from straybit.targets.compose.containers.group import ContainerGroup
 from straybit.targets.compose.containers.restarts import Restarts
+from straybit.targets.compose.containers.routes import NodeRoutes
 from straybit.targets.compose.containers.shells import ContainerShells, UserCommand
 from straybit.targets.compose.description.hints import Hints
+from straybit.targets.compose.network.image import proxy_image
 from straybit.targets.compose.network.proxies import ApplicationProxies
 from straybit_faults.flip import FlipIdError
 
@@ -63,9 +65,11 @@ class ComposeServices(ComposeContainers):
         """The output of each container's `state` command after a baseline run."""
         self.shells = ContainerShells(application.engine, self, self.limits)
         self.restarts = Restarts(self, proxies, say)
+        self.routes = NodeRoutes(self, lambda: proxy_image(application.engine, lambda _: None))
 
     def close(self) -> None:
-        """End the shells, and stop watching the containers."""
+        """End the shells and the routes, and stop watching the containers."""
+        self.routes.close()
         self.shells.close()
         super().close()
 

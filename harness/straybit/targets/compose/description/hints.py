@@ -15,8 +15,10 @@ from straybit.chaos.errors import TargetError
 from straybit.inputs.advice import permission
 from straybit.inputs.units import parse_duration
 from straybit.quoting import gate
+from straybit.targets.compose.description import stores
 from straybit.targets.compose.description.files import find_dropped_key
 from straybit.targets.compose.description.links import Model
+from straybit.targets.stores.settings import StoreSettings
 from straybit_faults.names import suggest_alternatives
 
 KEY = "x-straybit"
@@ -30,7 +32,7 @@ MIN_LIFETIME_S = 5.0
 
 
 class S3Hint(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """A service that speaks S3. `port` is inside its container, and must be published.
+    """A service that speaks S3. `port` is inside its container.
 
     With `https`, straybit's client uses TLS, and verifies no certificate.
     With `keys_from`, the keys may name variables of that service's container, such as `$PASSWORD`.
@@ -75,6 +77,7 @@ class Hints(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     `leader` has commands that succeed only in the leader.
     `may_restore` names services whose volumes may be damaged, and rolled back afterwards.
     `keeps_data_for` is the age, such as `40s`, from which the ids of `write` may expire.
+    `stores` has the stores that straybit has a driver for, by their names.
     With `only_checks`, other complaints in a log are no detections, even without any `checks`.
     """
 
@@ -100,6 +103,7 @@ class Hints(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     put: dict[str, str] = {}
     get: dict[str, str] = {}
     delete: dict[str, str] = {}
+    stores: dict[str, StoreSettings] = {}
 
     def __post_init__(self) -> None:
         if self.keeps_data_s is not None and self.keeps_data_s < MIN_LIFETIME_S:
@@ -127,14 +131,20 @@ class Hints(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
         }
 
     @property
+    def driven(self) -> dict[str, StoreSettings]:
+        """The store of each service that has a driver."""
+        return {service: store for store in self.stores.values() for service in store.nodes}
+
+    @property
     def has_store(self) -> bool:
         """Whether they tell the workload how to write."""
-        return bool(self.s3 or self.write or self.put)
+        return bool(self.s3 or self.write or self.put or self.stores)
 
     @property
     def describes_cluster(self) -> bool:
         """Whether they are about nodes that talk to each other by themselves."""
-        return bool(self.healthy or self.groups or self.checks or isinstance(self.traffic, dict))
+        has_nodes = self.healthy or self.groups or self.stores
+        return bool(has_nodes or self.checks or isinstance(self.traffic, dict))
 
 
 _EXAMPLES = {
@@ -160,6 +170,7 @@ _EXAMPLES = {
     "put": "{nodes: COMMAND $$KEY $$VALUE}",
     "get": "{nodes: COMMAND $$KEY}",
     "delete": "{nodes: COMMAND $$KEY}",
+    "stores": stores.EXAMPLE,
 }
 """The form of each key's value, for error messages."""
 
@@ -169,7 +180,9 @@ def hints_in(model: Model, overrides: Hints) -> Hints:
     in_file = hints_as_written(model)
     _learn_secrets(in_file)
     _learn_secrets(overrides)
-    groups = in_file.groups
+    groups = in_file.groups | stores.implied_groups(
+        in_file.stores, in_file.groups, model["services"]
+    )
     _validate_groups(groups, model)
     traffic = overrides.traffic or in_file.traffic
     may_restart = dict.fromkeys(in_file.may_restart + overrides.may_restart)
@@ -196,6 +209,7 @@ def hints_in(model: Model, overrides: Hints) -> Hints:
         get=_by_service(in_file.get, groups),
         delete=_by_service(in_file.delete, groups),
         leader=_by_service(in_file.leader, groups),
+        stores=stores.with_services(in_file.stores, groups),
         keeps_data_for=in_file.keeps_data_for,
         only_checks=in_file.only_checks,
         may_restore=tuple(_by_service(dict.fromkeys(in_file.may_restore), groups)),
@@ -251,13 +265,14 @@ def hints_as_written(model: Model) -> Hints:
         for service, settings in values["s3"].items():
             if isinstance(settings, dict):
                 _refuse_unknown_keys(f"{KEY}.s3.{service}", settings, S3Hint.__struct_fields__)
+    described = stores.parse_stores(values.pop("stores", None) or {})
     for key, value in values.items():
         try:
             # Not strict, because compose turns `port: ${PORT}` into text.
             msgspec.convert({key: value}, Hints, strict=False)
         except msgspec.ValidationError as error:
             raise TargetError(f"{KEY}: {error}. Write `{key}: {_EXAMPLES[key]}`.") from error
-    return msgspec.convert(values, Hints, strict=False)
+    return msgspec.structs.replace(msgspec.convert(values, Hints, strict=False), stores=described)
 
 
 def _refuse_unknown_keys(place: str, keys: Iterable[str], known: Sequence[str]) -> None:
@@ -289,11 +304,13 @@ def _validate(hints: Hints, model: Model) -> None:
             raise TargetError(f"checks: the pattern of {check}, {pattern!r}, matches any line.")
 
     _require_pairs(hints)
+    for mistake in stores.find_mistakes(hints.stores, hints.groups, model["services"]):
+        raise TargetError(mistake)
 
     names = [*hints.reset, *hints.state, *hints.notices, *hints.may_restart]
     names += [*hints.s3, *hints.healthy, *hints.tls, *hints.sqlite, *hints.exclude]
     names += [*hints.write, *hints.read, *hints.leader, *hints.may_restore]
-    names += [*hints.put, *hints.get, *hints.delete]
+    names += [*hints.put, *hints.get, *hints.delete, *hints.driven]
     if not isinstance(hints.traffic, str):
         names += hints.traffic
     _require_known(names, [*model["services"], *hints.groups])

@@ -114,10 +114,11 @@ class ClusterDisks:
             )
 
     def _peers_of(self, nodes: Iterable[str]) -> list[str]:
-        """Return the containers whose data is printed by the same command as that of a node."""
+        """Return the containers whose data is read by the same command or driver as a node's."""
         hints = self._services.hints
+        stores = {service: name for name, one in hints.stores.items() for service in one.nodes}
         peers = []
-        for commands in (hints.read, hints.get, hints.state):
+        for commands in (hints.read, hints.get, hints.state, stores):
             of_nodes = {commands.get(service_of(node)) for node in nodes} - {None}
             for name in self._services.names:
                 if commands.get(service_of(name)) in of_nodes:

@@ -27,6 +27,8 @@ PIECE_BYTES = 24
 """A store may cut long data into blocks or shards, so a search looks for pieces of this size."""
 PIECES = 8
 MAX_REFILLS = 6
+MAX_IDS = 200
+"""How many of the first ids are searched for. A load writes thousands."""
 _FIRST_DIGIT_OF_NUMBER = -6
 """This byte of a workload's value is always `0`. A flip makes an id that was never written."""
 
@@ -114,7 +116,7 @@ def workload_data(written: Sequence[UniqueKeys]) -> StoredData:
         has_objects = unique.store.stores_objects
         if has_objects:
             keys.sort(key=lambda key: -len(body_of(key)))
-        for key in keys:
+        for key in keys if has_objects else keys[:MAX_IDS]:
             value = value_of(key)
             data.needles.append(Needle(value, len(value) + _FIRST_DIGIT_OF_NUMBER))
             if has_objects:

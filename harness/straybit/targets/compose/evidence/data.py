@@ -12,6 +12,7 @@ from straybit.chaos.trial.workloads import SEED_TIMEOUT_S
 from straybit.chaos.workload.discovery import find_object_store, find_stores
 from straybit.chaos.workload.once.keys import UniqueKeys
 from straybit.chaos.workload.once.seeding import seed, why_unseen
+from straybit.chaos.workload.once.survey import Survey
 from straybit.chaos.workload.protocol import NotReadyError
 from straybit.chaos.workload.stores.store import Store
 from straybit.targets.announce import announce
@@ -59,6 +60,11 @@ class ComposeData:
                 self.stores.append(store)
             else:
                 announce(f"S3 is not checked for lost objects: {NEEDS_RESET}")
+        for driven in self._host.driven:
+            store = driven.new_store()
+            Survey(store, store.path, LIVE).conclude()
+            self.admit(store)
+            self.stores.append(store)
         if clients := command_clients(self._host):
             groups = self._host.node_names.all_groups()
             for store in find_stores(clients, groups, LIVE, rename=self._unused_name):

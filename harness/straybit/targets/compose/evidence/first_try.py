@@ -21,16 +21,22 @@ from straybit.targets.compose.description.mistakes import (
     first_programs,
     refuse,
 )
+from straybit.targets.compose.evidence.driven_store import DrivenStore
 from straybit.targets.compose.host import ComposeHost
+from straybit.targets.stores.driver import LoginError
 
 INSTALL_TIMEOUT_S = 5.0
 """How long a container may take to get a program, which its own command may be installing."""
+LOGIN_TIMEOUT_S = 60.0
+REJECTION_TIMEOUT_S = 15.0
+"""How long a node may take to answer its driver, and how long it may reject the login."""
+LOGIN_INTERVAL_S = 0.3
 
 _PRINT_MISSING = 'for program in {}; do command -v "$program" >/dev/null || echo "$program"; done'
 
 
 def try_description(host: ComposeHost) -> None:
-    """Raise TargetError with every mistake that can be found without waiting for the nodes."""
+    """Raise TargetError with every mistake that can be found before the nodes are healthy."""
     services = host.services
     as_written = hints_as_written(services.application.model)
     missing = await_no_problems(
@@ -39,6 +45,22 @@ def try_description(host: ComposeHost) -> None:
     refuse(
         [*find_blanks(as_written), *_find_blank_keys(host), *find_conflicts(as_written), *missing]
     )
+    refuse(list(filter(None, map(_await_login, host.driven))))
+
+
+def _await_login(store: DrivenStore) -> str:
+    """Return why a node does not answer its driver. A job may still be creating the user."""
+    began = LIVE.now()
+    errors: dict[str, OSError] = {}
+
+    def is_decided() -> bool:
+        nonlocal errors
+        errors = store.try_login()
+        is_rejected = any(isinstance(error, LoginError) for error in errors.values())
+        return not errors or (is_rejected and LIVE.now() - began > REJECTION_TIMEOUT_S)
+
+    LIVE.wait_until(is_decided, LOGIN_TIMEOUT_S, every_s=LOGIN_INTERVAL_S)
+    return store.explain_login(errors) if errors else ""
 
 
 def _find_blank_keys(host: ComposeHost) -> Iterator[str]:

@@ -31,13 +31,15 @@ def find_endpoints(services: ComposeServices) -> Iterator[S3Endpoint]:
 def endpoint_of(services: ComposeServices, service: str, hint: S3Hint) -> S3Endpoint:
     """Return the endpoint of one service. Raises TargetError and BackendError."""
     ports = published_ports(services.application.model["services"][service])
-    port = _choose_port(service, hint, list(dict.fromkeys(ports)))
+    port = _choose_port(service, hint, list(dict.fromkeys(ports or _exposed(services, service))))
+    is_published = port in ports or service not in services.names  # then that says what is wrong
+    address = (services.published if is_published else services.routes.lasting)(service, port)
     is_main_port = not ports or port == ports[0]
     scheme = "https" if hint.https else "http"
     return S3Endpoint(
         service=service,
         link=link_name(TEST, service, None if is_main_port else port),
-        url=f"{scheme}://{format_address(*services.published(service, port))}",
+        url=f"{scheme}://{format_address(*address)}",
         keys=None if hint.anonymous else _keys_of(services, hint),
         region=hint.region,
         verifies=not hint.https,
@@ -74,17 +76,18 @@ def _keys_of(services: ComposeServices, hint: S3Hint) -> tuple[str, str]:
     return expand(hint.access_key), expand(hint.secret_key)
 
 
+def _exposed(services: ComposeServices, service: str) -> list[int]:
+    details = services.details.get(service)
+    ports = (port.partition("/") for port in (details.config.exposed_ports if details else ()))
+    return [int(number) for number, _, protocol in ports if protocol == "tcp"]
+
+
 def _choose_port(service: str, hint: S3Hint, ports: list[int]) -> int:
     if hint.port is not None:
         return hint.port
-    if not ports:
+    if len(ports) != 1:
+        found = f"has the ports {', '.join(map(str, ports))}" if ports else "names no port"
         raise TargetError(
-            f"{service} publishes no port, so straybit cannot upload to it. "
-            'Add `ports: ["127.0.0.1::PORT"]` to the service.'
-        )
-    if len(ports) > 1:
-        raise TargetError(
-            f"{service} publishes the ports {', '.join(map(str, ports))}. "
-            f"Name the one for S3 with `port` in {KEY}.s3.{service}."
+            f"{service} {found}. Name the one for S3 with `port` in {KEY}.s3.{service}."
         )
     return ports[0]

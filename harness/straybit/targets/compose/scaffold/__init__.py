@@ -1,6 +1,7 @@
 """`straybit init --file`: watch an application, and draft a chaos suite for it.
 
 `watch` attaches, and gathers the facts of `seen`: `recognition` finds the programs that
-`knowledge` describes, and `tryout` and `s3_tryout` try their commands and keys.
+`knowledge` describes, and `driver_tryout`, `tryout` and `s3_tryout` try their logins,
+commands and keys.
 From these facts, `description` and `draft` write the two files, without any I/O.
 """

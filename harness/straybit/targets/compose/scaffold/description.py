@@ -14,7 +14,13 @@ import msgspec
 from straybit.targets.compose.description.hints import FOR_KEY, KEY, S3Hint
 from straybit.targets.compose.description.mistakes import BLANK_COMMAND, BLANK_KEYS
 from straybit.targets.compose.scaffold.knowledge import MIXED_COMMANDS
-from straybit.targets.compose.scaffold.seen import SeenApplication, SeenCluster, TriedCommand
+from straybit.targets.compose.scaffold.seen import (
+    SeenApplication,
+    SeenCluster,
+    TriedCommand,
+    TriedStore,
+)
+from straybit.targets.stores.settings import SECRETS
 
 UNKNOWN_GROUP = "peers"
 COMMENT_WIDTH = 94
@@ -40,6 +46,12 @@ _PURPOSES = {
     "state": "Prints what the node holds, without times or counts.",
     "traffic": "Makes a node send messages, and leaves `state` the same.",
 }
+_STORES_PURPOSE = (
+    "straybit's drivers write, read, and ask for the leader and the health. $$NAME is a variable "
+    "of the node's container. Make the settings with a comment match your application."
+)
+_DRIVEN_KEYS = ("healthy", "write", "read", *MIXED_COMMANDS, "leader")
+"""The commands whose work a driver does."""
 _PLAIN_SCALAR = re.compile(r"(?!(?:true|false|null)$)[a-z][\w.-]*", re.IGNORECASE | re.ASCII)
 
 
@@ -65,8 +77,10 @@ class DescriptionDraft:
         self.groups = dict(seen.hints.groups)
         self.checks = dict(seen.hints.checks)
         self._entries: dict[str, dict[str, _Entry]] = {key: {} for key in _PURPOSES}
+        self._stores: dict[str, TriedStore] = {}
         for cluster in seen.clusters:
             self._add_groups(cluster)
+            self._add_store(cluster)
             if cluster.store is None:
                 self._add_blanks(cluster)
             else:
@@ -87,10 +101,22 @@ class DescriptionDraft:
             if 1 < len(members) < len(cluster.services):
                 self._add_group(f"{name}-{role.name}", members)
 
-    def _add_group(self, name: str, members: tuple[str, ...]) -> None:
+    def _add_store(self, cluster: SeenCluster) -> None:
+        """A store has the name of its only service, or of a group that has no strangers."""
+        for store in () if "stores" in self._taken else self._seen.stores:
+            nodes = store.settings.nodes
+            if cluster.store is None or nodes[0] not in cluster.services:
+                continue
+            name = self.group_of(cluster.services)
+            if name is None or len(self.groups[name]) > len(cluster.services):
+                name = nodes[0] if len(nodes) == 1 else self._add_group(cluster.store.group, nodes)
+            self._stores[name] = store
+
+    def _add_group(self, name: str, members: tuple[str, ...]) -> str:
         while name in self.groups or name in self._seen.services:
             name = f"all-{name}"
         self.groups[name] = members
+        return name
 
     def _add_blanks(self, cluster: SeenCluster) -> None:
         seen = self._seen
@@ -131,9 +157,12 @@ class DescriptionDraft:
     # -- what the tests can rely on ----------------------------------------------------------------
 
     def services_with(self, key: str) -> set[str]:
-        """Return the services that have a command for this key, and not just a blank."""
+        """Return the services that have a driver or a command for this key, and no blank."""
         own = self._seen.hints.commands[key]
         services = {service for service, text in own.items() if text != BLANK_COMMAND}
+        for store in self._seen.stores if key in _DRIVEN_KEYS else ():
+            if not store.error and (store.has_leader or key != "leader"):
+                services.update(store.settings.nodes)
         entries = self._entries[key]
         return services | {service for service in entries if not entries[service].command.error}
 
@@ -153,6 +182,10 @@ class DescriptionDraft:
 
     def blanks(self) -> Iterator[str]:
         """Yield a line for each thing that the user has to fill in, with the reason."""
+        for name, store in self._stores.items():
+            if store.error:
+                words = "".join(_blank_login(store).values()) or "the settings"
+                yield f"{words} in `stores` of {name}: {store.error}"
         for service, endpoint in self._seen.s3.items():
             if endpoint.error and "s3" not in self._taken:
                 yield f"{' and '.join(BLANK_KEYS)} in `s3` of {service}: {endpoint.error}"
@@ -186,6 +219,7 @@ class DescriptionDraft:
     def text(self, compose_file: str) -> str:
         """Return the file. `compose_file` is the path from its folder."""
         sections = {
+            "stores": self._store_lines(),
             "groups": self._group_lines(),
             "s3": self._s3_lines(),
             **{key: self._command_lines(key) for key in self._entries},
@@ -196,10 +230,22 @@ class DescriptionDraft:
         body = textwrap.indent("\n\n".join(filter(None, blocks)), "  ")
         return f"{_HEAD}\n{FOR_KEY}: {_scalar(compose_file)}\n\n{KEY}:\n{body}\n"
 
+    def _store_lines(self) -> Iterator[str]:
+        if self._stores:
+            yield from _comment(_STORES_PURPOSE)
+            yield "stores:"
+        for name, store in self._stores.items():
+            yield from _comment(store.error, indent="  ")
+            yield f"  {_scalar(name)}:"
+            yield from (f"    {line}" for line in _setting_lines(store))
+
     def _group_lines(self) -> Iterator[str]:
-        if self.groups:
+        """A store is a group by itself."""
+        implied = {name: store.settings.nodes for name, store in self._stores.items()}
+        groups = {name: nodes for name, nodes in self.groups.items() if implied.get(name) != nodes}
+        if groups:
             yield "groups:"
-        for name, members in self.groups.items():
+        for name, members in groups.items():
             yield f"  {_scalar(name)}: {_sequence(members)}"
 
     def _s3_lines(self) -> Iterator[str]:
@@ -254,6 +300,28 @@ class DescriptionDraft:
             yield "# whatever was written during the test. To allow that, remove the next `#`."
             yield "# straybit needs no permission for volumes that it has created itself."
             yield f"# may_restore: {_sequence(self._seen.with_volumes)}"
+
+
+def _setting_lines(store: TriedStore) -> Iterator[str]:
+    """Yield what differs from the driver's defaults, and all that decides durability."""
+    settings = store.settings
+    defaults = msgspec.structs.asdict(type(settings)(kind="", port=settings.default_port))
+    values = msgspec.structs.asdict(settings) | _blank_login(store)
+    for name, value in values.items():
+        if choices := settings.durability.get(name):
+            yield f"{name}: {_scalar(value)}  # {choices}"
+        elif isinstance(value, tuple):
+            yield f"{name}: {_sequence(value)}"
+        elif isinstance(value, dict):
+            pairs = (f"{_scalar(service)}: {port}" for service, port in value.items())
+            yield f"{name}: {{{', '.join(pairs)}}}"
+        elif value not in (None, defaults[name]):
+            yield f"{name}: {_scalar(value)}"
+
+
+def _blank_login(store: TriedStore) -> dict[str, str]:
+    names = store.settings.login_names if store.is_rejected else ()
+    return {name: name.upper() for name in names if name in SECRETS}
 
 
 def _required_lines(key: str, entries: Mapping[str, _Entry]) -> Iterator[str]:

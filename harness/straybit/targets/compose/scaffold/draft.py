@@ -128,8 +128,8 @@ _ORDER = (
 )
 """A cluster that fails one of the last three may stay damaged."""
 _FAULTS = ("BitFlip", "BitRot", "FaultyBalancer", "Isolate", "Kill", "PowerLoss", "Step", "Storm")
-_NO_WORKLOAD = "it has neither `s3` nor a working `write` and `read`"
-_NO_KEYS = "it has neither `s3` nor a working `put` and `get`"
+_NO_WORKLOAD = "it has no `s3`, and no working driver or `write` and `read`"
+_NO_KEYS = "it has no `s3`, and no working driver or `put` and `get`"
 _NO_KNOWN_LINE = 'trial.watch(1)  # to require a line of `checks`: trial.expect_detected(by="NAME")'
 
 
@@ -260,8 +260,9 @@ class SuiteDraft:
 
     def _promises(self, cluster: SeenCluster) -> str:
         seen = self._seen
-        # The user's own commands may ask for less than the store can promise.
-        if not (cluster.store and cluster.store.is_linearizable) or seen.hints.put:
+        # The user's own commands or settings may ask for less than the store can promise.
+        is_own = seen.hints.put or seen.hints.stores
+        if not (cluster.store and cluster.store.is_linearizable) or is_own:
             return _NO_KNOWN_PROMISE
         # An expectation covers every store of the workload.
         has_others = seen.s3 or self._description.services_with("put").difference(cluster.services)
@@ -279,7 +280,7 @@ class SuiteDraft:
         elif not (seen.s3 or self._description.services_with("write")):
             self._omit(faults, cluster, _NO_WORKLOAD)
         elif not holders:
-            self._omit(faults, cluster, "no data of `s3` or `write` was found in a volume")
+            self._omit(faults, cluster, "no data of the workload was found in a volume")
         elif without_volume:
             self._omit(faults, cluster, f"{min(without_volume)} has no volume to roll back")
         else:

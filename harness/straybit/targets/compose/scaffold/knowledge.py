@@ -1,8 +1,7 @@
-"""What `init` knows about stores. Each file in `stores/` is one `KnownStore`.
+"""What `init` knows about stores. Each TOML file in `targets/stores/` is one `KnownStore`.
 
 Commands are Jinja templates. Besides a store's own variables, they can use these:
-`program` and `service`, `client`, `count` for the number of nodes that have the role,
-and `any_node` for the environment of all the store's containers, which is not for secrets.
+`program` and `service`, `client`, and `count` for the number of nodes that have the role.
 """
 
 from __future__ import annotations
@@ -72,6 +71,9 @@ class StoreRole(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 class KnownStore(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """A store. `group` names its nodes, and `writes` tells the user what its commands store.
 
+    `kind` names its driver, which serves the roles that have `files`, and takes no commands there.
+    The driver tries each of the `logins`, without the settings whose variables no node has.
+    Its port is the variable `port`, or else in the first of the container's `port_variables`.
     `variables` are patterns for the command line, whose named groups replace the `defaults`.
     `client` becomes the first of the `clients` with which the command `login` succeeds.
     `s3_keys` is set if the store speaks S3. The first entry whose variables exist is tried.
@@ -85,6 +87,9 @@ class KnownStore(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     group: str
     roles: tuple[StoreRole, ...]
     writes: str = ""
+    kind: str = ""
+    logins: tuple[dict[str, str], ...] = ()
+    port_variables: tuple[str, ...] = ()
     variables: tuple[str, ...] = ()
     defaults: dict[str, str] = {}
     clients: tuple[str, ...] = ("",)
@@ -116,7 +121,7 @@ class RoleMatch(msgspec.Struct, frozen=True):
 @cache
 def known_stores() -> tuple[KnownStore, ...]:
     """Return all stores, in the order of their files' names."""
-    paths = sorted(files(__package__).joinpath("stores").iterdir(), key=lambda path: path.name)
+    paths = sorted(files("straybit.targets.stores").iterdir(), key=lambda path: path.name)
     return tuple(_read_store(path) for path in paths if path.name.endswith(".toml"))
 
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass
 from functools import partial
 
@@ -54,7 +54,7 @@ def recognise_nodes(services: ComposeServices) -> dict[str, KnownNode]:
 
     def log_in_to_rest() -> list[str]:
         names = without_login()
-        logins = [partial(_choose_role, services, name, candidates) for name in names]
+        logins = [partial(_choose_role, services, name, candidates[name]) for name in names]
         nodes.update(zip(names, LIVE.together(logins, at_once=MAX_COMMANDS_AT_ONCE), strict=True))
         return without_login()
 
@@ -96,15 +96,11 @@ def _command_lines(services: ComposeServices, name: str) -> list[str]:
 
 
 def _choose_role(
-    services: ComposeServices, name: str, candidates: Mapping[str, Sequence[RoleMatch]]
+    services: ComposeServices, name: str, candidates: Sequence[RoleMatch]
 ) -> KnownNode | None:
     """Return None if the store answers, but runs in a way that no role describes."""
-    for candidate in candidates[name]:
-        any_node: dict[str, str] = {}
-        for other, matches in candidates.items():
-            if matches[0].store is candidate.store:
-                any_node |= services.details[other].config.environment
-        match = candidate.with_variables(service=service_of(name), any_node=any_node, count=1)
+    for candidate in candidates:
+        match = candidate.with_variables(service=service_of(name), count=1)
         node, output = _log_in(services, name, match)
         if node.error:
             return node

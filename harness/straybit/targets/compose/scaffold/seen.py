@@ -11,6 +11,7 @@ from straybit.engine.capture.messages import CapturedMessage
 from straybit.targets.compose.description.hints import Hints, S3Hint
 from straybit.targets.compose.network.traffic import TEST, link_ends
 from straybit.targets.compose.scaffold.knowledge import KnownStore, RoleMatch, StoreRole
+from straybit.targets.stores.settings import StoreSettings
 
 ROUTINE_S = 3.0
 """Messages that were sent for a shorter time, such as those of a join, may never come again."""
@@ -30,6 +31,16 @@ class TriedEndpoint:
 
     hint: S3Hint
     error: str = ""
+
+
+@dataclass(frozen=True)
+class TriedStore:
+    """The settings of a driver, and why they do not work. `is_rejected` blames the login."""
+
+    settings: StoreSettings
+    error: str = ""
+    is_rejected: bool = False
+    has_leader: bool = False
 
 
 @dataclass(frozen=True)
@@ -58,6 +69,7 @@ class SeenApplication:
     known: Sequence[SeenCluster] = ()
     commands: Mapping[str, Mapping[str, TriedCommand]] = field(default_factory=dict)
     """The commands of known stores, by key and service."""
+    stores: Sequence[TriedStore] = ()
     s3: Mapping[str, TriedEndpoint] = field(default_factory=dict)
     with_healthcheck: Collection[str] = ()
     """The services whose `healthcheck` has passed."""

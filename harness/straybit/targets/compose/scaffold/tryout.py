@@ -97,7 +97,7 @@ class CommandTryout:
     def saves_to_volume(self, name: str) -> bool:
         """Return whether a node says that it will save its data in a volume when it stops."""
         node = self._nodes.get(name)
-        if not (node and node.match.role.saves_to and name in self.shown):
+        if not (node and node.match.role.saves_to):
             return False
         try:
             output = self._run("saves_to", name, node.command(node.match.role.saves_to))

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from contextlib import closing
 from functools import partial
 
@@ -18,6 +18,7 @@ from straybit.targets.compose.host import ComposeHost
 from straybit.targets.compose.network.s3_endpoints import remove_bucket
 from straybit.targets.compose.network.traffic import TEST, link_ends
 from straybit.targets.compose.scaffold import s3_tryout
+from straybit.targets.compose.scaffold.driver_tryout import DriverTryout, driven_services
 from straybit.targets.compose.scaffold.recognition import (
     RETRY_INTERVAL_S,
     START_TIMEOUT_S,
@@ -25,7 +26,9 @@ from straybit.targets.compose.scaffold.recognition import (
 )
 from straybit.targets.compose.scaffold.seen import (
     SeenApplication,
+    SeenCluster,
     TriedEndpoint,
+    TriedStore,
     calls_in,
     find_balancer,
     known_clusters,
@@ -49,7 +52,9 @@ def watch_application(application: Application, say: Say) -> SeenApplication:
         host = ComposeHost(session.services, session.proxies.server, seed=0)
         with closing(host.s3_endpoints):
             try:
-                return _Watch(session, host, hints, say).run()
+                return _Watch(
+                    session, host, hints, say, is_described=application.description is not None
+                ).run()
             finally:
                 remove_bucket(host.s3_endpoints, say)
 
@@ -58,7 +63,13 @@ class _Watch:
     """The steps of one look at an application."""
 
     def __init__(
-        self, session: ProxiedApplication, host: ComposeHost, hints: Hints, say: Say
+        self,
+        session: ProxiedApplication,
+        host: ComposeHost,
+        hints: Hints,
+        say: Say,
+        *,
+        is_described: bool,
     ) -> None:
         self._services = services = session.services
         self._disks = session.disks
@@ -69,10 +80,17 @@ class _Watch:
         nodes = recognise_nodes(services)
         self._matches = {service_of(name): node.match for name, node in nodes.items()}
         self._tryout = CommandTryout(services, nodes, hints)
+        self._drivers = DriverTryout(services, self._matches, say)
+        self._drafts_stores = not (hints.stores or is_described)
 
     def run(self) -> SeenApplication:
+        with closing(self._drivers):
+            return self._look()
+
+    def _look(self) -> SeenApplication:
         self._announce_writes()
         self._tryout.try_data()
+        self._await_stores()
         self._watch_traffic()
         s3 = self._try_s3()
         self._host.recognise()
@@ -81,6 +99,7 @@ class _Watch:
         known = known_clusters(self._matches, links)
         for cluster in known:
             self._tryout.try_cluster(cluster)
+        stores = self._try_stores(known)
         why_no_rot = self._why_no_rot()
         return SeenApplication(
             hints=self._hints,
@@ -91,6 +110,7 @@ class _Watch:
             messages=messages,
             known=known,
             commands=self._tryout.results(),
+            stores=stores,
             s3=s3,
             with_healthcheck=self._with_healthcheck(),
             unkillable=self._unkillable(),
@@ -107,6 +127,10 @@ class _Watch:
             self._say(f"Found {store} in {', '.join(sorted(names))}.")
             if writes:
                 self._say(f"  Trying its commands. They write {writes}; nothing removes that.")
+        if self._hints.stores or (
+            self._drafts_stores and driven_services(self._matches, self._matches)
+        ):
+            self._say("Trying the drivers. They write a few keys, and remove them again.")
         if self._hints.write:
             self._say("Storing a few ids with your own `write`.")
         if self._hints.commands["traffic"]:
@@ -128,6 +152,25 @@ class _Watch:
         running = {TEST, *self._images()}
         used = self._host.used_links().items()
         return {link: wire for link, wire in used if running.issuperset(link_ends(link))}
+
+    # -- drivers -----------------------------------------------------------------------------------
+
+    def _await_stores(self) -> None:
+        """Only nodes that have found each other show who belongs together."""
+        by_kind = defaultdict(list)
+        for service in driven_services(self._matches, self._matches) if self._drafts_stores else ():
+            by_kind[self._matches[service].store.kind].append(service)
+        for names in by_kind.values():
+            self._drivers.try_data(names)
+        for name, own in self._hints.stores.items():
+            self._drivers.try_data(own.nodes, (name, own))
+
+    def _try_stores(self, clusters: Sequence[SeenCluster]) -> list[TriedStore]:
+        if not self._drafts_stores:
+            own = self._hints.stores.items()
+            return [self._drivers.try_cluster(store.nodes, (name, store)) for name, store in own]
+        by_cluster = (driven_services(self._matches, cluster.services) for cluster in clusters)
+        return [self._drivers.try_cluster(names) for names in by_cluster if names]
 
     # -- S3 ----------------------------------------------------------------------------------------
 
@@ -193,12 +236,13 @@ class _Watch:
         with_volumes = self._disks.nodes()
         if not with_volumes:
             return []
-        ids = set(self._tryout.shown.values())
+        shown = self._tryout.shown | self._drivers.shown
+        ids = set(shown.values())
         working = [service for service, endpoint in s3.items() if not endpoint.error]
         for service in working[:1]:
             ids.update(s3_tryout.upload_samples(self._host.s3_endpoints, service))
 
-        holders = set(filter(self._tryout.saves_to_volume, with_volumes))
+        holders = set(filter(self._tryout.saves_to_volume, shown.keys() & with_volumes))
         if ids:
             self._say("Looking for the new data in the volumes.")
         for id in ids:

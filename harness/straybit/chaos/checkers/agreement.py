@@ -1,0 +1,27 @@
+"""Whether the replicas of one log agree on the writes that were never acknowledged."""
+
+from __future__ import annotations
+
+from straybit.chaos.checkers.readings import StoreLog
+from straybit.chaos.history.operations import Status
+
+
+def find_split_writes(store: StoreLog) -> dict[str, set[str]]:
+    """Return the nodes that lack each such write in the end, although another replica has it."""
+    layout = store.layout
+    if not layout.replicates_one_log:
+        return {}
+    doubtful = {key for key, put in store.puts.items() if put.status is Status.UNKNOWN}
+    shown = {
+        node: store.last_answers(node, doubtful)
+        for node, reading in store.audit.items()
+        if not (reading.error or reading.unread or reading.expired)
+    }
+    split = {}
+    for key in doubtful:
+        replicas = {*layout.replicas, *layout.holders.get(store.puts[key].node, ())}
+        answers = {node: shown[node][key] for node in replicas if key in shown.get(node, ())}
+        lacking = {node for node, value in answers.items() if value is None}
+        if 0 < len(lacking) < len(answers):
+            split[key] = lacking
+    return split

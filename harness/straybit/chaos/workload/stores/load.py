@@ -1,0 +1,24 @@
+"""How hard the workload may write to a store whose operations are cheap."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+MAX_MEGABYTES = 100.0
+
+
+@dataclass(eq=False)
+class Load:
+    """The writes beside the steady ones, during a whole run.
+
+    `rate` is the number in a second. Without it, the machine decides.
+    """
+
+    rate: float | None = None
+    max_megabytes: float = MAX_MEGABYTES
+    written_bytes: int = 0
+
+    @property
+    def is_used_up(self) -> bool:
+        """Whether the run has written all the data that it may."""
+        return self.written_bytes >= self.max_megabytes * 1e6

@@ -1,0 +1,198 @@
+"""An entry of `stores` in x-straybit, on the running containers."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import closing, contextmanager
+from functools import partial
+from typing import Any
+
+from straybit.backends.clock import LIVE
+from straybit.backends.containers.containers import service_of
+from straybit.backends.containers.files import read_file
+from straybit.chaos.errors import TargetError
+from straybit.chaos.workload.recorder import describe_error
+from straybit.chaos.workload.stores.connection import Kind
+from straybit.chaos.workload.stores.load import Load
+from straybit.chaos.workload.stores.pool import ConnectionPool
+from straybit.chaos.workload.stores.store import OPERATION_TIMEOUT_S, Store
+from straybit.quoting import gate
+from straybit.targets.compose.containers.services import ComposeServices
+from straybit.targets.compose.node_names import node_of
+from straybit.targets.stores.catalog import driver_for
+from straybit.targets.stores.driver import ABSENT_KEY, KINDS, Driver, FollowerError, LoginError
+from straybit.targets.stores.node import StoreNode, StoreRun
+from straybit.targets.stores.settings import SECRETS, StoreSettings
+
+PROBE_TIMEOUT_S = 3.0
+"""The time limit of a question about a node."""
+
+_Driver = Driver[Any, Any]
+
+
+class DrivenStore:
+    """A store with a driver. Close it after its last use. Raises TargetError and BackendError."""
+
+    def __init__(self, services: ComposeServices, name: str, settings: StoreSettings) -> None:
+        self.name = name
+        self.settings = settings
+        self.is_kept = False
+        """Whether its data must stay, because a test has failed."""
+        self._services = services
+        self._driver = driver_for(settings.kind)
+        self._run: StoreRun[Any] = StoreRun()
+        self._pool = ConnectionPool(self._connect)
+        self._stores: list[Store] = []
+
+        self.containers = []
+        for service in settings.nodes:
+            if not (replicas := services.replicas_of(service)):
+                raise TargetError(f"stores.{name}: {service} is not running. Start it.")
+            self.containers += replicas
+        # A replica has the users of its primary, but often not its variables.
+        self._shared = environment_of(services, self.containers)
+        self._nodes = {node.name: node for node in map(self._node_in, self.containers)}
+        self._run.nodes = list(self._nodes.values())
+
+    def _node_in(self, container: str) -> StoreNode[Any]:
+        services, routes = self._services, self._services.routes
+        environment = self._shared | services.details[container].config.environment
+        for key, variable in self.settings.missing_variables(environment).items():
+            # Such a name may be the end of a password that was meant literally.
+            what = "a variable" if key in SECRETS else f"the variable {variable}"
+            raise TargetError(
+                f"stores.{self.name}.{key} names {what}, which none of its nodes has. "
+                "For a dollar sign itself, write $$$$."
+            )
+        settings = self.settings.with_variables(environment)
+        texts = settings.texts()
+        for secret in [*map(texts.get, SECRETS), texts.get("user", "").partition(":")[2]]:
+            gate.learn_secret(secret or "")
+        port = settings.port_of(service_of(container))
+        return StoreNode(
+            node_of(container, list(services)),
+            settings,
+            partial(routes.current, container, port, from_inside=bool(settings.host)),
+            self._run,
+            incarnation=lambda: services.incarnations[container],
+            hosts=partial(routes.hosts_of, container),
+            identity=b"\n".join(self._read_identity(container, settings)),
+        )
+
+    def _read_identity(self, container: str, settings: StoreSettings) -> Iterator[bytes]:
+        for key, path in (("certificate", settings.certificate), ("key", settings.key)):
+            if not path:
+                continue
+            try:
+                engine = self._services.application.engine
+                _, content = read_file(engine, self._services.inspect(container), path)
+            except OSError as error:
+                raise TargetError(f"stores.{self.name}.{key}: {path}: {error}") from None
+            if not content:
+                raise TargetError(f"stores.{self.name}.{key}: {container} has no file {path}.")
+            yield bytes(content)
+
+    def _connect(self, node: str, timeout_s: float) -> _Driver:
+        return self._driver(self._nodes[node], timeout_s)
+
+    @contextmanager
+    def _probing(self, node: str) -> Iterator[_Driver]:
+        with self._pool.lend(node, PROBE_TIMEOUT_S) as connection:
+            assert isinstance(connection, Driver)
+            yield connection
+
+    def _errors_of(self, ask: Callable[[_Driver], object]) -> dict[str, OSError]:
+        """Ask all nodes at once."""
+
+        def error_of(node: str) -> OSError | None:
+            try:
+                with self._probing(node) as driver:
+                    ask(driver)
+            except OSError as error:
+                return error
+            return None
+
+        errors = LIVE.together([partial(error_of, node) for node in self._nodes])
+        return {node: error for node, error in zip(self._nodes, errors, strict=True) if error}
+
+    # -- before the first test ---------------------------------------------------------------------
+
+    def try_login(self) -> dict[str, OSError]:
+        """Return the error of each node that answers no read."""
+        return self._errors_of(lambda driver: driver.get(ABSENT_KEY))
+
+    def explain_login(self, errors: Mapping[str, OSError]) -> str:
+        """Return what is wrong with the first node, and the settings that could be the cause."""
+        node, error = min(errors.items(), key=lambda pair: not isinstance(pair[1], LoginError))
+        reason = describe_error(error).rstrip(".")
+        if isinstance(error, LoginError):
+            names = " and ".join(f"`{name}`" for name in self.settings.login_names)
+            return f"{node} rejects the login: {reason}. Check {names} of stores.{self.name}"
+        port = self.settings.port_of(service_of(node))
+        return (
+            f"{node} does not answer on port {port}: {reason}. Check `port` and `tls` of "
+            f"stores.{self.name}. If the server only listens on its loopback, add `host: localhost`"
+        )
+
+    def has_leader(self) -> bool:
+        """Return False if several nodes are all equal, as under Galera."""
+        return len(self._nodes) == 1 or bool(self._errors_of(lambda one: one.require_leader()))
+
+    def new_store(self) -> Store:
+        """Return it as the workloads use it. Its nodes must work."""
+        settings = self.settings
+        kinds = KINDS | {Kind.LEADER} if self.has_leader() else KINDS
+        advice = f"Check the `nodes` of stores.{self.name}, and that its user may write."
+        store = Store(
+            self.name,
+            dict.fromkeys(self._nodes, kinds),
+            self._connect,
+            keeps_data_s=self._services.hints.keeps_data_s,
+            takes_long_values=True,
+            replicates_one_log=True,
+            load=Load(settings.rate, settings.max_megabytes),
+            advice=dict.fromkeys([Kind.SCAN, Kind.GET], advice),
+        )
+        self._stores.append(store)
+        return store
+
+    # -- during tests, and after them --------------------------------------------------------------
+
+    def why_unhealthy(self, container: str) -> str:
+        """Return how a node fails to work with its peers, or an empty string."""
+        try:
+            with self._probing(node_of(container, list(self._services))) as driver:
+                driver.require_health()
+        except OSError as error:
+            return describe_error(error)
+        return ""
+
+    def remove_data(self) -> str:
+        """Remove what this run has written. Return a sentence if some of it is left."""
+        left = f"The data in {self.name} whose name begins with {self._run.name} is left"
+        if self.is_kept:
+            return f"{left}, because a test has failed."
+        errors: list[OSError] = []
+        for node in self._nodes:
+            with closing(self._connect(node, OPERATION_TIMEOUT_S)) as driver:
+                try:
+                    driver.require_leader()
+                    driver.remove_data()
+                except OSError as error:
+                    errors.append(error)
+        failures = [error for error in errors if not isinstance(error, FollowerError)]
+        if failures or len(errors) == len(self._nodes):
+            return f"{left}: {describe_error(failures[0]) if failures else 'it has no leader'}."
+        return ""
+
+    def close(self) -> None:
+        """Close all connections."""
+        self._pool.close()
+        for store in self._stores:
+            store.close()
+
+
+def environment_of(services: ComposeServices, containers: list[str]) -> dict[str, str]:
+    """Return the variables that any of these containers has. Earlier ones take precedence."""
+    environments = (services.details[name].config.environment for name in reversed(containers))
+    return {name: value for environment in environments for name, value in environment.items()}

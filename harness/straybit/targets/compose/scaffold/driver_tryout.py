@@ -1,0 +1,172 @@
+"""Find settings with which the driver of a known store works, before they go into a description."""
+
+from __future__ import annotations
+
+import itertools
+import re
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from contextlib import ExitStack, closing
+from dataclasses import replace
+from string import Template
+
+from straybit.backends.clock import LIVE
+from straybit.chaos.errors import TargetError
+from straybit.chaos.history.operations import TrialStage
+from straybit.chaos.steady import await_no_problems
+from straybit.chaos.workload.once.keys import UniqueKeys
+from straybit.chaos.workload.values import value_of
+from straybit.targets.compose.containers.services import ComposeServices
+from straybit.targets.compose.description.stores import parse_store
+from straybit.targets.compose.evidence.driven_store import DrivenStore, environment_of
+from straybit.targets.compose.node_names import container_of
+from straybit.targets.compose.scaffold.knowledge import RoleMatch
+from straybit.targets.compose.scaffold.recognition import RETRY_INTERVAL_S, START_TIMEOUT_S
+from straybit.targets.compose.scaffold.seen import TriedStore
+from straybit.targets.compose.session import Say
+from straybit.targets.stores.driver import LoginError
+from straybit.targets.stores.settings import StoreSettings
+
+_Named = tuple[str, StoreSettings]
+_Result = tuple[TriedStore, DrivenStore | None]
+
+_LAST_PORT = re.compile(r"(?:^|:)(\d+)(?:[,/]|$)")
+
+
+class DriverTryout:
+    """Tries drivers on sets of services. Closing it removes all that they have written."""
+
+    def __init__(
+        self, services: ComposeServices, matches: Mapping[str, RoleMatch], say: Say
+    ) -> None:
+        self._services = services
+        self._matches = matches
+        self._say = say
+        self._tried: dict[tuple[str, ...], _Result] = {}
+        self._cleanup = ExitStack()
+        self.shown: dict[str, bytes] = {}
+        """A new id that each container has shown."""
+
+    def try_data(self, names: Collection[str], own: _Named | None = None) -> None:
+        """Log in to these services, and write until each node shows some of that.
+
+        Without the user's `own` settings, it tries those that the store's facts suggest.
+        """
+        if (nodes := tuple(sorted(names))) not in self._tried:
+            tried, driven = self._log_in([own] if own else list(self._candidates(nodes)))
+            if driven is not None:
+                self._cleanup.callback(self._remove_data, driven)
+                tried = replace(tried, error=self._write_and_read(driven))
+            self._tried[nodes] = tried, driven
+
+    def try_cluster(self, names: Collection[str], own: _Named | None = None) -> TriedStore:
+        """Also wait until the services work together."""
+        self.try_data(names, own)
+        tried, driven = self._tried[tuple(sorted(names))]
+        if driven is None or tried.error:
+            return tried
+
+        def find_unhealthy() -> Iterator[str]:
+            for name in driven.containers:
+                if reason := driven.why_unhealthy(name):
+                    yield f"{name} is unhealthy: {reason}"
+
+        problems = await_no_problems(
+            find_unhealthy, LIVE, START_TIMEOUT_S, every_s=RETRY_INTERVAL_S
+        )
+        has_leader = len(driven.containers) > 1 and driven.has_leader()
+        return replace(tried, error="".join(problems[:1]), has_leader=has_leader)
+
+    def close(self) -> None:
+        """Remove the data, and close the connections."""
+        self._cleanup.close()
+
+    def _remove_data(self, driven: DrivenStore) -> None:
+        if left := driven.remove_data():
+            self._say(left)
+
+    # -- settings ----------------------------------------------------------------------------------
+
+    def _candidates(self, nodes: Sequence[str]) -> Iterator[_Named]:
+        """Yield the plainest first. A tunnel into the container is the slower way."""
+        store = self._matches[nodes[0]].store
+        containers = [name for node in nodes for name in self._services.replicas_of(node)]
+        variables = environment_of(self._services, containers).keys()
+        logins: list[dict[str, str]] = []
+        for login in (*store.logins, {}):
+            known = {key: text for key, text in login.items() if _names_only(text, variables)}
+            if known not in logins:
+                logins.append(known)
+        ports = {node: port for node in nodes if (port := self._port_of(node))}
+        is_one_port = len(ports) == len(nodes) and len(set(ports.values())) == 1
+        where = ports[nodes[0]] if is_one_port else ports or None
+
+        for tls, host, login in itertools.product((False, True), ("", "localhost"), logins):
+            if tls or "certificate" not in login:
+                values = {"kind": store.kind, "nodes": nodes, "port": where, "host": host}
+                yield store.group, parse_store(store.group, {**values, "tls": tls, **login})
+
+    def _port_of(self, service: str) -> int | None:
+        match = self._matches[service]
+        environment = self._services.details[service].config.environment
+        texts = [match.variables.get("port"), *map(environment.get, match.store.port_variables)]
+        ports = (_LAST_PORT.search(str(text)) for text in texts if text)
+        return next((int(port[1]) for port in ports if port), None)
+
+    def _log_in(self, candidates: Sequence[_Named]) -> _Result:
+        results: list[_Result] = []
+
+        def try_in_turn() -> list[str]:
+            results.clear()
+            for name, settings in candidates:
+                results.append(self._try_login(name, settings))
+                if results[-1][1] is not None:
+                    return []
+            return ["no login"]
+
+        if await_no_problems(try_in_turn, LIVE, START_TIMEOUT_S, every_s=RETRY_INTERVAL_S):
+            return min(results, key=lambda result: not result[0].is_rejected)
+        if len(results) > 1:  # the first ones may have failed only because a node was starting
+            working = results[-1]
+            return working if try_in_turn() else results[-1]
+        return results[-1]
+
+    def _try_login(self, name: str, settings: StoreSettings) -> _Result:
+        try:
+            driven = DrivenStore(self._services, name, settings)
+        except TargetError as error:
+            return TriedStore(settings, str(error)), None
+        if errors := driven.try_login():
+            driven.close()
+            is_rejected = any(isinstance(error, LoginError) for error in errors.values())
+            return TriedStore(settings, driven.explain_login(errors), is_rejected=is_rejected), None
+        return TriedStore(settings), self._cleanup.enter_context(closing(driven))
+
+    # -- data --------------------------------------------------------------------------------------
+
+    def _write_and_read(self, driven: DrivenStore) -> str:
+        """Return what is wrong. Followers may refuse the writes."""
+        store = driven.new_store()
+        keys = UniqueKeys(store, store.path, LIVE)
+
+        def find_problems() -> Iterator[str]:
+            attempts = keys.write_through(store.path.writers, TrialStage.BASELINE)
+            if not keys.acknowledged:
+                yield f"no write is acknowledged: {attempts[0].error}"
+            for node, reading in keys.read_everywhere(TrialStage.BASELINE).items():
+                unseen = {*reading.missing, *reading.unread, *reading.changed}
+                if shown := [key for key in keys.acknowledged if key not in unseen]:
+                    self.shown[container_of(node)] = value_of(shown[0])
+                else:
+                    yield ": ".join(filter(None, [f"{node} shows no write", reading.error]))
+
+        problems = await_no_problems(find_problems, LIVE, START_TIMEOUT_S, every_s=RETRY_INTERVAL_S)
+        return "".join(problems[:1])
+
+
+def _names_only(text: str, variables: Collection[str]) -> bool:
+    return all(name in variables for name in Template(text).get_identifiers())
+
+
+def driven_services(matches: Mapping[str, RoleMatch], names: Collection[str]) -> list[str]:
+    """Return those of the services that keep the data of a store with a driver."""
+    return [name for name in names if matches[name].store.kind and matches[name].role.files]
