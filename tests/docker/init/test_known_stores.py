@@ -3,11 +3,7 @@
 `make compare-stores` runs these tests, and writes a table from the reports that they keep.
 """
 
-import json
 import re
-import shlex
-import shutil
-import subprocess
 import tomllib
 from pathlib import Path
 
@@ -16,12 +12,12 @@ from known_harm import find_unknown_harm
 
 from straybit.report.write import load_result
 
+from .drafting import ROOT, assert_verdicts, draft_suite, run_suite
+
 pytestmark = [pytest.mark.docker, pytest.mark.timeout(1800)]
 
-ROOT = Path(__file__).parents[3]
 REPORTS = ROOT / "straybit-out" / "stores"
 STORES = tomllib.loads(Path(__file__).with_name("stores.toml").read_text())
-PASSWORD = "tulip-7Hq2"
 
 MD5 = "test_md5_rejects_a_changed_upload"
 KILL = "test_a_killed_node_comes_back"
@@ -101,61 +97,6 @@ def test_a_full_disk(cluster):
         trial.watch(3)
     trial.expect_recovered()
 """
-
-
-def prepare(project, store):
-    """Provide what a store's compose file needs, and return its text."""
-    if store == "garage":
-        example = ROOT / "examples" / "garage"
-        for name in ("Dockerfile", "admin.py"):
-            shutil.copy(example / name, project.folder)
-        services, _, _ = (example / "compose.yaml").read_text().partition("x-straybit:")
-        return services.replace("us-east-1", "garage")  # the region of its manual
-    text = (Path(__file__).with_name("clusters") / f"{store}.yaml").read_text()
-    for image in re.findall(r"straybit-store:(\w+)", text):
-        subprocess.run([ROOT / ".ci" / "store-image", image], check=True)
-    return text
-
-
-def draft_suite(project, store, *, is_running):
-    """The only edits are the permission for volumes that exist already, and Garage's keys."""
-    text = prepare(project, store)
-    project.compose_file.write_text(text)
-    if is_running:
-        project.start(text)
-    output = project.init()
-    assert "COMMAND" not in output
-    assert PASSWORD not in output + project.description.read_text()
-    if is_running:
-        project.edit("# may_restore", "may_restore")
-    if store == "garage":
-        project.edit("KEY", re.search(r"&key (\w+)", text)[1])
-        project.edit("SECRET", re.search(r"&secret (\w+)", text)[1])
-
-
-def run_suite(project, report, *options):
-    """Return the output, and each test's status with the outcome and reason of its last trial."""
-    shutil.rmtree(report, ignore_errors=True)
-    command = ["pytest", "chaos-tests", f"--straybit-report={report}", *options]
-    output = project.run(shlex.join(command), exit_codes=[0, 1])
-    assert "no data was checked" not in output
-    assert PASSWORD not in output
-
-    result = json.loads((report / "result.json").read_text())
-    verdicts = {}
-    for test in result["tests"]:
-        verdict = test["status"]
-        if test["trials"]:
-            trial = result["trials"][test["trials"][-1]]
-            verdict += f" {trial['outcome']} {trial['why']}"
-        verdicts[test["id"].partition("::")[2]] = verdict
-    return output, verdicts
-
-
-def assert_verdicts(verdicts, patterns, output):
-    assert verdicts.keys() == patterns.keys(), output
-    for name, pattern in patterns.items():
-        assert re.match(pattern, verdicts[name]), f"{name}: {verdicts[name]}\n{output}"
 
 
 def keep_version(project, store):

@@ -1,0 +1,32 @@
+# Three nodes of Galera. If all of them were killed, they find each other again by themselves.
+x-node: &node
+  image: straybit-store:mariadb
+  entrypoint: sh /start.sh
+  configs: [{source: start, target: /start.sh}]
+  dns: 127.0.0.1
+
+services:
+  galera-1: {<<: *node, environment: {IS_FIRST: "1"}}
+  galera-2: *node
+  galera-3: *node
+
+configs:
+  start:
+    content: |
+      set -- --user=mysql --datadir=/data --skip-name-resolve --innodb-log-file-size=16M \
+          --innodb-flush-log-at-trx-commit=1 --binlog-format=row --wsrep-on \
+          --wsrep-provider=/usr/lib/galera/libgalera_smm.so --wsrep-provider-options=gcache.size=16M \
+          --wsrep-cluster-address=gcomm://galera-1,galera-2,galera-3 --wsrep-node-address=$$(hostname -i)
+      if [ -e /data/mysql ]; then
+          position=$$(mariadbd "$$@" --wsrep-recover 2>&1 | sed -n 's/.*Recovered position: \([^,]*\).*/\1/p')
+          exec mariadbd "$$@" --wsrep-start-position="$$position"
+      fi
+      if [ "$$IS_FIRST" ]; then
+          mariadb-install-db --user=mysql --datadir=/data --skip-test-db >/dev/null
+          echo "create user root@'%'; grant all on *.* to root@'%';" >/tmp/first.sql
+          set -- "$$@" --wsrep-new-cluster --init-file=/tmp/first.sql
+      fi
+      exec mariadbd "$$@"
+
+networks:
+  default: {internal: true}

@@ -1,0 +1,79 @@
+"""Draft the suite of a known store, and run it."""
+
+import json
+import re
+import shlex
+import shutil
+import subprocess
+from pathlib import Path
+
+import trustme
+
+ROOT = Path(__file__).parents[3]
+PASSWORD = "tulip-7Hq2"
+
+
+def write_certificates(folder):
+    folder.mkdir()
+    authority = trustme.CA()
+    authority.cert_pem.write_to_path(folder / "ca.pem")
+    for name in ("server", "client"):
+        certificate = authority.issue_cert("localhost", "127.0.0.1", "0.0.0.0")
+        certificate.private_key_and_cert_chain_pem.write_to_path(folder / f"{name}.pem")
+
+
+def prepare(project, store):
+    """Provide what a store's compose file needs, and return its text."""
+    if store == "garage":
+        example = ROOT / "examples" / "garage"
+        for name in ("Dockerfile", "admin.py"):
+            shutil.copy(example / name, project.folder)
+        services, _, _ = (example / "compose.yaml").read_text().partition("x-straybit:")
+        return services.replace("us-east-1", "garage")  # the region of its manual
+    if store == "etcd-tls":
+        write_certificates(project.folder / "tls")
+    text = (Path(__file__).with_name("clusters") / f"{store}.yaml").read_text()
+    for image in re.findall(r"straybit-store:(\w+)", text):
+        subprocess.run([ROOT / ".ci" / "store-image", image], check=True)
+    return text
+
+
+def draft_suite(project, store, *, is_running):
+    """The only edits are the permission for volumes that exist already, and Garage's keys."""
+    text = prepare(project, store)
+    project.compose_file.write_text(text)
+    if is_running:
+        project.start(text)
+    output = project.init()
+    assert "COMMAND" not in output
+    assert PASSWORD not in output + project.description.read_text()
+    if is_running:
+        project.edit("# may_restore", "may_restore")
+    if store == "garage":
+        project.edit("KEY", re.search(r"&key (\w+)", text)[1])
+        project.edit("SECRET", re.search(r"&secret (\w+)", text)[1])
+
+
+def run_suite(project, report, *options):
+    """Return the output, and each test's status with the outcome and reason of its last trial."""
+    shutil.rmtree(report, ignore_errors=True)
+    command = ["pytest", "chaos-tests", f"--straybit-report={report}", *options]
+    output = project.run(shlex.join(command), exit_codes=[0, 1])
+    assert "no data was checked" not in output
+    assert PASSWORD not in output
+
+    result = json.loads((report / "result.json").read_text())
+    verdicts = {}
+    for test in result["tests"]:
+        verdict = test["status"]
+        if test["trials"]:
+            trial = result["trials"][test["trials"][-1]]
+            verdict += f" {trial['outcome']} {trial['why']}"
+        verdicts[test["id"].partition("::")[2]] = verdict
+    return output, verdicts
+
+
+def assert_verdicts(verdicts, patterns, output):
+    assert verdicts.keys() == patterns.keys(), output
+    for name, pattern in patterns.items():
+        assert re.match(pattern, verdicts[name]), f"{name}: {verdicts[name]}\n{output}"
